@@ -21,12 +21,13 @@ SAID_MAX: Final = 400
 TEXT_CHARS_MAX: Final = 300
 
 _LINE: Final = re.compile(
-    r"\[?(?:(?P<date>\d{4}-\d\d-\d\d)[ T])?(?P<time>\d\d:\d\d:\d\d(?:[.,]\d+)?)(?: (?:GMT|UTC|Z))?\]?\s*(?P<text>.*)"
+    r"\[?(?:(?P<date>\d{4}-\d\d-\d\d)[ T])?(?P<time>\d\d:\d\d:\d\d(?:[.,]\d+)?)(?: (?:GMT|UTC|Z))?[\]:]?\s*(?P<text>.*)"
 )
-"""As Patroni, PostgreSQL, repmgrd, pg_autoctl and raftlog begin a line; the last two give no date."""
+"""As Patroni, PostgreSQL, Pgpool-II, repmgrd, pg_autoctl and raftlog begin a line; the last two give no date."""
 
 _TELLING: Final = re.compile(
     r"\b(?:WARN(?:ING)?|ERROR|FATAL|PANIC|CRITICAL)\b|exceeds maximum replication lag|not the healthiest|report_lsn|"
+    r"waiting for finding a primary|"
     r"\b(?:promot|demot|fenc|refus|failover|leader lock|session lock|fast_forward|wait_primary|draining)",
     re.IGNORECASE,
 )

@@ -20,6 +20,7 @@ from outlast.faults.registry import fault, faults
 from outlast.faults.targets import resolve
 from outlast.hosts import disks
 from outlast.hosts.agent import clocks
+from outlast.hosts.base import Program
 from outlast.hosts.runtimes import DOCKER, NETNS, RUNTIMES
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_until_ready
@@ -79,12 +80,21 @@ every_fault = each(lambda runtime, name: runtime == NETNS or name in IN_CONTAINE
 one_of_each = each(lambda runtime, name: runtime == NETNS and name in MECHANISMS.values())
 
 
+async def shorten_keepalive(cluster: Cluster) -> None:
+    """A WAL receiver whose primary dies during the handshake waits for TCP keepalive: docs/track-record.md."""
+    files = [f"/proc/sys/net/ipv4/tcp_keepalive_{name}" for name in ("time", "intvl")]
+    for node in cluster.spec.nodes:
+        write = Program("tee", ["tee", *files], "log/tee.log")
+        await cluster.lab.hosts[node.name].run(write, timeout_s=WHOLE_TIMEOUT_S, stdin=b"5")
+
+
 async def ready(name: str, cluster: Cluster) -> tuple[Fault, tuple[str, ...], dict[str, Any]]:
     """Return a fault, its usual targets and its parameters, or skip with the fault's own reason."""
     kind = fault(name)
     require(disks.unavailable() or clocks.unavailable() if kind.available(cluster) else None)
     cannot(kind.available(cluster))
     await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
+    await shorten_keepalive(cluster)
     return kind, await resolve(kind.on, cluster, random.Random(7)), with_defaults(kind, {})
 
 

@@ -104,6 +104,18 @@ CASES: Final = (
         ("profile=fast", "duration=25s"),
     ),
     Case(
+        "pgpool-stalled-failover",
+        "Pgpool-II never finishes a failover when the primary dies during a replication check",
+        "hang-then-power-off",
+        "pgpool",
+        ("pgpool.sr_check_period=1",),
+        Expected(
+            ("outage", "recovery"),
+            "the check waits for the dead primary without a time-out, and holds a lock that the failover needs",
+            must=True,
+        ),
+    ),
+    Case(
         "repmgr-cut-off-primary",
         "repmgr by default: a primary that is cut off goes on beside the new one",
         "primary-partition",

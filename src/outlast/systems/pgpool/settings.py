@@ -160,7 +160,8 @@ def pgpool_conf(spec: ClusterSpec) -> str:
         "load_balance_mode": "on",
         "statement_level_load_balance": "on",
         "log_min_messages": "log",
-        "sr_check_period": "1",
+        # Its default. A primary that dies during such a check stalls the failover: docs/track-record.md.
+        "sr_check_period": "10",
         "sr_check_user": SUPERUSER,
         "sr_check_database": "postgres",
         "health_check_user": SUPERUSER,
