@@ -16,7 +16,20 @@ from outlast.systems.streaming import settings
 from outlast.systems.streaming.cluster import StreamingCluster
 from outlast.systems.streaming.leadership import Leadership, Record
 from outlast.systems.streaming.operator import trouble
-from outlast.systems.streaming.promotion import Held, choose, synchronous_standby_names
+from outlast.systems.streaming.promotion import Held, choose, needs_catch_up, synchronous_standby_names
+
+
+def test_the_first_candidate_catches_up_with_whoever_holds_more() -> None:
+    held = {"a": Held(1, 10), "b": Held(1, 20), "reader": Held(1, 20)}
+    assert needs_catch_up(held, {"a": 90, "b": 80}) == ("a", "b")
+    assert needs_catch_up(held, {"a": 80, "b": 80}) is None
+    assert needs_catch_up(held, {"silent": 90, "b": 80}) is None
+    assert needs_catch_up({}, {"a": 1}) is None
+
+
+def test_priority_0_is_never_a_candidate() -> None:
+    nodes = "nodes=[{name: a, role: primary}, {name: b, priority: 0}, {name: c}, {name: d, priority: 5}]"
+    assert list(settings.candidates(load_cluster("streaming", [nodes]), "a")) == ["d", "c"]
 
 
 def test_the_standby_that_holds_most_is_promoted_and_priority_decides_between_equals() -> None:

@@ -1,8 +1,8 @@
 """The program on each node that does there what Pgpool-II's commands decide on the balancer's host.
 
 Pgpool-II brings no such program: its manual's examples log in over SSH. This one listens on the node's address in the
-lab and takes one JSON line a connection: {"token", "do": state | fence | promote | repoint | follow | waits, …}. It
-answers with one line. It never decides anything.
+lab and takes one JSON line a connection: {"token", "do": state | fence | promote | follow | …, …}.
+It answers with one line. It never decides anything.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ class Agent:
         async with self._lock:
             match what:
                 case "fence":
-                    await fence(config.server)
+                    return {"was_running": await fence(config.server)}
                 case "promote":
                     await standby_server.configure(config, str(order["old"]))
                     await config.server.reload()
@@ -95,6 +95,8 @@ class Agent:
                     await follow(config, str(order["primary"]))
                 case "repoint":
                     await standby_server.repoint(config, str(order["primary"]))
+                case "catch-up":
+                    await standby_server.catch_up(config, str(order["source"]), int(order["lsn"]))
                 case "waits":
                     await standby_server.configure(config, None)
                     await config.server.reload()
@@ -113,9 +115,9 @@ async def state(server: PostgresServer) -> Mapping[str, object]:
     return {"running": True, "in_recovery": in_recovery == "t", "lsn": lsn, "timeline": int(timeline)}
 
 
-async def fence(server: PostgresServer) -> None:
-    """End the server, in order when it obeys, so that its standbys get all of it; else at once."""
-    if (await state(server))["running"]:
+async def fence(server: PostgresServer) -> bool:
+    """End the server, in order when it obeys, so that its standbys get all of it. Returns whether it still answered."""
+    if was_running := bool((await state(server))["running"]):
         try:
             await server.stop(STOP_TIMEOUT_S)
         except (ClusterError, TimeoutError) as error:
@@ -124,6 +126,7 @@ async def fence(server: PostgresServer) -> None:
         await server.host.signal(signal.SIGKILL, pids=await server.pids(), tree=True)
         await asyncio.sleep(0.01)
     print("the server is stopped: it is no primary any more", flush=True)
+    return was_running
 
 
 async def follow(config: ServerConfig, primary: str) -> None:

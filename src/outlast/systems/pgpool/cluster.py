@@ -266,7 +266,7 @@ class PgpoolCluster(ReplicationCluster):
             nodes[str(self.number(node.name))] = {
                 "name": node.name,
                 "address": node.address,
-                "candidate": node.role != "read-only",
+                "successors": servers.candidates(spec, node.name),
                 "eligible": servers.eligible(spec, node.name),
             }
         orders = {

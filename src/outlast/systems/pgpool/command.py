@@ -45,11 +45,11 @@ class CommandError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class CommandNode:
-    """A server as the commands know it. eligible: its standbys that commits may wait for."""
+    """A server as the commands know it. successors: their priorities. eligible: whom its commits may wait for."""
 
     name: str
     address: str
-    candidate: bool
+    successors: Mapping[str, int]
     eligible: tuple[str, ...]
 
 
@@ -65,7 +65,7 @@ class Commands:
         self._pcp = config["pcp"]
         self._nodes = {
             int(number): CommandNode(
-                entry["name"], entry["address"], entry["candidate"], tuple(entry["eligible"])
+                entry["name"], entry["address"], entry["successors"], tuple(entry["eligible"])
             )
             for number, entry in config["nodes"].items()
         }
@@ -87,19 +87,25 @@ class Commands:
     def _primary_lost(self, leadership: Any, failed: int, new_main: int) -> None:
         from outlast.errors import ClusterError
         from outlast.systems.streaming.leadership import Record
-        from outlast.systems.streaming.promotion import choose, synchronous_standby_names
+        from outlast.systems.streaming.promotion import choose, needs_catch_up, synchronous_standby_names
 
         record = leadership.read()
         old = self._nodes[failed]
+        ranks = dict(old.successors)
         try:
-            self._tell(old, {"do": "fence"}, FENCE_TIMEOUT_S)
+            is_planned = self._tell(old, {"do": "fence"}, FENCE_TIMEOUT_S)["was_running"]
+            if is_planned and new_main in self._nodes and self._nodes[new_main].name in ranks:
+                ranks[self._nodes[new_main].name] = sys.maxsize  # the target of a switchover
             say(f"{old.name} is fenced")
         except (CommandError, OSError) as error:
             say(f"{old.name} could not be fenced: {error}; Pgpool leads no client to it")
         others = {number: node for number, node in self._nodes.items() if number != failed}
         held = self._held(list(others.values()))
         order = [node.name for number, node in sorted(others.items(), key=lambda other: other[0] != new_main)]
-        candidates = [name for name in order if self._named(name).candidate] or order
+        candidates = sorted(filter(ranks.__contains__, order), key=lambda name: -ranks[name]) or order
+        if behind := needs_catch_up(held, ranks):
+            self._catch_up(self._named(behind[0]), self._named(behind[1]), held[behind[1]].lsn)
+            held = self._held([self._named(name) for name in held])
         try:
             name = choose(held, record.waits_for, candidates, None)
         except ClusterError as error:
@@ -121,6 +127,13 @@ class Commands:
                     (self._named(other) for other in held if other != name),
                 )
             )
+
+    def _catch_up(self, node: CommandNode, source: CommandNode, lsn: int) -> None:
+        try:
+            self._tell(node, {"do": "catch-up", "source": source.address, "lsn": lsn}, REPOINT_TIMEOUT_S)
+            say(f"{node.name} has caught up with {source.name}")
+        except (CommandError, OSError) as error:
+            say(f"{node.name} did not catch up with {source.name}: {error}")
 
     def _repoint(self, node: CommandNode, new: CommandNode) -> None:
         try:

@@ -23,6 +23,7 @@ from outlast.systems.postgres.server import PostgresServer
 from outlast.systems.postgres.settings import REPLICATOR
 from outlast.systems.wait import wait_for
 
+CATCH_UP_TIMEOUT_S: Final = 3.0
 ASK_TIMEOUT_S: Final = 10.0
 REWIND_TIMEOUT_S: Final = 60.0
 BACKUP_TIMEOUT_S: Final = 300.0
@@ -69,6 +70,18 @@ async def repoint(config: ServerConfig, primary: str) -> None:
     await prepare_primary(config, primary)
     await configure(config, primary)
     await config.server.reload()
+
+
+async def catch_up(config: ServerConfig, source: str, lsn: int) -> None:
+    """Have a running standby stream from the standby at address source until it holds lsn. Raises ClusterError."""
+    await config.server.become_standby_of(source, REPLICATOR, "")
+    await config.server.reload()
+    has_all = f"SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0' >= {lsn}"
+
+    async def unmet() -> str:
+        return "" if await config.server.ask("127.0.0.1", has_all, ASK_TIMEOUT_S) == "t" else "it is behind"
+
+    await wait_for(unmet, CATCH_UP_TIMEOUT_S, f"{config.name} to catch up")
 
 
 async def prepare_primary(config: ServerConfig, primary: str) -> None:

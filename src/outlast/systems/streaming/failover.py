@@ -19,7 +19,7 @@ from outlast.pace import scaled
 from outlast.systems.postgres import standby_server
 from outlast.systems.streaming import settings
 from outlast.systems.streaming.leadership import Record
-from outlast.systems.streaming.promotion import Held, choose
+from outlast.systems.streaming.promotion import Held, choose, needs_catch_up
 from outlast.systems.streaming.replication import ReplicationCluster
 from outlast.systems.wait import wait_for
 from outlast.units import parse_lsn
@@ -38,7 +38,7 @@ _RECEIVED: Final = (
 async def failover(
     cluster: ReplicationCluster, target: str | None, *, comes_back: bool, seen: Record | None = None
 ) -> str:
-    """Fence the recorded primary and promote target, by default the standby that holds most; returns it.
+    """Fence the recorded primary and promote target, by default the standby of the highest priority; returns it.
 
     comes_back: whether the old primary is made a standby at once, where its host is on. seen: the record on which this
     was decided; somebody who has moved the primary since then has done the work, and nothing more is done. Raises
@@ -51,13 +51,16 @@ async def failover(
         if target == record.primary:
             raise ClusterError(f"{target} is the primary already")
         standbys = await _held(cluster, [name for name in _names(cluster) if name != record.primary])
-        choose(
-            standbys, record.waits_for, _candidates(cluster, record.primary), target
-        )  # refuse before fencing
+        candidates = settings.candidates(cluster.spec, record.primary)
+        caught_up = standbys if target else dict.fromkeys(standbys, Held(0, 0))
+        choose(caught_up, record.waits_for, list(candidates), target)  # refuse before fencing
         await fence(cluster, record.primary)
         # What the old primary still sent before its end has arrived; nothing more can.
         standbys = await _held(cluster, list(standbys))
-        new = choose(standbys, record.waits_for, _candidates(cluster, record.primary), target)
+        if target is None and (behind := needs_catch_up(standbys, candidates)):
+            await _catch_up(cluster, *behind, standbys[behind[1]])
+            standbys = await _held(cluster, list(standbys))
+        new = choose(standbys, record.waits_for, list(candidates), target)
         await _promote(cluster, record, new)
         if comes_back and cluster.lab.hosts[record.primary].is_on:
             await cluster.resume(record.primary)
@@ -78,7 +81,7 @@ async def switchover(cluster: ReplicationCluster, target: str | None) -> str:
         if shown is None or shown.in_recovery:
             raise ClusterError(f"{old} does not lead, so it cannot hand over", hint="outlast failover")
         streaming = {standby.name: standby for standby in standbys if standby.state == "streaming"}
-        there = [name for name in _candidates(cluster, old) if name in streaming]
+        there = [name for name in settings.candidates(cluster.spec, old) if name in streaming]
         if target is None:
             order = sorted(there, key=lambda name: streaming[name].sync not in ("sync", "quorum"))
             target = next(iter(order), None)
@@ -121,6 +124,14 @@ async def fence(cluster: ReplicationCluster, node: str) -> None:
     except (HostError, OSError, TimeoutError) as error:
         cluster.say(f"{node} does not obey ({error}): its power is cut")
         await host.power_off()
+
+
+async def _catch_up(cluster: ReplicationCluster, name: str, source: str, wanted: Held) -> None:
+    try:
+        await standby_server.catch_up(cluster.server_config(name), cluster.address(source), wanted.lsn)
+        cluster.say(f"{name} has caught up with {source}")
+    except (ClusterError, HostError, TimeoutError) as error:
+        cluster.say(f"{name} did not catch up with {source}: {error}")
 
 
 async def _promote(cluster: ReplicationCluster, record: Record, new: str) -> None:
@@ -180,9 +191,3 @@ async def _has_all(cluster: ReplicationCluster, target: str, lsn: int) -> None:
 
 def _names(cluster: ReplicationCluster) -> list[str]:
     return [node.name for node in cluster.spec.nodes]
-
-
-def _candidates(cluster: ReplicationCluster, primary: str) -> list[str]:
-    """Return who may be promoted without being named, the highest priority first."""
-    names = settings.eligible(cluster.spec, primary)
-    return sorted(names, key=lambda name: -(cluster.node(name).priority or 0))

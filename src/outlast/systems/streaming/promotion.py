@@ -49,6 +49,18 @@ def choose(
     return target
 
 
+def needs_catch_up(held: Mapping[str, Held], priorities: Mapping[str, int]) -> tuple[str, str] | None:
+    """Return the candidate of the highest priority and the standby that has WAL which it lacks; None if it lacks none.
+
+    priorities: of the candidates. Source: the state fast_forward of pg_auto_failover.
+    """
+    first = max(held.keys() & priorities, key=lambda name: (priorities[name], held[name]), default=None)
+    if first is None:
+        return None
+    source = max(held, key=lambda name: held[name])
+    return (first, source) if held[first] < held[source] else None
+
+
 def synchronous_standby_names(sync: str, standbys: Iterable[str]) -> str:
     """Return the setting by which a commit waits for one of the standbys; "" where it waits for nobody."""
     names = ", ".join('"' + name + '"' for name in standbys)

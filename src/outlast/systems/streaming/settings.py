@@ -49,6 +49,15 @@ def eligible(spec: ClusterSpec, primary: str) -> tuple[str, ...]:
     return tuple(node.name for node in spec.nodes if node.name != primary and node.role != "read-only")
 
 
+def candidates(spec: ClusterSpec, primary: str) -> dict[str, int]:
+    """Return who may succeed primary without being named, with their priorities, the highest first; 0 is never."""
+    names = eligible(spec, primary)
+    ranks = {
+        node.name: node.priority or 1 for node in spec.nodes if node.name in names and node.priority != 0
+    }
+    return dict(sorted(ranks.items(), key=lambda rank: -rank[1]))
+
+
 def parameters(spec: ClusterSpec, node: NodeSpec, waits_for: Iterable[str]) -> dict[str, str]:
     """Return a node's parameters. waits_for: the standbys its commits wait for, should it lead."""
     silence = f"{int(PACES[spec.profile].silence_s * 1000)}ms"
