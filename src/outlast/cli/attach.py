@@ -38,7 +38,13 @@ SUFFIXES: Final = (".yaml", ".yml", ".json", ".toml")
 )
 @click.option("--name", metavar="L", help="The lab's name; the cluster's own by default.")
 @click.option(
-    "-o", "--output", metavar="F", type=OutputFile(), help="Where to write what was found; NAME.yaml."
+    "--out",
+    "--output",
+    "-o",
+    "output",
+    metavar="F",
+    type=OutputFile(),
+    help="Where to write what was found; NAME.yaml.",
 )
 @json_option
 @asynchronous
@@ -71,7 +77,7 @@ async def attach(
     elif name is not None or output is not None or ssh is not None:
         raise ConfigError(
             "goes with a DSN or URL: a file says it itself",
-            key="--name" if name else "--ssh" if ssh else "--output",
+            key="--name" if name else "--ssh" if ssh else "--out",
         )
     try:
         cluster = await (attach_project if known.compose else write_down)(known, allow)

@@ -205,7 +205,8 @@ def _needs(value: object) -> object:
     for key in settings:
         if key not in known:
             raise problem(f"{key!r} is not a setting of a cluster", key, hint=did_you_mean(key, known))
-    return {"preset": value.get("preset"), "settings": settings}
+    # Every system has a preset of its name.
+    return {"preset": value.get("preset") or value.get("system"), "settings": settings}
 
 
 def _needs_document(needs: ClusterNeeds) -> dict[str, JsonValue]:

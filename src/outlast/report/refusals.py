@@ -79,7 +79,9 @@ def _refusal(history: History, outcome: str, reason: str, seen: list[int]) -> Re
 
 def _reason(error: str) -> str:
     """Return an error as it is told: one line, with what varies from op to op left out."""
-    line = " ".join(error.split())
+    line = " ".join(error.split()).partition(" This probably means")[
+        0
+    ]  # libpq's guess at a closed connection
     sqlstate, colon, message = line.partition(": ")
     if colon and len(sqlstate) == 5:  # a SQLSTATE has digits that say something
         return f"{sqlstate}: {_VARYING.sub('…', message)}"[:CHARS_MAX]
