@@ -40,7 +40,8 @@ def pytest_report_header() -> str:
 @pytest.hookimpl(tryfirst=True)  # before xdist's, which makes the groups part of the tests' names
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Scale each test's time-out; keep tests that share a fixture in one process, in the order they stand in."""
-    usual_s = float(config.getini("timeout"))
+    given_s = config.getoption("timeout")
+    usual_s = float(config.getini("timeout") if given_s is None else given_s)
     for item in items:
         marker = item.get_closest_marker("timeout")
         bound_s = float(marker.args[0]) if marker else usual_s
