@@ -116,6 +116,7 @@ class ObjectStoreSettings(_Model):
 class KafkaSettings(_Model):
     """What clients may do. request_bytes_max: larger requests close their connection."""
 
+    retention_check_s: float = Field(default=30.0, gt=0)
     auto_create_topics: bool = True
     default_partitions: int = Field(default=1, ge=1, le=256)
     request_bytes_max: int = Field(default=32 << 20, ge=1 << 10, le=100 << 20)

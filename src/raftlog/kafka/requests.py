@@ -133,7 +133,10 @@ async def _offset_at(partition: Partition, asked: int) -> tuple[int, int]:
     if asked == EARLIEST:
         return partition.start, -1
     near = partition.around(asked)
-    return (-1, -1) if near is None else await asyncio.to_thread(first_at, near, asked)
+    try:
+        return (-1, -1) if near is None else await asyncio.to_thread(first_at, near, asked)
+    except FileNotFoundError:  # deleted meanwhile
+        return partition.start, -1
 
 
 # --- topics and producers -----------------------------------------------------------------------------------
@@ -144,7 +147,7 @@ async def create_topics(broker: KafkaBroker, request: Any, types: ModuleType) ->
     results = []
     for topic in request.topics:
         reason = "NOT_CONTROLLER"
-        message = topic_settings.refusal(broker, topic.configs)
+        settings, message = topic_settings.requested(broker, topic.configs)
         if message:
             reason = "INVALID_CONFIG"
         elif broker.leads:
@@ -154,7 +157,7 @@ async def create_topics(broker: KafkaBroker, request: Any, types: ModuleType) ->
             if not broker.machine.has_room_for(wanted):
                 reason = "INVALID_PARTITIONS"
             if not reason and not getattr(request, "validate_only", False):
-                outcome = await broker.propose(commands.create_topic(name, wanted), 10.0)
+                outcome = await broker.propose(commands.create_topic(name, wanted, settings), 10.0)
                 reason = outcome.error
         results.append(
             make(
@@ -185,6 +188,45 @@ async def create_partitions(broker: KafkaBroker, request: Any, types: ModuleType
         )
         results.append(result)
     return make(types.CreatePartitionsResponse, throttle_time=NO_THROTTLE, results=tuple(results))
+
+
+async def _delete(broker: KafkaBroker, command: bytes) -> Outcome:
+    return (
+        Outcome("UNSUPPORTED_VERSION")
+        if broker.node.peers.outdated()
+        else await broker.propose(command, 10.0)
+    )
+
+
+async def delete_topics(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
+    """Delete topics; only the leader does."""
+    results = []
+    for name in request.topic_names:
+        command = commands.delete_topic(name.encode())
+        reason = (await _delete(broker, command)).error if broker.leads else "NOT_CONTROLLER"
+        results.append(make(types.DeletableTopicResult, name=name, error_code=code(reason)))
+    return make(types.DeleteTopicsResponse, throttle_time=NO_THROTTLE, responses=tuple(results))
+
+
+async def delete_records(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
+    """Delete the records of partitions before an offset."""
+    topics = []
+    for topic in request.topics:
+        results = []
+        for asked in topic.partitions:
+            number = asked.partition_index
+            error, start = await _delete(
+                broker, commands.delete_records(topic.name.encode(), number, asked.offset)
+            )
+            result = make(
+                types.DeleteRecordsPartitionResult,
+                partition_index=number,
+                low_watermark=-1 if error else start,
+                error_code=code(error),
+            )
+            results.append(result)
+        topics.append(make(types.DeleteRecordsTopicResult, name=topic.name, partitions=tuple(results)))
+    return make(types.DeleteRecordsResponse, throttle_time=NO_THROTTLE, topics=tuple(topics))
 
 
 async def init_producer_id(_broker: KafkaBroker, request: Any, types: ModuleType) -> Any:

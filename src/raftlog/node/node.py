@@ -33,7 +33,7 @@ from raftlog.snapshot.bucket import Bucket, Uploader
 from raftlog.snapshot.files import Snapshot, SnapshotFolder
 from raftlog.snapshot.snapshotter import Snapshotter
 from raftlog.snapshot.transfer import SnapshotFetcher, SnapshotServer
-from raftlog.store.commands import Outcome
+from raftlog.store.commands import Outcome, expire_records
 from raftlog.store.open_files import file_budget
 from raftlog.store.state_machine import StateMachine
 from raftlog.wal.wal import Wal
@@ -66,7 +66,7 @@ class Node:
         self._folder: DataFolder
         self._ticker: asyncio.TimerHandle | None = None
         self._tick_s = config.tick("tick_ms") / 1000
-        self._next_tick = 0.0
+        self._next_tick = self._next_expiry = 0.0
         self._snapshot_since: dict[int, float] = {}
 
     # --- starting -----------------------------------------------------------------------------------------
@@ -101,6 +101,7 @@ class Node:
             "store": str(store),
             "format": FORMAT,
             "names_stores": True,
+            "deletes": True,
         }
         self.peers = Peers(identity)
         self.ready_loop = ReadyLoop(
@@ -216,8 +217,17 @@ class Node:
             except RaftlogError as error:
                 self._fail(error)
             self.snapshotter.tick()
+            self._expire_records()
             self._watch_snapshots()
             self._know_peers()
+
+    def _expire_records(self) -> None:
+        """Now and then, have all members delete what is beyond its retention by the leader's clock."""
+        if self.leads() and time.monotonic() >= self._next_expiry:
+            self._next_expiry = time.monotonic() + self.config.kafka.retention_check_s
+            now_ms = int(time.time() * 1000)
+            if any(self.machine.expired(now_ms)):
+                self.ready_loop.propose(expire_records(now_ms), lambda _outcome: None)
 
     def _watch_snapshots(self) -> None:
         """Report a snapshot as lost that a follower has not answered for long, so that it is sent again."""
@@ -281,8 +291,8 @@ class Node:
     def _install(self, point: SnapshotPoint) -> None:
         """Become what a received snapshot says: its files, then the snapshot itself, then the log's new beginning."""
         snapshot = self.snapshot_fetcher.install(self.machine.folder)
-        self.machine.restore(snapshot.state)
         self.snapshots.save(snapshot)
+        self.machine.restore(snapshot.state)  # only now: it removes files that the snapshot before names
         self.wal.install(point)
         self.snapshotter.newest = point
         log.info("installed the snapshot at %d", point.index)

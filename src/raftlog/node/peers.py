@@ -295,6 +295,12 @@ class Peers:
             self.disowned(node)
         return ""
 
+    def outdated(self) -> list[int]:
+        """Return the connected peers whose version would ignore commands that delete, and so come to differ."""
+        return sorted(
+            {peer.hello["node"] for peer in self.inbound if peer.hello and not peer.hello.get("deletes")}
+        )
+
     def received(self, messages: list[Message]) -> None:
         """Pass messages on; a snapshot is first fetched."""
         plain: list[Message] = []

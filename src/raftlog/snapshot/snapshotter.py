@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
+import shutil
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from raftlog.config import SnapshotSettings
 from raftlog.core.types import ProgressState, SnapshotPoint
@@ -40,6 +43,8 @@ class Snapshotter:
         self._fail, self._saved = fail, saved
         self._since = time.monotonic() - settings.min_interval_secs
         self._task: asyncio.Task[None] | None = None
+        self._unnamed: list[Path] = []
+        """Garbage that the newest snapshot on the disk no longer names."""
 
     def tick(self) -> None:
         """Look whether one is due, and whether the log can let go of more. Called on every tick."""
@@ -47,11 +52,14 @@ class Snapshotter:
         behind = ready_loop.applied - self.newest.index
         if settings.enabled and behind > 0:
             since = time.monotonic() - self._since
-            large = ready_loop.wal.bytes_about >= settings.log_bytes_threshold
+            large = ready_loop.wal.bytes_about >= settings.log_bytes_threshold or bool(
+                ready_loop.machine.garbage
+            )
             many = (behind >= settings.log_threshold or large) and since >= settings.min_interval_secs
             if many or since >= settings.time_threshold_secs or ready_loop.core.snapshot_wanted:
                 self.take()
         self._compact()
+        self._collect_garbage()
 
     def take(self) -> asyncio.Task[None]:
         """Take a snapshot of what is applied now, unless one is being taken; return the task that does it."""
@@ -59,8 +67,12 @@ class Snapshotter:
             ready_loop = self._ready_loop
             ready_loop.core.snapshot_started()
             point = SnapshotPoint(ready_loop.applied, ready_loop.applied_term, ready_loop.core.membership)
-            snapshot = Snapshot(point, ready_loop.machine.state())
-            self._task = asyncio.get_running_loop().create_task(self._save(snapshot))
+            machine = ready_loop.machine
+            snapshot = Snapshot(point, machine.state())
+            garbage, machine.garbage = machine.garbage, []
+            self._task = asyncio.get_running_loop().create_task(
+                self._save(snapshot, machine.take_unsynced(), garbage)
+            )
         return self._task
 
     async def cover_applied(self) -> None:
@@ -70,26 +82,40 @@ class Snapshotter:
         if self.newest.index < applied:
             await self.take()
 
-    async def _save(self, snapshot: Snapshot) -> None:
+    async def _save(self, snapshot: Snapshot, unsynced: list[Path], garbage: list[Path]) -> None:
         start = time.perf_counter()
         loop = asyncio.get_running_loop()
         try:
-            await loop.run_in_executor(None, self._ready_loop.machine.sync)
+            await loop.run_in_executor(None, _sync, unsynced)
             await loop.run_in_executor(None, self._folder.save, snapshot)
         except RaftlogError as error:
             self._fail(error)
             return
         except OSError as error:
-            self._fail(RaftlogError(f"cannot take a snapshot: {error}"))
+            if snapshot.point.index >= self.newest.index:  # else one from the leader has replaced its files
+                self._fail(RaftlogError(f"cannot take a snapshot: {error}"))
             return
         if snapshot.point.index > self.newest.index:
             self.newest = snapshot.point
             self._ready_loop.wal.point = snapshot.point
         self._since = time.monotonic()
+        self._unnamed += garbage
         self.taken += 1
         self.seconds.observe(time.perf_counter() - start)
         log.info("snapshot at %d taken in %.3f s", snapshot.point.index, time.perf_counter() - start)
         self._saved(snapshot)
+
+    def _collect_garbage(self) -> None:
+        """Remove the files of deleted records, unless a follower is pulling an earlier snapshot that names them."""
+        core = self._ready_loop.core
+        if not self._unnamed:
+            return
+        if core.leads and any(
+            progress.state == ProgressState.SNAPSHOT for progress in core.progress().values()
+        ):
+            return
+        paths, self._unnamed = self._unnamed, []
+        asyncio.get_running_loop().run_in_executor(None, _remove, paths)
 
     def _compact(self) -> None:
         """Drop what the newest snapshot covers, save what followers that are heard from still need."""
@@ -118,3 +144,20 @@ class Snapshotter:
         """Wait for the one that is being taken."""
         if self._task is not None:
             await asyncio.wait([self._task], timeout=10)
+
+
+def _sync(paths: list[Path]) -> None:
+    for path in paths:
+        with path.open("rb") as file:
+            os.fdatasync(file)
+
+
+def _remove(paths: list[Path]) -> None:
+    for path in paths:
+        try:
+            if path.is_dir():
+                shutil.rmtree(path)
+            else:
+                path.unlink(missing_ok=True)
+        except OSError as error:
+            log.warning("cannot remove deleted records; the next start tries again: %s", error)

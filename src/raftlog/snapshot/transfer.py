@@ -23,7 +23,7 @@ from raftlog.node.peers import InboundPeer, Peers
 from raftlog.peer_protocol import FrameKind, FrameReader, frame
 from raftlog.snapshot.files import Snapshot, SnapshotFolder, decode, pack, unpack
 from raftlog.store.partition import Piece
-from raftlog.store.state_machine import StateMachine
+from raftlog.store.state_machine import StateMachine, valid_topic
 
 log = logging.getLogger("raftlog")
 
@@ -61,10 +61,10 @@ class SnapshotServer:
     def _path(self, asked: dict[str, Any]) -> Path | None:
         if asked["what"] == "snapshot":
             return None
-        partition = self._machine.partition(str(asked["topic"]).encode(), int(asked["partition"]))
-        if partition is None:
-            raise ValueError("no such partition")
-        return partition.folder / f"{int(asked['base']):020d}.log"
+        folder = str(asked["topic"])  # as the snapshot names it: the topic may have been deleted since
+        if not valid_topic(folder.replace("~", "-").encode()):
+            raise ValueError("no such topic")
+        return self._machine.folder / folder / str(int(asked["partition"])) / f"{int(asked['base']):020d}.log"
 
     async def _answer(self, inbound: InboundPeer, path: Path | None, offset: int, length: int) -> None:
         async with self._slots:
@@ -152,10 +152,17 @@ class SnapshotFetcher:
             for old in self._folder.iterdir():
                 old.unlink()
             tails: list[FileTail] = []
+            local = {
+                (partition.folder.parent.name, number, piece.base): piece
+                for _, number, partition in self._machine.each()
+                for piece in partition.pieces()
+            }
             for topic, partitions in snapshot.state["topics"].items():
                 for number, stored in enumerate(partitions):
                     for raw in stored["pieces"]:
-                        tail = await self._pull_tail(puller, topic, number, Piece(*raw))
+                        piece = Piece(*raw)
+                        have = local.get((topic, number, piece.base), Piece(piece.base, 0, 0))
+                        tail = await self._pull_tail(puller, topic, number, piece, have)
                         if tail is not None:
                             tails.append(tail)
             return snapshot, tails
@@ -163,11 +170,8 @@ class SnapshotFetcher:
             puller.close()
 
     async def _pull_tail(
-        self, puller: SnapshotConnection, topic: str, number: int, piece: Piece
+        self, puller: SnapshotConnection, topic: str, number: int, piece: Piece, have: Piece
     ) -> FileTail | None:
-        partition = self._machine.partition(topic.encode(), number)
-        local = {piece.base: piece for piece in partition.pieces()} if partition is not None else {}
-        have = local.get(piece.base, Piece(piece.base, 0, 0))
         if have.length >= piece.length:
             return None  # committed here already; restore() verifies it
         path = self._folder / f"{len(list(self._folder.iterdir())):08d}.tail"

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import struct
+from collections.abc import Mapping
 from enum import IntEnum
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 NAME_MAX: Final = 249
 """Longest topic name, as in Kafka."""
@@ -20,6 +22,10 @@ class CommandCode(IntEnum):
     KV_CAS = 4
     GROUP = 5
     GROW_TOPIC = 6
+    DELETE_TOPIC = 7
+    CONFIGURE_TOPIC = 8
+    DELETE_RECORDS = 9
+    EXPIRE_RECORDS = 10
 
 
 class Outcome(NamedTuple):
@@ -46,20 +52,49 @@ def read_append(data: bytes) -> tuple[bytes, int, memoryview]:
     return data[_APPEND.size : at], partition, memoryview(data)[at:]
 
 
-def create_topic(topic: bytes, partitions: int) -> bytes:
-    """Make a topic; nothing happens when it is there."""
-    return _TOPIC.pack(CommandCode.CREATE_TOPIC, len(topic), partitions) + topic
+def _about_topic(code: CommandCode, topic: bytes, number: int = 0, argument: object = None) -> bytes:
+    return (
+        _TOPIC.pack(code, len(topic), number)
+        + topic
+        + (b"" if argument is None else json.dumps(argument).encode())
+    )
+
+
+def create_topic(topic: bytes, partitions: int, settings: Mapping[str, int | None] | None = None) -> bytes:
+    """Make a topic; nothing happens when it is there. settings: see store/topic.py."""
+    return _about_topic(CommandCode.CREATE_TOPIC, topic, partitions, settings or None)
 
 
 def grow_topic(topic: bytes, partitions: int) -> bytes:
     """Give a topic more partitions, so many in all."""
-    return _TOPIC.pack(CommandCode.GROW_TOPIC, len(topic), partitions) + topic
+    return _about_topic(CommandCode.GROW_TOPIC, topic, partitions)
 
 
-def read_topic(data: bytes) -> tuple[bytes, int]:
-    """Return topic and number of partitions."""
-    _, length, partitions = _TOPIC.unpack_from(data)
-    return data[_TOPIC.size : _TOPIC.size + length], partitions
+def delete_topic(topic: bytes) -> bytes:
+    """Delete a topic, with the offsets that groups have committed for it."""
+    return _about_topic(CommandCode.DELETE_TOPIC, topic)
+
+
+def configure_topic(topic: bytes, changes: Mapping[str, int | None]) -> bytes:
+    """Change settings of a topic; None goes back to the default."""
+    return _about_topic(CommandCode.CONFIGURE_TOPIC, topic, 0, changes)
+
+
+def delete_records(topic: bytes, partition: int, offset: int) -> bytes:
+    """Delete the records before an offset, all for -1. The outcome is the first offset that is kept."""
+    return _about_topic(CommandCode.DELETE_RECORDS, topic, partition, offset)
+
+
+def expire_records(now_ms: int) -> bytes:
+    """Delete from all topics what their retention no longer covers at this time of the leader's clock."""
+    return _about_topic(CommandCode.EXPIRE_RECORDS, b"", 0, now_ms)
+
+
+def read_topic(data: bytes) -> tuple[bytes, int, Any]:
+    """Return topic, number and further argument of one of the six commands above. Raises ValueError."""
+    _, length, number = _TOPIC.unpack_from(data)
+    end = _TOPIC.size + length
+    return data[_TOPIC.size : end], number, json.loads(data[end:] or b"null")
 
 
 def kv_set(key: bytes, value: bytes) -> bytes:

@@ -1,7 +1,8 @@
 """One partition's messages on disk: files that only ever grow, because only committed batches reach them.
 
 That is what makes snapshots cheap: (file, length, checksum) names a state for good. Files are not synced
-here, since the log can rebuild them; a snapshot syncs them before the log lets go of its entries.
+here, since the log can rebuild them; a snapshot syncs them before the log lets go of its entries. Old records are
+deleted by moving the partition's start; a file that lies wholly before it is handed back, to be removed later.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from raftlog.wal.wal import storage_error
 FILE_BYTES: Final = 32 << 20
 """A file takes no batch once it is this long. The same on every node, so that files are the same too."""
 _INDEX_BYTES: Final = 8 << 10
+"""Also the same on every node: retention by time cuts at entries of the index."""
 _READ_BYTES: Final = 64 << 10
 _BUFFER_BYTES: Final = 256 << 10
 """Taken batches are written once there are so many bytes of them, when one is read, and on every tick."""
@@ -47,15 +49,27 @@ class _File:
     offsets: array[int] = field(default_factory=lambda: array("Q"))
     places: array[int] = field(default_factory=lambda: array("Q"))
     newest_before: array[int] = field(default_factory=lambda: array("q"))
-    """The latest timestamp of all that the partition has before that place: it never falls, so it can be searched."""
+    """The latest timestamp of all that the file has before that place: it never falls, so it can be searched."""
     indexed_to: int = -_INDEX_BYTES
+    newest: int = -1
+    is_dated: bool = True
+    """Whether every batch has a timestamp."""
 
     def index(self, offset: int, place: int, newest: int) -> None:
+        """Note a batch. newest: its latest timestamp."""
         if place - self.indexed_to >= _INDEX_BYTES:
             self.offsets.append(offset)
             self.places.append(place)
-            self.newest_before.append(newest)
+            self.newest_before.append(self.newest)
             self.indexed_to = place
+        if newest > self.newest:
+            self.newest = newest
+        elif newest < 0:
+            self.is_dated = False
+
+    def block_of(self, at_ms: int) -> int:
+        """Return the last entry of the index before which all records are older than at_ms."""
+        return max(0, bisect_left(self.newest_before, at_ms) - 1)
 
 
 class Partition:
@@ -71,23 +85,22 @@ class Partition:
         self._files: list[_File] = []
         self._buffer: list[bytes | memoryview] = []
         self._buffered = 0
-        self._newest = -1
-        """The latest timestamp so far, in ms."""
 
     # --- writing ------------------------------------------------------------------------------------------
 
-    def append(self, data: memoryview, last_delta: int, newest: int, epoch: int) -> int:
+    def append(
+        self, data: memoryview, last_delta: int, newest: int, epoch: int, file_bytes: int | None = None
+    ) -> int:
         """Take a batch; return the offset of its first record. It reaches the file on flush().
 
         last_delta, newest: from its header, the last offset delta and the latest timestamp. epoch: the leader's.
+        file_bytes: in place of FILE_BYTES.
         """
-        if not self._files or self._files[-1].length + self._buffered >= FILE_BYTES:
+        if not self._files or self._files[-1].length + self._buffered >= (file_bytes or FILE_BYTES):
             self.flush()
             self._open(self.end, create=True)
         file, base = self._files[-1], self.end
-        file.index(base, file.length + self._buffered, self._newest)
-        if newest > self._newest:
-            self._newest = newest
+        file.index(base, file.length + self._buffered, newest)
         self._buffer += record_batch.place(data, base, epoch)
         self._buffered += len(data)
         self.end = base + last_delta + 1
@@ -112,21 +125,50 @@ class Partition:
         file.crc = crc32(data, file.crc)
         file.dirty = True
 
-    def sync(self) -> None:
-        """Make everything that was flushed durable. May run in another thread; appends go on meanwhile."""
-        for file in list(self._files):
-            if file.dirty:
-                file.dirty = False
-                descriptor = os.open(file.path, os.O_RDONLY)  # the event loop may close the other
-                try:
-                    os.fdatasync(descriptor)
-                finally:
-                    os.close(descriptor)
+    def take_unsynced(self) -> list[Path]:
+        """Return the files that were written since the last call."""
+        dirty = [file for file in self._files if file.dirty]
+        for file in dirty:
+            file.dirty = False
+        return [file.path for file in dirty]
 
     def pieces(self) -> list[Piece]:
         """Return what there is now, for a snapshot."""
         self.flush()
         return [Piece(file.base, file.length, file.crc) for file in self._files]
+
+    # --- deleting -----------------------------------------------------------------------------------------
+
+    def trim(self, offset: int) -> list[Path]:
+        """Delete the records before offset, which is at most end; return the files that hold no others."""
+        self.flush()
+        self.start = max(self.start, offset)
+        count = bisect_right(self._files, self.start, key=lambda file: file.base) - (self.start < self.end)
+        dropped, self._files = self._files[:count], self._files[count:]
+        for file in dropped:
+            self._open_files.close(file.path)
+        return [file.path for file in dropped]
+
+    def start_by_time(self, oldest_ms: int) -> int:
+        """Return an offset before which all is older than oldest_ms, up to 8 KiB short of the first that is not.
+
+        A file with records that have no timestamp is kept.
+        """
+        for file in self._files:
+            if not file.is_dated:
+                return file.base
+            if file.newest >= oldest_ms:
+                return file.offsets[file.block_of(oldest_ms)]
+        return self.end
+
+    def start_by_size(self, kept_bytes: int) -> int:
+        """Return the start of the fewest last files that hold at least kept_bytes."""
+        size = self._buffered
+        for file in reversed(self._files):
+            size += file.length
+            if size >= kept_bytes:
+                return file.base
+        return self.start
 
     # --- reading ------------------------------------------------------------------------------------------
 
@@ -157,19 +199,20 @@ class Partition:
         return _whole(data, first, max(bytes_max, head.size))
 
     def around(self, asked_ms: int) -> Stretch | None:
-        """Return where the first record is that is not older than asked_ms; None when there is none. O(log n)."""
-        if asked_ms > self._newest:
-            return None
+        """Return where the first record is that is not older than asked_ms; None when there is none. O(files)."""
         self.flush()
-        at = max(0, bisect_left(self._files, asked_ms, key=lambda file: file.newest_before[0]) - 1)
-        file = self._files[at]
-        block = max(0, bisect_left(file.newest_before, asked_ms) - 1)
-        end = file.places[block + 1] if block + 1 < len(file.places) else file.length
-        return Stretch(file.path, file.places[block], end)
+        stretch = None
+        # What makes the first file look new enough may be deleted; then the record is in the second.
+        for file in reversed([file for file in self._files if file.newest >= asked_ms][:2]):
+            block = max(file.block_of(asked_ms), bisect_right(file.offsets, self.start) - 1)
+            is_there = file.offsets[file.block_of(asked_ms)] >= self.start and block + 1 < len(file.places)
+            end = file.places[block + 1] if is_there else file.length
+            stretch = Stretch(file.path, file.places[block], end, self.start, stretch)
+        return stretch
 
     # --- recovery -----------------------------------------------------------------------------------------
 
-    def restore(self, pieces: Sequence[Piece]) -> None:
+    def restore(self, pieces: Sequence[Piece], start: int) -> None:
         """Go back to the state that pieces name: verify it, cut what is behind it, remove other files.
 
         Raises CorruptError when a file does not match the snapshot. O(bytes).
@@ -180,9 +223,7 @@ class Partition:
         for path in self.folder.glob("*.log"):
             if int(path.stem) not in wanted:
                 path.unlink()
-        self.start = min(wanted, default=0)
-        self.end = self.start
-        self._newest = -1
+        self.start = self.end = start
         for piece in pieces:
             self._restore_file(piece)
 
@@ -214,8 +255,7 @@ class Partition:
             head = record_batch.parse(data, at)
             if len(data) - at < head.size:
                 break
-            file.index(head.base_offset, place + at, self._newest)
-            self._newest = max(self._newest, head.max_timestamp)
+            file.index(head.base_offset, place + at, head.max_timestamp)
             self.end = head.base_offset + head.last_delta + 1
             at += head.size
         return data[at:]

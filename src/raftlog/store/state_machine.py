@@ -12,7 +12,6 @@ import json
 import shutil
 import struct
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
@@ -26,22 +25,15 @@ from raftlog.store.open_files import OpenFiles
 from raftlog.store.partition import Partition, Piece
 from raftlog.store.producers import Producers
 from raftlog.store.record_batch import parse, what_appending_needs
+from raftlog.store.topic import SEGMENT_BYTES, Topic
 
 TOPICS_MAX: Final = 1_000
 PARTITIONS_MAX: Final = 256
 ALL_PARTITIONS_MAX: Final = 10_000
 """Of all topics. New ones are refused before they are proposed, so that members of different versions agree."""
+_FOLDER_CHARS: Final = 200
 REGISTERS_MAX: Final = 10_000
 VALUE_MAX: Final = 64 << 10
-
-
-@dataclass(slots=True)
-class Topic:
-    """A topic. partitions: by their number."""
-
-    name: bytes
-    partitions: list[Partition] = field(default_factory=list)
-    producers: list[Producers] = field(default_factory=list)
 
 
 class StateMachine:
@@ -55,7 +47,11 @@ class StateMachine:
         self.consumers = ConsumerGroups()
         self.addresses: dict[int, dict[str, Any]] = {}
         """Where nodes that were added later are found, by id; what add-node was given."""
+        self.garbage: list[Path] = []
+        """Files and folders of deleted records. They stay until a snapshot is saved that does not name them."""
         self._touched: set[Partition] = set()
+        self._serial = 0
+        """0 until a topic is deleted; from then on it numbers the folders of new topics, so that none is used twice."""
 
     # --- applying -----------------------------------------------------------------------------------------
 
@@ -68,17 +64,13 @@ class StateMachine:
         try:
             if code == CommandCode.APPEND:
                 return self._append(data, entry.term)
-            if code == CommandCode.CREATE_TOPIC:
-                return self._create_topic(*commands.read_topic(data))
-            if code == CommandCode.GROW_TOPIC:
-                return self._grow_topic(*commands.read_topic(data))
             if code in (CommandCode.KV_SET, CommandCode.KV_CAS):
                 return self._write(code, *commands.read_kv(data))
             if code == CommandCode.GROUP:
                 return self.consumers.apply(data)
+            return self._administer(CommandCode(code), *commands.read_topic(data))
         except (ProtocolError, ValueError, LookupError, TypeError, AttributeError, struct.error):
             return Outcome("INVALID_REQUEST")
-        return Outcome("INVALID_REQUEST")
 
     def _append(self, data: bytes, term: int) -> Outcome:
         name, number, batch = commands.read_append(data)
@@ -88,13 +80,13 @@ class StateMachine:
         last_delta, newest, producer = what_appending_needs(batch)
         partition = topic.partitions[number]
         if producer < 0:
-            offset = partition.append(batch, last_delta, newest, term)
+            offset = partition.append(batch, last_delta, newest, term, topic.settings.get(SEGMENT_BYTES))
         else:
             head = parse(batch)
             seen = topic.producers[number].check(head)
             if seen is not None:
                 return seen
-            offset = partition.append(batch, last_delta, newest, term)
+            offset = partition.append(batch, last_delta, newest, term, topic.settings.get(SEGMENT_BYTES))
             topic.producers[number].note(head, offset)
         self._touched.add(partition)
         return Outcome("", offset)
@@ -105,24 +97,63 @@ class StateMachine:
             partition.flush()
         self._touched.clear()
 
-    def _create_topic(self, name: bytes, partitions: int) -> Outcome:
+    def _administer(self, code: CommandCode, name: bytes, number: int, argument: Any) -> Outcome:
+        topic = self.topics.get(name)
+        if code == CommandCode.CREATE_TOPIC:
+            return self._create_topic(name, number, argument or {})
+        if code == CommandCode.EXPIRE_RECORDS:
+            for partition, offset in self.expired(int(argument)):
+                self.garbage += partition.trim(offset)
+        elif topic is None:
+            return Outcome("UNKNOWN_TOPIC_OR_PARTITION")
+        elif code == CommandCode.GROW_TOPIC:
+            return self._grow_topic(topic, number)
+        elif code == CommandCode.DELETE_RECORDS:
+            return self._delete_records(self.partition(name, number), int(argument))
+        elif code == CommandCode.CONFIGURE_TOPIC:
+            topic.configure(argument)
+        elif code == CommandCode.DELETE_TOPIC:
+            for partition in self.topics.pop(name).partitions:
+                partition.close()
+            self.consumers.topic_deleted(name.decode("ascii"))
+            self.garbage.append(topic.folder)
+            self._serial += 1
+        return Outcome()
+
+    def _delete_records(self, partition: Partition | None, offset: int) -> Outcome:
+        if partition is None:
+            return Outcome("UNKNOWN_TOPIC_OR_PARTITION")
+        if not -1 <= offset <= partition.end:
+            return Outcome("OFFSET_OUT_OF_RANGE")
+        self.garbage += partition.trim(partition.end if offset == -1 else offset)
+        return Outcome("", partition.start)
+
+    def expired(self, now_ms: int) -> Iterator[tuple[Partition, int]]:
+        """Yield each partition that holds records beyond its retention, with the first offset to keep."""
+        for topic in self.topics.values():
+            yield from topic.expired(now_ms)
+
+    def _create_topic(self, name: bytes, partitions: int, settings: dict[str, int | None]) -> Outcome:
         if name in self.topics:
             return Outcome("TOPIC_ALREADY_EXISTS")
         if not valid_topic(name):
             return Outcome("INVALID_TOPIC_EXCEPTION")
         if not 1 <= partitions <= PARTITIONS_MAX or len(self.topics) >= TOPICS_MAX:
             return Outcome("INVALID_PARTITIONS")
-        self.topics[name] = self._topic(name, partitions)
+        folder = name.decode("ascii")
+        if self._serial:
+            self._serial += 1
+            folder = f"{folder[:_FOLDER_CHARS]}~{self._serial}"
+        topic = self._topic(name, self.folder / folder, partitions)
+        topic.configure(settings)
+        self.topics[name] = topic
         return Outcome("", 1)
 
-    def _grow_topic(self, name: bytes, partitions: int) -> Outcome:
-        topic = self.topics.get(name)
-        if topic is None:
-            return Outcome("UNKNOWN_TOPIC_OR_PARTITION")
+    def _grow_topic(self, topic: Topic, partitions: int) -> Outcome:
         if not len(topic.partitions) < partitions <= PARTITIONS_MAX:
             return Outcome("INVALID_PARTITIONS")
         for number in range(len(topic.partitions), partitions):
-            folder = self.folder / name.decode("ascii") / str(number)
+            folder = topic.folder / str(number)
             shutil.rmtree(folder, ignore_errors=True)  # of before a restart: the log tells it again
             topic.partitions.append(Partition(folder, self._open_files))
             topic.producers.append(Producers())
@@ -133,10 +164,10 @@ class StateMachine:
         there = sum(len(topic.partitions) for topic in self.topics.values())
         return there + partitions <= ALL_PARTITIONS_MAX
 
-    def _topic(self, name: bytes, partitions: int) -> Topic:
-        folder = self.folder / name.decode("ascii")
+    def _topic(self, name: bytes, folder: Path, partitions: int) -> Topic:
         return Topic(
             name,
+            folder,
             [Partition(folder / str(number), self._open_files) for number in range(partitions)],
             [Producers() for _ in range(partitions)],
         )
@@ -179,12 +210,17 @@ class StateMachine:
         """Return the whole state as JSON values; messages are named, not copied. O(files + registers)."""
         return {
             "topics": {
-                name.decode("ascii"): [
-                    {"pieces": partition.pieces(), "producers": producers.state()}
+                topic.folder.name: [
+                    {"start": partition.start, "pieces": partition.pieces(), "producers": producers.state()}
                     for partition, producers in zip(topic.partitions, topic.producers, strict=True)
                 ]
-                for name, topic in self.topics.items()
+                for topic in self.topics.values()
             },
+            "folders": {
+                topic.folder.name: [topic.name.decode("ascii"), dict(topic.settings)]
+                for topic in self.topics.values()
+            },
+            "serial": self._serial,
             "registers": {_text(key): _text(value) for key, value in self.registers.items()},
             "groups": self.consumers.state(),
             "addresses": {str(node): address for node, address in self.addresses.items()},
@@ -195,25 +231,28 @@ class StateMachine:
         for _, _, partition in self.each():
             partition.close()
         self._touched.clear()
-        self.topics = {}
-        for text, partitions in state["topics"].items():
+        self.topics, self.garbage, self._serial = {}, [], state.get("serial", 0)
+        for place, partitions in state["topics"].items():
+            text, settings = state.get("folders", {}).get(place, (place, {}))
             name = text.encode("ascii")
-            topic = self.topics[name] = self._topic(name, len(partitions))
+            topic = self.topics[name] = self._topic(name, self.folder / place, len(partitions))
+            topic.configure(settings)
             for number, stored in enumerate(partitions):
-                topic.partitions[number].restore([Piece(*piece) for piece in stored["pieces"]])
+                topic.partitions[number].restore(
+                    [Piece(*piece) for piece in stored["pieces"]], stored.get("start", 0)
+                )
                 topic.producers[number] = Producers(stored["producers"])
         if self.folder.is_dir():
             for folder in self.folder.iterdir():
-                if folder.name.encode() not in self.topics:
+                if folder.name not in state["topics"]:
                     shutil.rmtree(folder)
         self.registers = {_bytes(key): _bytes(value) for key, value in state["registers"].items()}
         self.consumers = ConsumerGroups(state.get("groups"))
         self.addresses = {int(node): address for node, address in state["addresses"].items()}
 
-    def sync(self) -> None:
-        """Make all partitions' files durable. May run in another thread."""
-        for _, _, partition in list(self.each()):
-            partition.sync()
+    def take_unsynced(self) -> list[Path]:
+        """Return the files that were written since the last call."""
+        return [path for _, _, partition in self.each() for path in partition.take_unsynced()]
 
     def close(self) -> None:
         """Close all files."""

@@ -1,6 +1,7 @@
 """Finding the first record of a time: a partition's index says near which batch, and this reads on from there.
 
-It may run in any thread, and reads one stretch of the index and one batch, however long the partition is.
+It may run in any thread, and reads one stretch of the index and one batch, however long the partition is. Only
+where deleted records were newer than those after them does it read on, to the end of that file at most.
 """
 
 from __future__ import annotations
@@ -24,11 +25,16 @@ _CODEC, _APPEND_TIME = 0x07, 0x08
 
 
 class Stretch(NamedTuple):
-    """A part of a partition's file that begins and ends with a batch."""
+    """A part of a partition's file that begins and ends with a batch.
+
+    kept_from: records before this offset are deleted. then: where to look if it has none.
+    """
 
     path: Path
     start: int
     end: int
+    kept_from: int = 0
+    then: Stretch | None = None
 
 
 def first_at(stretch: Stretch, asked_ms: int) -> tuple[int, int]:
@@ -40,14 +46,16 @@ def first_at(stretch: Stretch, asked_ms: int) -> tuple[int, int]:
         at = stretch.start
         while at < stretch.end:
             head = parse(os.pread(file.fileno(), HEAD_BYTES, at))
-            if head.max_timestamp >= asked_ms:
-                batch = os.pread(file.fileno(), head.size, at)
-                for delta, timestamp in _records(batch, head.records):
-                    if timestamp >= asked_ms:
+            if head.max_timestamp >= asked_ms and head.base_offset + head.last_delta >= stretch.kept_from:
+                readable = 0
+                for delta, timestamp in _records(os.pread(file.fileno(), head.size, at), head.records):
+                    if timestamp >= asked_ms and head.base_offset + delta >= stretch.kept_from:
                         return head.base_offset + delta, timestamp
-                return head.base_offset, head.max_timestamp
+                    readable += 1
+                if readable < head.records or head.base_offset >= stretch.kept_from:
+                    return max(head.base_offset, stretch.kept_from), head.max_timestamp
             at += head.size
-    return -1, -1
+    return (-1, -1) if stretch.then is None else first_at(stretch.then, asked_ms)
 
 
 def _records(batch: bytes, count: int) -> Iterator[tuple[int, int]]:

@@ -224,9 +224,10 @@ def clients(cluster: LocalCluster, kafkajs: str) -> Iterator[dict[str, Client]]:
 
 def test_topic_setting_that_is_not_served_is_refused_in_words(cluster: LocalCluster) -> None:
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
-    kept = {"retention.ms": "-1", "min.insync.replicas": "2"}
+    kept = {"retention.ms": "60000", "min.insync.replicas": "2"}
     for name, config, words in (
-        ("short", {"retention.ms": "1000"}, "cannot set retention.ms to 1000"),
+        ("short", {"retention.ms": "soon"}, "must be a whole number"),
+        ("compact", {"cleanup.policy": "compact"}, "cannot set cleanup.policy"),
         ("odd", {"colour": "red"}, "no topic setting colour"),
         ("alike", kept, ""),
     ):

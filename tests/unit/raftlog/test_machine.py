@@ -206,7 +206,6 @@ def test_more_partitions_than_files_may_be_open_stop_nobody(tmp_path: Path) -> N
         for number in range(200):
             assert machine.apply(entry(commands.append(b"t", number, records(b"x")))) == Outcome("", 0)
         machine.flush()
-        machine.sync()
         again = StateMachine(tmp_path, files_open_max=20)
         state = machine.state()
         machine.close()
