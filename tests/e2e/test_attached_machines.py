@@ -20,7 +20,7 @@ import skips
 from labs import lab_up
 from program import command, outlast
 from strangers import passed_of_suite, serve_ssh, shell, start_patroni, start_sshd, traces, write_json
-from waiting import for_s, until
+from waiting import for_s, until, until_async
 
 from outlast import api
 from outlast.clusters import lookup
@@ -34,6 +34,8 @@ from outlast.faults.host_state import bring_back
 from outlast.systems.base import Cluster
 from outlast.systems.patroni.settings import REST_PORT, REST_USER
 from outlast.systems.wait import wait_until_ready
+from outlast.web import intents
+from outlast.web.lab_watch import LabWatch
 
 pytestmark = [
     pytest.mark.lab,
@@ -240,6 +242,33 @@ def test_a_test_gets_the_cluster_through_any_command_and_with_its_hooks(
     words = [sys.executable, "-m", "pytest", "--tb=short", "-rs", f"--ha-attach={file}"]
     done = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert "1 passed, 1 skipped" in done.stdout, done.stdout + done.stderr
+
+
+def test_a_matrix_and_the_live_page_take_it_as_a_lab(staging: Staging) -> None:
+    staging.attach(allow=["load", "switchover"])
+    done = outlast(
+        "matrix",
+        "--lab=staging",
+        "--drills=switchover,postgres-kill",
+        "--set=workload.append.rate=50/s",
+        "--json",
+        timeout_s=200,
+    )
+    assert [cell["verdict"] for cell in done.json["cells"]] == ["pass", "skipped"], done
+
+    async def watch() -> None:
+        watcher = LabWatch("staging", lambda *_: None)
+        task = asyncio.create_task(watcher.run())
+        primary = (await staging.ours.view()).primary
+        await until_async(lambda: watcher.scene.primary == primary, "the page to show the primary")
+        task.cancel()
+        assert str(primary) in (await intents.switchover_intent("staging", None)).says[0]
+        with pytest.raises(UnavailableError, match="faults=process_kill"):
+            await intents.injection_intent("staging", "process_kill", "primary", {})
+        with pytest.raises(UnavailableError, match="not offered"):
+            await intents.failover_intent("staging", None)
+
+    asyncio.run(watch())
 
 
 @pytest.mark.parametrize(("suite", "ran"), [("failover", 4), ("partition", 2)])

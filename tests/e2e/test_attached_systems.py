@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import secrets
@@ -10,16 +11,24 @@ import tarfile
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any
 
 import pytest
 import skips
 from daemon import need_daemon
-from program import command, outlast
-from strangers import SSH_PORT, passed_of_suite, serve_ssh, shell, write_json
-from waiting import until, until_async
+from program import outlast
+from strangers import (
+    AS_POSTGRES,
+    BIN,
+    NODES,
+    SSH_PORT,
+    outlast_on,
+    passed_of_suite,
+    serve_ssh,
+    shell,
+    write_json,
+)
+from waiting import for_s, until, until_async
 
-from outlast import pace
 from outlast.clusters import lifecycle, lookup
 from outlast.config import load_cluster
 from outlast.faults.sql_fault import rows
@@ -31,23 +40,10 @@ from outlast.systems.pg_auto_failover import settings
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
-BIN = "/usr/lib/postgresql/15/bin"
-AS_POSTGRES = ["unshare", "--user", "--map-user=postgres", "--map-group=postgres", "--"]
-NODES = {"db1": "10.77.0.11", "db2": "10.77.0.12", "db3": "10.77.0.13"}
 ETCD = "10.77.0.5"
 DEBIANS_PATRONI = skips.unless(
     None if Path("/usr/bin/patroni").exists() and not os.geteuid() else "Debian's patroni, and root"
 )
-
-
-async def outlast_on(laptop: Host, *words: str) -> Any:
-    env = {"PGPASSFILE": str(laptop.folder / "pgpass"), pace.VARIABLE: str(pace.factor())}
-    done = await laptop.run(
-        Program("outlast", command(*words, "--json"), "log/outlast.log", env), timeout_s=200
-    )
-    told = json.loads(done.stdout)
-    print(words, [check["summary"] for check in told.get("checks", ())] or told)
-    return told
 
 
 async def laptop_beside(cluster: Cluster) -> Host:
@@ -110,6 +106,39 @@ async def test_a_load_goes_through_a_pooler_only_when_that_leads_into_our_schema
         await rows(up.cluster, primary.name, pooled, [spec.user])
         assert (await outlast_on(laptop, *load))["verdict"] == "pass"
         assert await rows(up.cluster, primary.name, "SELECT to_regrole('outlast_load')") == [(None,)]
+
+
+@skips.needs("sshd", "ssh")
+async def test_clients_connect_from_other_machines_and_a_lost_way_there_is_not_blamed_on_the_cluster() -> (
+    None
+):
+    spec = load_cluster("streaming")
+    async with lifecycle.temporary(spec, "theirs", print, keep=False) as up:
+        lab, laptop, primary = up.cluster.lab, await laptop_beside(up.cluster), spec.nodes[0]
+        app = await lab.add_host("app", next(one for one in spec.spare_addresses() if one != laptop.address))
+        await serve_ssh(lab, ["app"], laptop.folder)
+        found = await outlast_on(laptop, "attach", f"host={primary.address} user=postgres")
+        with (laptop.folder / found["file"]).open("a") as file:
+            file.write(
+                f"clients: ['ssh://root@{app.address}:{SSH_PORT}', local]\nssh_options: [-F, ssh_config]\n"
+            )
+        await outlast_on(laptop, "attach", found["file"], "--allow=load")
+
+        async def from_both() -> bool:
+            query = "SELECT DISTINCT host(client_addr) FROM pg_stat_activity WHERE query ILIKE 'INSERT%%'"
+            return set(await rows(up.cluster, primary.name, query)) == {(app.address,), (laptop.address,)}
+
+        for duration, is_cut in (("5s", False), ("60s", True)):
+            load = asyncio.create_task(
+                outlast_on(laptop, "load", "append", "--duration", duration, "--rate=50/s")
+            )
+            await until_async(from_both, "writes from both machines", 60)
+            if is_cut:
+                await until_async(for_s(1), "the load to be under way")
+                await app.plug(False)
+                assert (await load)["error"]["kind"] == "aborted"
+            else:
+                assert (await load)["verdict"] == "pass"
 
 
 def patroni_yml(name: str, folder: Path, password: str, *, sync: bool) -> str:

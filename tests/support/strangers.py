@@ -10,11 +10,15 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from program import outlast
+from program import command, outlast
 from waiting import until_async
 
+from outlast import pace
 from outlast.hosts.base import Host, Lab, Program
 
+BIN = "/usr/lib/postgresql/15/bin"
+AS_POSTGRES = ["unshare", "--user", "--map-user=postgres", "--map-group=postgres", "--"]
+NODES = {"db1": "10.77.0.11", "db2": "10.77.0.12", "db3": "10.77.0.13"}
 SSH_PORT = 2222  # not the usual one: the agent has to find out which port to leave open
 
 _START_PATRONI = """
@@ -81,6 +85,16 @@ async def shell(host: Host, script: str) -> str:
     """Return what a script prints on a host."""
     done = await host.run(Program("sh", ["sh", "-c", script], "log/test.log"), timeout_s=20)
     return done.stdout + done.stderr
+
+
+async def outlast_on(laptop: Host, *words: str) -> Any:
+    env = {"PGPASSFILE": str(laptop.folder / "pgpass"), pace.VARIABLE: str(pace.factor())}
+    done = await laptop.run(
+        Program("outlast", command(*words, "--json"), "log/outlast.log", env), timeout_s=200
+    )
+    told = json.loads(done.stdout)
+    print(words, [check["summary"] for check in told.get("checks", ())] or told)
+    return told
 
 
 def traces(lab: Lab, nodes: Sequence[str]) -> str:

@@ -24,9 +24,11 @@ import shlex
 import statistics
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from typing import Final
 
 from outlast.checkers.base import Verdict, worst
 from outlast.clock import now_ns, seconds_between, timestamp
+from outlast.clusters import lookup
 from outlast.config import ClusterSpec, DrillSpec, load_cluster, load_drill
 from outlast.errors import ClusterError, HostError, UnavailableError
 from outlast.extras import MissingExtraError
@@ -37,6 +39,9 @@ from outlast.report.suite_report import SKIPPED
 from outlast.run.drill import run_drill
 from outlast.run.prepare import PlannedDrill, check_workloads, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
+
+LAB: Final = "lab:"
+"""Before the name of a lab that is up or attached, which is taken as it is in place of a system."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +78,7 @@ async def run_matrix(
         _cell(request, source, profile, name)
         for name in plan.drills
         for source in plan.systems
-        for profile in plan.profiles
+        for profile in (plan.profiles[:1] if source.startswith(LAB) else plan.profiles)
     ]
     folder = request.new_folder("matrix")
     done: list[CellReport] = []
@@ -90,8 +95,8 @@ async def run_matrix(
             verdict=(worst(ran) if ran else Verdict.INVALID).value,
             complete=len(done) == len(cells),
             systems=tuple(plan.systems),
-            profiles=tuple(plan.profiles),
-            names=tuple(cell.drill.name for cell in cells[:: len(plan.systems) * len(plan.profiles)]),
+            profiles=tuple(dict.fromkeys(cell.spec.profile for cell in cells)),
+            names=tuple(dict.fromkeys(cell.drill.name for cell in cells)),
             runs=plan.runs,
             seed=request.seed,
             replay=request.replay,
@@ -137,8 +142,10 @@ def summarise(runs: Sequence[RunReport]) -> CellFigures:
 
 def _cell(request: RunRequest, source: str, profile: str, name: str) -> _Cell:
     drill = load_drill(name, request.drill_overrides)
-    overrides = [*request.cluster_overrides, f"profile={profile}"]
-    spec = load_cluster(source, overrides, needs=drill.cluster)
+    if source.startswith(LAB):
+        spec = lookup.attach(source.removeprefix(LAB), "load").spec
+    else:
+        spec = load_cluster(source, [*request.cluster_overrides, f"profile={profile}"], needs=drill.cluster)
     return _Cell(source, name, plan_drill(drill, spec), spec)
 
 
@@ -172,10 +179,19 @@ async def _run_cell(
 
 async def _once(cell: _Cell, request: RunRequest, place: str) -> RunReport:
     check_workloads(cell.drill, cell.spec)
-    replay = ["outlast", "drill", cell.name, "--system", cell.source, "--profile", cell.spec.profile]
-    replay += [word for text in request.overrides for word in ("--set", text)]
+    lab = cell.source.removeprefix(LAB) if cell.source.startswith(LAB) else None
+    where = ("--lab", lab) if lab else ("--system", cell.source, "--profile", cell.spec.profile)
+    overrides = request.drill_overrides if lab else request.overrides
+    replay = [
+        "outlast",
+        "drill",
+        cell.name,
+        *where,
+        *(word for text in overrides for word in ("--set", text)),
+    ]
     own = replace(
         request,
+        lab=lab,
         replay=shlex.join([*replay, "--seed", str(request.seed)]),
         say=lambda text: request.say(f"{place}: {text}"),
     )

@@ -8,7 +8,7 @@ from typing import Final
 
 import click
 
-from outlast.campaigns.matrix import MatrixPlan, run_matrix
+from outlast.campaigns.matrix import LAB, MatrixPlan, run_matrix
 from outlast.cli.console import OUT, Reporter
 from outlast.cli.options import RunOptions, collect, json_option, seed_option, set_option, set_words
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json
@@ -19,6 +19,7 @@ from outlast.report.matrix import print_matrix
 from outlast.report.matrix_report import CellReport
 
 PROFILES: Final = ("default", "fast")
+SYSTEMS: Final = "patroni,pg_auto_failover,repmgr,streaming,pgpool"
 RUNS_MAX: Final = 100
 
 
@@ -26,7 +27,7 @@ RUNS_MAX: Final = 100
 class MatrixOptions(RunOptions):
     """RunOptions, and those of a matrix alone; names are as they were written, with commas."""
 
-    systems: str = ""
+    systems: str | None = None
     drills: str = ""
     profiles: str = ""
     runs: int = 1
@@ -39,10 +40,9 @@ class MatrixOptions(RunOptions):
     click.option(
         "--systems",
         metavar="S,…",
-        default="patroni,pg_auto_failover,repmgr,streaming,pgpool",
-        show_default=True,
-        help="Presets or cluster files.",
+        help=f"Presets or cluster files. Without --lab: {SYSTEMS.replace(',', ', ')}.",
     ),
+    click.option("--lab", metavar="L", help="A lab that is up or attached, beside the systems."),
     click.option(
         "--drills",
         metavar="D,…",
@@ -65,7 +65,7 @@ class MatrixOptions(RunOptions):
 async def matrix(options: MatrixOptions) -> int:
     """Run the same drills on each system and profile, and compare the outages with each manager's timeouts.
 
-    Each run has a fresh lab. A cell that cannot be run here says why. The result is stored: ``outlast report``.
+    Each run of a system has a fresh lab. A cell that cannot run says why. The result is stored: ``outlast report``.
     """
     split_overrides(options.sets)  # a key that is none is refused first
     if options.html_file is not None:
@@ -76,11 +76,13 @@ async def matrix(options: MatrixOptions) -> int:
     for profile in profiles:
         if profile not in PROFILES:
             raise ConfigError(f"there is no profile {profile}", key="--profiles", hint=", ".join(PROFILES))
-    plan = MatrixPlan(
-        _names(options.systems, "--systems"), profiles, _names(options.drills, "--drills"), options.runs
+    asked = SYSTEMS if options.systems is None and options.lab is None else options.systems
+    systems = ([LAB + options.lab] if options.lab else []) + (
+        [] if asked is None else _names(asked, "--systems")
     )
+    plan = MatrixPlan(systems, profiles, _names(options.drills, "--drills"), options.runs)
     replay = [
-        *("outlast", "matrix", "--systems", options.systems, "--drills", options.drills),
+        *("outlast", "matrix", "--systems", ",".join(systems), "--drills", options.drills),
         *("--profiles", options.profiles, "--runs", str(options.runs)),
         *(*set_words(options.sets), "--seed", str(options.seed)),
     ]

@@ -11,7 +11,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Annotated, Final, Literal
 
-from pydantic import BeforeValidator, Field, PlainValidator
+from pydantic import BeforeValidator, Field, PlainValidator, model_validator
 from pydantic.dataclasses import dataclass
 
 from outlast.config.cluster import ATTACHED, ClusterSpec, NodeSpec, Sync
@@ -53,6 +53,9 @@ OFFERED_FAULTS: Final = (
     "process_pause",
 )
 """Faults that need no hook."""
+
+LOCAL: Final = "local"
+"""Among the machines of clients: the one that Outlast runs on."""
 
 UNKNOWN_OUTAGE_S: Final = 60.0
 """The longest outage that is allowed where nothing is known of a manager's time-outs."""
@@ -106,6 +109,12 @@ def _via(value: object) -> str | tuple[str, ...]:
             "must be ssh://USER@HOST:PORT without a password, docker://CONTAINER, or a list of words"
         )
     return value
+
+
+def _client_machine(value: object) -> str | tuple[str, ...]:
+    if not value:
+        raise ValueError(f"must be {LOCAL}, or a way into a machine as the via of a node")
+    return LOCAL if value == LOCAL else _via(value)
 
 
 def _member(value: object) -> str:
@@ -198,7 +207,8 @@ class AttachedSpec:
     longest outage that its manager's time-outs allow. allow: what may be done to it.
     dcs: its etcd members or its monitor, as the nodes reach them. start: starts a node's manager on its machine, or its
     server if there is none. sudo, python, ssh_options: for agents. hooks: by the name of the fault that each replaces.
-    command_timeout_s: of start and of hooks.
+    command_timeout_s: of start and of hooks. client_machines: from where clients connect, each LOCAL or a via; a list
+    under clients means the same.
     Raises pydantic.ValidationError.
     """
 
@@ -212,6 +222,7 @@ class AttachedSpec:
     user: Line = ""
     connection: Mapping[str, Line] = Field(default_factory=dict)
     clients: Line = ""
+    client_machines: tuple[Annotated[str | tuple[str, ...], BeforeValidator(_client_machine)], ...] = ()
     sync: Annotated[Sync, OffAndOn] = "off"
     outage_s: DurationS = UNKNOWN_OUTAGE_S
     allow: Annotated[tuple[str, ...], BeforeValidator(_grants)] = ()
@@ -224,6 +235,13 @@ class AttachedSpec:
     command_timeout_s: DurationS = 25.0
     limits: SafetyLimits = Field(default_factory=SafetyLimits)
     abort_when: AbortWhen = Field(default_factory=AbortWhen)
+
+    @model_validator(mode="before")
+    @classmethod
+    def _machines_under_clients(cls, data: object) -> object:
+        if isinstance(data, dict) and isinstance(data.get("clients"), list) and "client_machines" not in data:
+            return {**data, "clients": "", "client_machines": data["clients"]}
+        return data
 
     def __post_init__(self) -> None:
         if not self.nodes:

@@ -7,7 +7,7 @@ import errno
 import os
 import signal
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
@@ -250,6 +250,12 @@ class Load:
             name, dsn = f"{spec.name}-readers", route(cluster, self._route, Role.STANDBY).dsn
             readers = params["readers"]
             configs.append(replace(base, name=name, dsn=dsn, clients=readers, reads_only=True))
+        if isinstance(cluster, AttachedCluster):
+            configs = [
+                share
+                for config in configs
+                for share in _spread(config, await cluster.machines.client_dsns(config.dsn))
+            ]
         if spec.clients.pinned:
             share = max(1, spec.clients.follow)
             for node in cluster.spec.nodes:
@@ -310,6 +316,15 @@ class Load:
 async def _execute(connection: Connection, statements: Sequence[str]) -> None:
     for statement in statements:
         await connection.execute(statement.encode())
+
+
+def _spread(config: WorkerConfig, dsns: Sequence[str]) -> Iterator[WorkerConfig]:
+    """Divide a worker's clients, and its rate with them, among the machines that dsns leave from."""
+    for place, dsn in enumerate(dsns[: config.clients]):
+        clients = len(range(place, config.clients, len(dsns)))
+        rate = config.rate_per_s and config.rate_per_s * clients / config.clients
+        name = f"{config.name}-from-{place + 1}" if place else config.name
+        yield replace(config, name=name, dsn=dsn, clients=clients, rate_per_s=rate)
 
 
 def _usage(line: str) -> tuple[int, Usage]:

@@ -15,7 +15,7 @@ import psycopg
 from outlast.clusters.attached.cluster import AttachedCluster
 from outlast.clusters.attached.load_schema import SIZE_BYTES
 from outlast.config import DrillSpec
-from outlast.config.attached import LOAD_NAME, AbortWhen, AttachedSpec
+from outlast.config.attached import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
 from outlast.errors import AbortedError, UnavailableError
 from outlast.history.reading import live_counts
 from outlast.pace import scaled
@@ -44,6 +44,8 @@ def limited(drill: DrillSpec, attached: AttachedSpec) -> DrillSpec:
         workload = WORKLOADS[name]
         if isinstance(workload, NeedsSuperuser):
             raise UnavailableError(f"the workload {name} would create an extension outside {LOAD_NAME}")
+        if isinstance(workload, OwnProgram) and set(attached.client_machines) - {LOCAL}:
+            raise UnavailableError(f"the workload {name} is a program, which cannot use client_machines")
         if limits.rate_per_s is None:
             continue
         if isinstance(workload, OwnProgram):
@@ -68,11 +70,19 @@ async def within_limits(cluster: Cluster, recordings: Path, work: Coroutine[Any,
         await asyncio.gather(*tasks, return_exceptions=True)
     for task in done:
         task.result()
+    _check_tunnels(cluster)
+
+
+def _check_tunnels(cluster: AttachedCluster) -> None:
+    for tunnel in cluster.machines.tunnels.values():
+        if tunnel.trouble:
+            raise AbortedError(f"aborted: {tunnel.trouble}, which is not the cluster's fault")
 
 
 async def _watch(cluster: AttachedCluster, recordings: Path) -> None:
     limits, abort_when = cluster.attached.limits, cluster.attached.abort_when
     while True:
+        _check_tunnels(cluster)
         counts = live_counts(recordings) if recordings.exists() else ()
         _hold("limits.operations", sum(worker.ok for worker in counts), limits.operations)
         _hold("abort_when.errors", sum(worker.fail + worker.info for worker in counts), abort_when.errors)

@@ -17,6 +17,7 @@ from outlast.config import (
 )
 from outlast.errors import ConfigError, OutlastError, UnavailableError
 from outlast.faults import journal
+from outlast.faults.attached import adapted
 from outlast.faults.base import Fault, with_defaults
 from outlast.faults.registry import fault, faults
 from outlast.faults.targets import resolve
@@ -38,7 +39,7 @@ class Intent:
 
 async def switchover_intent(lab: str, target: str | None) -> Intent:
     """Return what a switchover would do. Raises OutlastError when the system cannot do one."""
-    cluster = _switchable(lab, target)
+    cluster = _switchable(lab, "switchover", target)
     primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
     to = target or "the standby that the manager prefers"
     says = (
@@ -51,7 +52,7 @@ async def switchover_intent(lab: str, target: str | None) -> Intent:
 
 async def failover_intent(lab: str, target: str | None) -> Intent:
     """Return what a failover on demand would do."""
-    cluster = _switchable(lab, target)
+    cluster = _switchable(lab, "failover", target)
     primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
     says = [
         f"Has {target or 'the healthiest standby'} promoted, whether {primary or 'the primary'} is well or not.",
@@ -64,8 +65,8 @@ async def failover_intent(lab: str, target: str | None) -> Intent:
 
 async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JSON]) -> Intent:
     """Return what a fault would do, and to whom."""
-    cluster = lookup.attach(lab)
-    kind = fault(name)
+    cluster = lookup.attach(lab, lookup.LOOK)
+    kind = adapted(fault(name), cluster)
     given = with_defaults(kind, params)
     if on not in SYMBOLIC_TARGETS and on not in cluster.lab.hosts:
         raise ConfigError(f"{on!r} is neither a node nor a symbolic target", key="on")
@@ -83,7 +84,9 @@ async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JS
     says = (
         f"{name}: {kind.about}",
         f"On {chosen}" + (f", with {shown}." if shown else "."),
-        "It lasts until it is healed."
+        "It is healed after half a minute."
+        if lookup.is_attached(lab)
+        else "It lasts until it is healed."
         if kind.lasts
         else "It happens at once; healing puts right what stays.",
     )
@@ -95,7 +98,7 @@ async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JS
 
 async def healing_intent(lab: str) -> Intent:
     """Return what healing would undo."""
-    cluster = lookup.attach(lab)
+    cluster = lookup.attach(lab, lookup.LOOK)
     open_ = [
         f"{entry.injection.fault} on {', '.join(entry.injection.targets)}"
         for entry in journal.entries(cluster.lab)
@@ -118,7 +121,7 @@ def drill_intent(
     for_cluster, for_drill = split_overrides(list(sets))
     drill = load_drill(name, for_drill)
     if lab is not None:
-        where = f"on {lookup.attach(lab).lab.name}, which is up; it stays up"
+        where = f"on {lookup.attach(lab, 'load').lab.name}, which is up; it stays up"
     else:
         spec = load_cluster(drill.cluster.preset or system or "patroni", for_cluster, needs=drill.cluster)
         where = f"on a new lab of its own: {spec.system} with {len(spec.nodes)} nodes, sync {spec.sync}; removed after"
@@ -144,8 +147,8 @@ def drill_intent(
 
 def fault_documents(lab: str) -> list[dict[str, JSON]]:
     """Return every fault: whether it can be injected into a lab or why not, on whom best, and its parameters."""
-    cluster = lookup.attach(lab)
-    return [_fault_document(kind, cluster) for kind in faults()]
+    cluster = lookup.attach(lab, lookup.LOOK)
+    return [_fault_document(adapted(kind, cluster), cluster) for kind in faults()]
 
 
 def _fault_document(kind: Fault, cluster: Cluster) -> dict[str, JSON]:
@@ -163,8 +166,8 @@ def _fault_document(kind: Fault, cluster: Cluster) -> dict[str, JSON]:
     }
 
 
-def _switchable(lab: str, target: str | None) -> Cluster:
-    cluster = lookup.attach(lab)
+def _switchable(lab: str, act: str, target: str | None) -> Cluster:
+    cluster = lookup.attach(lab, act)
     if not isinstance(cluster, Switchable):
         raise UnavailableError(f"{cluster.spec.system} cannot move its primary on demand")
     if target is not None and target not in {node.name for node in cluster.spec.nodes}:

@@ -72,7 +72,7 @@ class LabWatch:
         """Watch until cancelled or the lab has gone. A lab that is replaced or resized is looked at anew."""
         while True:
             try:
-                cluster = await asyncio.to_thread(lookup.attach, self.name)
+                cluster = await asyncio.to_thread(lookup.attach, self.name, lookup.LOOK)
                 self._begin(cluster)
                 await self._watch(cluster)
             except OutlastError as error:
@@ -230,6 +230,8 @@ class LabWatch:
 
     @staticmethod
     async def _links(cluster: Cluster) -> tuple[LinkSnapshot, ...]:
+        if lookup.is_attached(cluster.lab.name):
+            return ()  # its packet filters are known only to the command that set them
         with contextlib.suppress(NotImplementedError):
             rules = await cluster.lab.net.active()
             return tuple(link for rule in rules for link in link_states(rule))[:LINKS_MAX]
@@ -257,7 +259,7 @@ class LabWatch:
                     node = replace(node, state=seen.state, healthy=seen.healthy, address=seen.address)
                 nodes.append(node)
             self._show(replace(self.scene, nodes=tuple(nodes), missing="" if view.ready else view.missing))
-            again = await asyncio.to_thread(lookup.attach, self.name)
+            again = await asyncio.to_thread(lookup.attach, self.name, lookup.LOOK)
             if {member.name for member in again.spec.members()} != shape:
                 return
             with contextlib.suppress(TimeoutError):

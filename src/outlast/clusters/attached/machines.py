@@ -4,20 +4,25 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import shlex
 import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 import psycopg
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.clusters.sighting import is_local, one_line
-from outlast.config.attached import AttachedSpec
+from outlast.config.attached import LOCAL, AttachedSpec
 from outlast.errors import HostError
 from outlast.hosts.attached import carried
 from outlast.hosts.attached.transport import ANSWER_TIMEOUT_S, CarriedAgent, MachineAccess
+from outlast.hosts.attached.tunnel import Tunnel
 from outlast.pace import scaled
 from outlast.systems.base import HasServers
+from outlast.systems.postgres.dsn import TCP_USER_TIMEOUT_MS, per_host
+from outlast.systems.postgres.settings import POSTGRES_PORT
 from outlast.systems.postgres.views import fetch_within
 
 HERE: Final = "this machine"
@@ -54,6 +59,8 @@ class Machines:
         }
         self.access[HERE] = MachineAccess((), sys.executable, journal_folders=(str(folder),))
         self._starting = {name: asyncio.Lock() for name in self.access}
+        self.tunnels: dict[int, Tunnel] = {}
+        """To the machines of clients, by their place in client_machines."""
         self._facts: dict[str, MachineFacts] = {}
         self.problems: dict[str, str] = {}
         self.recovered: list[str] = []
@@ -81,7 +88,40 @@ class Machines:
     async def close(self) -> None:
         """End all agents; each undoes what is still in force."""
         agents, self._agents = self._agents, {}
-        await asyncio.gather(*(agent.close() for agent in agents.values()))
+        tunnels, self.tunnels = self.tunnels, {}
+        await asyncio.gather(
+            *(agent.close() for agent in agents.values()), *(tunnel.close() for tunnel in tunnels.values())
+        )
+
+    async def client_dsns(self, dsn: str) -> list[str]:
+        """Return a connection string for each machine of clients, whose connections leave from there. Raises HostError.
+
+        Only hostaddr differs, so certificates and password files are still matched against the host's name.
+        """
+        attached, dsns = self._attached, []
+        given = {key: str(value) for key, value in conninfo_to_dict(dsn).items()}
+        timeout_ms = int(given.get("tcp_user_timeout", 0)) or TCP_USER_TIMEOUT_MS
+        for place, via in enumerate(attached.client_machines or (LOCAL,)):
+            if via == LOCAL:
+                dsns.append(dsn)
+                continue
+            if place not in self.tunnels:
+                access = MachineAccess(
+                    via, attached.python, ssh_options=attached.ssh_options, privileged=False
+                )
+                self.tunnels[place] = await Tunnel.open(
+                    via if isinstance(via, str) else shlex.join(via), access
+                )
+            addresses = [
+                await self.tunnels[place].forward(
+                    host.get("hostaddr") or host.get("host", "localhost"),
+                    int(host.get("port", POSTGRES_PORT)),
+                    timeout_ms,
+                )
+                for host in per_host(given)
+            ]
+            dsns.append(make_conninfo(dsn, hostaddr=",".join(addresses)))
+        return dsns
 
     async def agent(self, name: str) -> CarriedAgent:
         """Return a machine's agent, a new one after a lost connection. Raises HostError."""

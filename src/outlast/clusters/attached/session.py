@@ -169,6 +169,12 @@ async def _wait_until_unused(primary: Connection) -> None:
         ) from None
 
 
+async def _search_path(dsn: str) -> str:
+    async with await psycopg.AsyncConnection.connect(dsn, autocommit=True) as client:
+        ((schemas,),) = await fetch_within(client, "SELECT current_schemas(false)::text[]", SQL_TIMEOUT_S)
+    return ", ".join(schemas)
+
+
 async def _check_route(cluster: AttachedCluster) -> None:
     """Choose options with which clients see our schema and no other. A pooler may refuse options, or ignore them."""
     reason = ""
@@ -176,16 +182,13 @@ async def _check_route(cluster: AttachedCluster) -> None:
         cluster.route_options = options
         dsn = make_conninfo(cluster.routes()[0].dsn, connect_timeout=int(scaled(IDLE_TIMEOUT_S)))
         try:
-            async with await psycopg.AsyncConnection.connect(dsn, autocommit=True) as client:
-                ((seen,),) = await fetch_within(
-                    client, "SELECT current_schemas(false)::text[]", SQL_TIMEOUT_S
-                )
+            paths = {await _search_path(own) for own in await cluster.machines.client_dsns(dsn)}
         except (psycopg.Error, OSError) as error:
             reason = reason or one_line(error)
             continue
-        if seen == [LOAD_NAME]:
+        if paths == {LOAD_NAME}:
             return
-        reason = f"their search path is {', '.join(seen) or 'empty'}"
+        reason = f"their search path is {max(paths - {LOAD_NAME}) or 'empty'}"
     raise UnavailableError(
         f"clients cannot be confined to the schema {LOAD_NAME}: {reason}",
         hint=f"behind a pooler, name a dedicated user in `clients` and ALTER ROLE it SET search_path = {LOAD_NAME}",

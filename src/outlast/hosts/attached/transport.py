@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import inspect
 import itertools
 import json
 import shlex
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from pathlib import Path
+from types import ModuleType
 from typing import Any, Final
 
 from outlast.errors import HostError
@@ -60,6 +61,23 @@ class MachineAccess:
             return ["docker", "exec", "-i", *rights, self.via.removeprefix(DOCKER), *argv]
         return [*_SSH, *self.ssh_options, "--", self.via, shlex.join(words)]  # sshd hands it to a shell
 
+    async def carry(self, name: str, program: ModuleType) -> asyncio.subprocess.Process:
+        """Run a module of ours there, sent over stdin. name: the machine's, for errors. Raises HostError."""
+        source = inspect.getsource(program).encode()
+        python = [self.python, "-I", "-S", "-B", "-c", _BOOT.format(len(source))]
+        argv = self.command([*python, "outlast-agent", str(self.silence_s), *self.journal_folders])
+        pipe = asyncio.subprocess.PIPE
+        try:
+            # In a session of its own, so that Ctrl-C leaves the connection up for healing.
+            process = await asyncio.create_subprocess_exec(
+                *argv, stdin=pipe, stdout=pipe, stderr=pipe, start_new_session=True, limit=1 << 22
+            )
+        except OSError as error:
+            raise HostError(f"{name}: cannot run {argv[0]}: {error.strerror}") from error
+        assert process.stdin is not None
+        process.stdin.write(source)
+        return process
+
 
 class CarriedAgent:
     """An agent that runs on a machine. name: the machine's, for errors."""
@@ -78,20 +96,9 @@ class CarriedAgent:
     @classmethod
     async def start(cls, name: str, access: MachineAccess) -> CarriedAgent:
         """Carry the agent to a machine. Raises HostError with what ssh, sudo or the shell there said."""
-        source = Path(carried.__file__).read_bytes()
-        python = [access.python, "-I", "-S", "-B", "-c", _BOOT.format(len(source))]
-        argv = access.command([*python, "outlast-agent", str(access.silence_s), *access.journal_folders])
-        pipe = asyncio.subprocess.PIPE
+        agent = cls(name, await access.carry(name, carried))
         try:
-            # In a session of its own, so that Ctrl-C leaves the connection up for healing.
-            process = await asyncio.create_subprocess_exec(
-                *argv, stdin=pipe, stdout=pipe, stderr=pipe, start_new_session=True, limit=1 << 22
-            )
-        except OSError as error:
-            raise HostError(f"{name}: cannot run {argv[0]}: {error.strerror}") from error
-        agent = cls(name, process)
-        try:
-            await agent._exchange(0, source, 0)
+            await agent._exchange(0, b"", 0)
         except HostError as error:
             said = await agent.close()
             if access.privileged and "unable to apply caps" in said:  # a Docker daemon that lacks some itself

@@ -1,0 +1,112 @@
+"""TCP connections carried over one pair of pipes. One file, standard library only, Python 3.9 or newer.
+
+Both ends use this module. The far end receives it over stdin, as the agent does; it opens the connections that it is
+asked for, listens nowhere, writes no file, and ends when the pipe closes or falls silent.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import socket
+import struct
+import sys
+from collections.abc import Callable
+
+GREETING = b"outlast-relay 1\n"
+OPEN, DATA, CLOSE, PING = range(4)
+CHUNK_BYTES = 1 << 16
+_HEADER = struct.Struct("!BII")
+"""Kind, channel, length of the payload. That of OPEN is JSON: [host, port, TCP_USER_TIMEOUT in ms]."""
+
+
+class Multiplexer:
+    """One end of the pipes. There is no flow control: database clients wait for each answer."""
+
+    def __init__(self, incoming: asyncio.StreamReader, write: Callable[[bytes], None]) -> None:
+        self._incoming, self._write = incoming, write
+        self.channels: dict[int, asyncio.Queue[bytes]] = {}
+
+    def send(self, kind: int, channel: int = 0, payload: bytes = b"") -> None:
+        """Send a frame."""
+        self._write(_HEADER.pack(kind, channel, len(payload)) + payload)
+
+    async def receive(self) -> tuple[int, int, bytes]:
+        """Pass data on to the channels until an OPEN or a PING arrives, and return that. Raises EOFError."""
+        while True:
+            kind, channel, length = _HEADER.unpack(await self._incoming.readexactly(_HEADER.size))
+            payload = await self._incoming.readexactly(length)
+            if kind in (OPEN, PING):
+                return kind, channel, payload
+            if channel in self.channels:
+                self.channels[channel].put_nowait(payload)  # that of CLOSE is empty
+
+    async def splice(self, channel: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Copy between a channel and a connection until either ends; then close both."""
+        queue = self.channels[channel]
+
+        async def upload() -> None:
+            with contextlib.suppress(OSError):
+                while chunk := await reader.read(CHUNK_BYTES):
+                    self.send(DATA, channel, chunk)
+            queue.put_nowait(b"")
+
+        task = asyncio.create_task(upload())
+        try:
+            while chunk := await queue.get():
+                writer.write(chunk)
+        finally:
+            task.cancel()
+            writer.close()
+            self.close(channel)
+
+    def close(self, channel: int) -> None:
+        """Forget a channel, and tell the other end."""
+        del self.channels[channel]
+        self.send(CLOSE, channel)
+
+
+async def _connect(pipes: Multiplexer, channel: int, host: str, port: int, timeout_ms: int) -> None:
+    try:
+        reader, writer = await asyncio.wait_for(asyncio.open_connection(host, port), timeout_ms / 1000)
+        writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, timeout_ms)
+    except (OSError, asyncio.TimeoutError):  # noqa: UP041 - not the builtin before Python 3.11
+        pipes.close(channel)
+    else:
+        await pipes.splice(channel, reader, writer)
+
+
+async def _serve(silence_s: float) -> None:
+    incoming, loop = asyncio.StreamReader(), asyncio.get_running_loop()
+    await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(incoming), sys.stdin.buffer)
+    # Not asyncio's pipe transport: under sshd stdin and stdout can be one socket, and it takes input for a hang-up.
+    outgoing = bytearray()
+
+    def flush() -> None:
+        with contextlib.suppress(BlockingIOError):
+            del outgoing[: os.write(1, outgoing)]
+        if not outgoing:
+            loop.remove_writer(1)
+
+    def write(data: bytes) -> None:
+        outgoing.extend(data)
+        loop.add_writer(1, flush)
+
+    os.set_blocking(1, False)
+    write(GREETING)
+    pipes, tasks = Multiplexer(incoming, write), set()
+    with contextlib.suppress(EOFError, asyncio.TimeoutError):
+        while True:
+            kind, channel, payload = await asyncio.wait_for(pipes.receive(), silence_s)
+            if kind == PING:
+                pipes.send(PING)
+                continue
+            pipes.channels[channel] = asyncio.Queue()
+            tasks.add(task := asyncio.create_task(_connect(pipes, channel, *json.loads(payload))))
+            task.add_done_callback(tasks.discard)
+
+
+if __name__ == "__main__":
+    asyncio.run(_serve(float(sys.argv[2])))
