@@ -247,7 +247,7 @@ async def _read(
 ) -> tuple[FinalRead | None, str]:
     """Return the final read, and what is wrong with the cluster: "" when nothing is."""
     try:
-        final = await final_reader(cluster, drill, record.routed, folder).read()
+        final = await final_reader(cluster, drill, record.routed, folder, recovered=not record.trouble).read()
     except ClusterError as error:
         return None, record.trouble or error.message
     seen = {seen.node for seen in record.observations if seen.source == "node"}

@@ -38,12 +38,13 @@ class FinalReader(Protocol):
 
 
 def final_reader(
-    cluster: Cluster, drill: DrillSpec, routed: Sequence[WorkerConfig], folder: Path
+    cluster: Cluster, drill: DrillSpec, routed: Sequence[WorkerConfig], folder: Path, *, recovered: bool
 ) -> FinalReader:
     """Return what reads a drill's writes back from its cluster.
 
     routed: the loads over routes of the system's own. folder: for what is read, below the folder of runs.
+    recovered: whether the cluster became whole again.
     """
     if isinstance(cluster, HasServers):
-        return SqlFinalRead(cluster, [WORKLOADS[name] for name in drill.workload])
+        return SqlFinalRead(cluster, [WORKLOADS[name] for name in drill.workload], recovered=recovered)
     return RoutedFinalRead(cluster, routed, cluster.lab.hosts[CLIENT_HOST], folder)

@@ -24,6 +24,7 @@ from outlast.workloads.base import Audited, Workload, content_sql, text_content_
 
 READ_TIMEOUT_S: Final = 60.0
 CATCH_UP_TIMEOUT_S: Final = 60.0
+LAST_LOOK_S: Final = 10.0
 POLL_S: Final = 0.05
 # Transactions that began after this connection are not the load's: an attached cluster has other clients too.
 _WAITING: Final = """
@@ -36,10 +37,11 @@ class SqlFinalRead:
     """Reads the tables of workloads back.
 
     The values come from the primary on the newest timeline; each node is compared once it has replayed that primary's
-    last LSN.
+    last LSN. recovered: False when the cluster has been waited for in vain already, so a short wait will do.
     """
 
-    def __init__(self, cluster: Cluster, workloads: Sequence[Workload]) -> None:
+    def __init__(self, cluster: Cluster, workloads: Sequence[Workload], *, recovered: bool = True) -> None:
+        self._patience_s = CATCH_UP_TIMEOUT_S if recovered else LAST_LOOK_S
         assert isinstance(cluster, HasServers)
         self._cluster = cluster
         self._tables = [table for workload in workloads for table in workload.tables]
@@ -117,7 +119,7 @@ class SqlFinalRead:
 
     async def _content(self, node: str, lsn: int, timeline: int) -> NodeContent | None:
         """Return what a node holds once it has replayed up to lsn on timeline; None when it does not get there."""
-        deadline = scaled_deadline_ns(CATCH_UP_TIMEOUT_S)
+        deadline = scaled_deadline_ns(self._patience_s)
         while now_ns() < deadline:
             try:
                 connection = await self._connect(node)

@@ -12,6 +12,8 @@ from outlast.systems.base import Cluster, HasLogs
 from outlast.systems.postgres.server import last_lines
 
 POLL_S = 0.05
+POLL_SHARE = 0.01
+"""A long wait looks less often: it pauses for this share of what it has lasted."""
 
 Unmet = Callable[[], Awaitable[str]]
 """Says in a few words what a condition still lacks; "" once it is met."""
@@ -29,7 +31,7 @@ async def wait_for(unmet: Unmet, timeout_s: float, what: str) -> float:
     while last := await unmet():
         if now_ns() > deadline:
             raise ClusterError(f"waited {bound_s:g} s for {what}; last seen: {last}")
-        await asyncio.sleep(POLL_S)
+        await asyncio.sleep(max(POLL_S, POLL_SHARE * seconds_between(start, now_ns())))
     return seconds_between(start, now_ns())
 
 
