@@ -77,7 +77,7 @@ def _from_debian(rounds: int) -> list[Case]:
     measured = []
     for preset in ("pg_auto_failover", "repmgr"):
         try:
-            install = repmgr.find(None) if preset == "repmgr" else keeper.find(None)[1]
+            install = repmgr.find(None) if preset == "repmgr" else keeper.find(None)
         except UnavailableError:
             continue
         ours = [our_turn(preset).up_s for _ in range(rounds + 1)][1:]

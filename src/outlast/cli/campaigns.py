@@ -25,6 +25,7 @@ from outlast.cli.failure import INTERRUPTED
 from outlast.cli.options import (
     Duration,
     RunOptions,
+    bin_option,
     collect,
     given,
     image_option,
@@ -120,6 +121,7 @@ class CampaignOptions(RunOptions):
     profile_option,
     runtime_option,
     image_option,
+    bin_option,
     route_option,
     click.option("--duration", type=Duration(), metavar="D", help=f"Of each load; of chaos {CHAOS_S:g}s."),
     set_option,

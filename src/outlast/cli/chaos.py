@@ -15,6 +15,7 @@ from outlast.cli.options import (
     Duration,
     RunOptions,
     as_it_is,
+    bin_option,
     collect,
     image_option,
     json_option,
@@ -81,6 +82,7 @@ class ChaosOptions(RunOptions):
     profile_option,
     runtime_option,
     image_option,
+    bin_option,
     click.option(
         "--log-dir",
         "--log",

@@ -15,6 +15,7 @@ from outlast.cli.console import OUT, Reporter
 from outlast.cli.options import (
     RunOptions,
     as_it_is,
+    bin_option,
     collect,
     duration_option,
     given,
@@ -75,6 +76,7 @@ class DrillOptions(RunOptions):
     profile_option,
     runtime_option,
     image_option,
+    bin_option,
     route_option,
     seed_option(),
     duration_option,

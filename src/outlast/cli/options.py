@@ -99,7 +99,7 @@ class RunOptions:
 
     def words(self) -> list[str]:
         """Return the options that decide what a run does, as they were typed, and its seed: they repeat it."""
-        names = ("system", "profile", "runtime", "route")
+        names = ("system", "profile", "runtime", "image", "route")
         typed = given(*((f"--{name}", getattr(self, name)) for name in names))
         return [*self.lab_words(), *typed, *set_words(self.sets), "--seed", str(self.seed)]
 
@@ -166,6 +166,8 @@ def collect(into: type, *options: Decorator) -> Decorator:
     def decorate(command: Callable[..., object]) -> Callable[..., object]:
         @wraps(command)
         def call(**values: Any) -> object:
+            if builds := values.pop("builds", ()):  # --bin is short for --set
+                values["sets"] += builds
             names = [field.name for field in fields(into) if field.name in values]
             return command(options=into(**{name: values.pop(name) for name in names}), **values)
 
@@ -195,6 +197,14 @@ runtime_option = click.option(
 )
 image_option = click.option(
     "--image", metavar="NAME", help="Run in containers of this Docker image, with its PostgreSQL."
+)
+bin_option = click.option(
+    "--bin",
+    "builds",
+    multiple=True,
+    metavar="NAME=PATH",
+    callback=lambda _context, _param, builds: tuple(f"bin.{build}" for build in builds),
+    help="Run your own build of postgres, patroni, pg_autoctl, pgpool, repmgr or etcd.",
 )
 route_option = click.option(
     "--route",

@@ -12,6 +12,7 @@ from outlast.cli.console import ERR, OUT, Reporter
 from outlast.cli.options import (
     RunOptions,
     as_it_is,
+    bin_option,
     collect,
     duration_option,
     given,
@@ -55,6 +56,7 @@ class SuiteOptions(RunOptions):
     profile_option,
     runtime_option,
     image_option,
+    bin_option,
     seed_option(),
     duration_option,
     click.option(

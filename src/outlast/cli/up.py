@@ -14,6 +14,7 @@ from outlast.cli import live_view
 from outlast.cli.connection_line import connection_lines
 from outlast.cli.console import OUT, Reporter
 from outlast.cli.options import (
+    bin_option,
     collect,
     image_option,
     json_option,
@@ -69,6 +70,7 @@ class UpOptions:
     profile_option,
     runtime_option,
     image_option,
+    bin_option,
     with_option,
     click.option("--env-file", metavar="F", help="Settings and passwords from a file of KEY=value lines."),
     click.option("-i", "interactive", is_flag=True, help="Choose the settings interactively."),

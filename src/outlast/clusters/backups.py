@@ -25,6 +25,7 @@ from outlast.config.cluster import NodeSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Host
 from outlast.systems.base import Cluster, HasPrimary, HasServers, Progress
+from outlast.systems.builds import postgres_origin
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.postgres.backup import Backup, Kind, RecoveryTarget, Repository, primary_server
 from outlast.systems.postgres.install import find
@@ -174,7 +175,7 @@ async def _restore(
     began = now_ns()
     host = await _new_host(cluster, name)
     try:
-        server = PostgresServer(host, find(cluster.spec.version, cluster.spec.image))
+        server = PostgresServer(host, find(cluster.spec.version, postgres_origin(cluster.spec)))
         progress(f"restoring {backup.label} to {host.name}")
         await Repository(lab).restore(server, backup, target)
         node = NodeSpec(name=host.name, address=host.address)

@@ -29,6 +29,7 @@ from outlast.hosts.runtimes import LabPlan
 from outlast.hosts.state import labs_folder
 from outlast.systems import credentials
 from outlast.systems.base import Cluster, Progress
+from outlast.systems.builds import build_folders
 from outlast.systems.postgres.backup import FOLDER as ARCHIVE
 from outlast.systems.postgres.backup import prepare_archive, with_archive
 
@@ -160,6 +161,7 @@ async def bring_up(
         shared=(ARCHIVE,) if spec.backup else (),
         ports=ports,
         image=spec.image,
+        visible=build_folders(spec),
         container_names=spec.container_names,
     )
     try:

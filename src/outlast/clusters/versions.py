@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import re
 from importlib.metadata import PackageNotFoundError, version
+from pathlib import Path
 from typing import Final
 
 import psycopg
@@ -13,8 +14,9 @@ import psycopg
 import outlast
 from outlast.errors import UnavailableError
 from outlast.systems.base import Cluster, HasPrimary, HasServers
-from outlast.systems.etcd.member import etcd_program
-from outlast.systems.programs import program, self_description
+from outlast.systems.builds import describe_build, program_of
+from outlast.systems.etcd.member import etcd_of
+from outlast.systems.programs import self_description
 
 ASK_TIMEOUT_S: Final = 5.0
 _PROGRAMS: Final = {
@@ -35,19 +37,25 @@ async def versions(cluster: Cluster) -> dict[str, str]:
                 async with await cluster.connect(node, timeout_s=ASK_TIMEOUT_S) as connection:
                     row = await (await connection.execute(b"SHOW server_version")).fetchone()
                     by_program["PostgreSQL"] = str(row[0]) if row is not None else "?"
-    if cluster.spec.system == "patroni":
+    if cluster.spec.system == "patroni" and "patroni" not in cluster.spec.bin:
         with contextlib.suppress(PackageNotFoundError):
             by_program["Patroni"] = version("patroni")
     spec = cluster.spec
     if spec.image:
         by_program["image"] = spec.image
     with contextlib.suppress(UnavailableError):
+        for name in spec.bin:
+            by_program[f"build of {name}"] = await asyncio.to_thread(
+                describe_build, Path(program_of(spec, name))
+            )
+        if "patroni" in spec.bin:
+            by_program |= await _asked("Patroni", program_of(spec, "patroni"), None)
         if spec.system in _PROGRAMS:
             label, name = _PROGRAMS[spec.system]
-            by_program |= await _asked(label, program(name, spec.image), spec.image)
+            by_program |= await _asked(label, program_of(spec, name), spec.image)
         if spec.dcs or spec.system == "etcd":
             image = spec.image if spec.etcd == "machine" else None
-            by_program |= await _asked("etcd", etcd_program(spec.etcd, image), image)
+            by_program |= await _asked("etcd", etcd_of(spec), image)
     return by_program
 
 

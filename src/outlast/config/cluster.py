@@ -8,11 +8,12 @@ the DCS can have a majority.
 from __future__ import annotations
 
 import dataclasses
+import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Annotated, Any, Literal
 
-from pydantic import BeforeValidator, Field, JsonValue, PlainValidator, ValidationInfo
+from pydantic import AfterValidator, BeforeValidator, Field, JsonValue, PlainValidator, ValidationInfo
 from pydantic.dataclasses import dataclass
 
 from outlast.config.addressing import check_addresses, place_members, spare_addresses
@@ -71,6 +72,19 @@ _NODES_DEFAULT: Any = 3  # what a person would write; the field's validator make
 _DCS_DEFAULT: Any = None
 _GROUPS = ("nodes", "dcs", "services")
 _PORT_NAME = re.compile(r"(?P<member>[^/]+)(?:/[a-z][a-z0-9-]*)?")
+
+
+BUILDABLE = ("postgres", "patroni", "pg_autoctl", "pgpool", "repmgr", "etcd")
+
+
+def _buildable(value: object) -> str:
+    if value not in BUILDABLE:
+        raise ValueError(f"must be one of {', '.join(BUILDABLE)}")
+    return str(value)
+
+
+def _absolute(path: str) -> str:
+    return os.path.abspath(os.path.expanduser(path))  # noqa: PTH100, PTH111 - Path raises for an unknown ~user
 
 
 def _image(value: object) -> str:
@@ -246,6 +260,12 @@ class ClusterSpec:
         default=None,
         description="Docker image that PostgreSQL and other programs come from; null takes this machine's",
     )
+    bin: Mapping[Annotated[str, PlainValidator(_buildable)], Annotated[Line, AfterValidator(_absolute)]] = (
+        Field(
+            default_factory=dict,
+            description=f"your own builds, each a program, its folder or its prefix: {', '.join(BUILDABLE)}",
+        )
+    )
     container_names: Mapping[Name, Name] = Field(
         default_factory=dict,
         description="by member, the name of its container if that is not the member's own",
@@ -287,6 +307,10 @@ class ClusterSpec:
         _check_roles(self.nodes)
         if self.image and self.runtime != "docker":
             raise problem("only containers have an image", "image", hint="set runtime: docker")
+        if self.bin and self.runtime == "docker":
+            raise problem(
+                "containers cannot run builds of this machine", "bin", hint="put them in an --image"
+            )
         if self.system == ATTACHED:
             return  # where its nodes are is not for us to say
         check_addresses(self.subnet, located)

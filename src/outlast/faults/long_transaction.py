@@ -12,6 +12,7 @@ from outlast.faults.sql_fault import SqlFault, rows
 from outlast.history.history import JSON
 from outlast.hosts.base import Program
 from outlast.systems.base import Cluster
+from outlast.systems.builds import postgres_origin
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.postgres.install import find
 from outlast.systems.postgres.seed import SUPERUSER
@@ -46,7 +47,7 @@ class LongTransaction(SqlFault):
                 Program(
                     "psql",
                     [
-                        find(cluster.spec.version, cluster.spec.image).program("psql"),
+                        find(cluster.spec.version, postgres_origin(cluster.spec)).program("psql"),
                         "-X",
                         where,
                         "-c",

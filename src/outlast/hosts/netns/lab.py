@@ -58,9 +58,11 @@ class NetnsLab(AgentLab[NetnsHost]):
         disks_for: Sequence[str] = (),
         clocks_for: Sequence[str] = (),
         shared: Sequence[str] = (),
+        also_visible: Sequence[str] = (),
     ) -> NetnsLab:
         """Make a lab in folder, which must not exist. disks_for, clocks_for: hosts that get a disk, a wall clock
         of their own. shared: folders below the lab's that every host may write to; any other is its own alone.
+        also_visible: see LabPlan.visible.
 
         Until it is released, the lab ends when this process does, however that happens. Raises
         UnavailableError when the kernel refuses namespaces, HostError when the lab's init does not start.
@@ -69,6 +71,7 @@ class NetnsLab(AgentLab[NetnsHost]):
         network = ipaddress.IPv4Network(subnet)
         lab = cls(folder, network)
         visible = {
+            *also_visible,
             sys.prefix,
             sys.base_prefix,
             str(Path(outlast.__file__).parent.parent),

@@ -20,7 +20,9 @@ class NetnsRuntime:
 
     async def create(self, folder: Path, plan: LabPlan) -> NetnsLab:
         """Make a lab. Raises UnavailableError when the kernel refuses namespaces."""
-        return await NetnsLab.create(folder, plan.subnet, plan.disks_for, plan.clocks_for, plan.shared)
+        return await NetnsLab.create(
+            folder, plan.subnet, plan.disks_for, plan.clocks_for, plan.shared, plan.visible
+        )
 
     def open(self, folder: Path) -> NetnsLab:
         """Find a lab again."""

@@ -67,7 +67,7 @@ class EtcdCluster(ConsensusCluster):
             self.lab.hosts[node.name],
             spec.nodes,
             member.timing(len(spec.nodes), spec.profile),
-            program=member.etcd_program(spec.etcd, spec.image),
+            program=member.etcd_of(spec),
             more=() if spec.fsync else ("--unsafe-no-fsync",),
         )
 

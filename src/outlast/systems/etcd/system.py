@@ -30,7 +30,7 @@ class EtcdSystem:
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
-            member.etcd_program(spec.etcd, spec.image)
+            member.etcd_of(spec)
         except UnavailableError as error:
             return f"{error.message}; {error.hint}"
         return self.illegal(spec)

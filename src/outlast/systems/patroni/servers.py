@@ -13,6 +13,7 @@ from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.hosts.base import Host, Lab, Program
 from outlast.systems import http, maintenance
 from outlast.systems.base import ClusterView, HealthCheck, NodeView, OutageModel, Role
+from outlast.systems.builds import own_program, postgres_origin
 from outlast.systems.credentials import Credentials
 from outlast.systems.etcd import member as etcd
 from outlast.systems.patroni import settings
@@ -102,7 +103,7 @@ class PatroniServers(OperableServers):
     def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:
         """Return what Patroni, the server and its clients read on a node's host."""
         document = settings.member_document(
-            self.spec, node, find(self.spec.version, self.spec.image), self.credentials, host
+            self.spec, node, find(self.spec.version, postgres_origin(self.spec)), self.credentials, host
         )
         return {
             **super().node_files(node, host),
@@ -133,7 +134,7 @@ class PatroniServers(OperableServers):
         """Start etcd on a member's host."""
         members = self.spec.dcs
         pace = etcd.timing(len(members), self.spec.profile)
-        program = etcd.etcd_program(self.spec.etcd, self.spec.image)
+        program = etcd.etcd_of(self.spec)
         await etcd.start_member(self.lab.hosts[node], members, pace, program=program, env=etcd.SMALL_HEAP)
 
     async def start_patroni(self, node: str) -> None:
@@ -151,13 +152,14 @@ class PatroniServers(OperableServers):
             await wait_for(
                 lambda: _exists(settings.watchdog_pipe(host)), LOOK_TIMEOUT_S, f"{node}'s watchdog"
             )
+        own = own_program(self.spec, "patroni")
         await host.spawn(
             Program(
                 PROCESS,
-                ["patroni.__main__:main", str(host.folder / MEMBER_FILE)],
+                [str(own or "patroni.__main__:main"), str(host.folder / MEMBER_FILE)],
                 "log/patroni.log",
                 uid=POSTGRES_UID,
-                module=True,
+                module=own is None,
             )
         )
 

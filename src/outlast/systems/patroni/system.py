@@ -21,6 +21,7 @@ from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems import credentials
 from outlast.systems.base import Progress
+from outlast.systems.builds import postgres_origin
 from outlast.systems.etcd import member as etcd
 from outlast.systems.patroni import settings
 from outlast.systems.patroni.cluster import PatroniCluster
@@ -83,8 +84,8 @@ class PatroniSystem:
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
-            find(spec.version, spec.image)
-            etcd.etcd_program(spec.etcd, spec.image)
+            find(spec.version, postgres_origin(spec))
+            etcd.etcd_of(spec)
         except UnavailableError as error:
             return error.message
         return self.illegal(spec)
@@ -105,7 +106,7 @@ class PatroniSystem:
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> PatroniCluster:
         """Put the cluster on a fresh lab and return once Patroni leads a primary that takes writes."""
-        install = find(spec.version, spec.image)
+        install = find(spec.version, postgres_origin(spec))
         users = (SUPERUSER, REPLICATOR, settings.REST_USER, spec.user)
         cluster = PatroniCluster(lab, spec, credentials.generate(lab.folder, users))
         progress("starting etcd and the servers")

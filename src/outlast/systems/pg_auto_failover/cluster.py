@@ -19,6 +19,7 @@ from outlast.clock import now_ns, seconds_between
 from outlast.config.cluster import NodeSpec, without_node
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host
+from outlast.systems.builds import postgres_origin
 from outlast.systems.pg_auto_failover import keeper, settings
 from outlast.systems.pg_auto_failover.monitor import WRITES
 from outlast.systems.pg_auto_failover.servers import STOP_TIMEOUT_S, PgAutoFailoverServers
@@ -182,7 +183,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         if on:
             await wait_for_with_logs(not_out, MAINTENANCE_TIMEOUT_S, f"{node} to go out", self, [node])
             # Its keeper lets go of the server, and leaves what is to be done with it to whoever asked.
-            _program, install = keeper.find(self.spec.version, self.spec.image)
+            install = keeper.find(self.spec.version, postgres_origin(self.spec))
             await PostgresServer(self.lab.hosts[node], install).stop(STOP_TIMEOUT_S)
         else:
             await self.wait_until_streaming(node)

@@ -11,10 +11,10 @@ from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.config.pg_auto_failover import KEEPER_DEFAULTS
 from outlast.errors import ClusterError, UnavailableError
 from outlast.hosts.base import Completed, Host, Program
-from outlast.systems import programs
+from outlast.systems.builds import postgres_origin, program_of
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.pg_auto_failover import fast_forward_fix, settings
-from outlast.systems.postgres.install import PostgresInstall, installed
+from outlast.systems.postgres.install import Origin, PostgresInstall, installed
 from outlast.systems.postgres.seed import POSTGRES_UID, SUPERUSER
 from outlast.systems.postgres.settings import POSTGRES_PORT
 
@@ -25,16 +25,15 @@ COMMAND_TIMEOUT_S: Final = 30.0
 _LIBRARY: Final = "pgautofailover"
 
 
-def find(version: int | None, image: str | None = None) -> tuple[str, PostgresInstall]:
-    """Return pg_autoctl and the newest PostgreSQL, of that major version, that has the monitor's extension.
+def find(version: int | None, origin: Origin = None) -> PostgresInstall:
+    """Return the newest PostgreSQL, of that major version, that has the monitor's extension.
 
     Raises UnavailableError that says what is missing.
     """
-    program = programs.program(PROCESS, image)
-    able = [candidate for candidate in installed(image) if candidate.has_library(_LIBRARY)]
+    able = [candidate for candidate in installed(origin) if candidate.has_library(_LIBRARY)]
     for install in able:
         if version in (None, install.major):
-            return program, install
+            return install
     there = ", ".join(str(candidate.major) for candidate in able) or "none"
     raise UnavailableError(
         f"no PostgreSQL {version or ''} with pg_auto_failover's extension; with it: {there}".replace(
@@ -101,7 +100,7 @@ def run_words(host: Host) -> list[str]:
 
 async def start(spec: ClusterSpec, host: Host, arguments: Sequence[str]) -> None:
     """Make a host ready and start pg_autoctl on it; it starts the server by itself."""
-    program, install = find(spec.version, spec.image)
+    program, install = program_of(spec, PROCESS), find(spec.version, postgres_origin(spec))
     await _make_ready(host)
     await host.spawn(
         Program(
@@ -114,7 +113,7 @@ async def command(
     spec: ClusterSpec, host: Host, *arguments: str, timeout_s: float = COMMAND_TIMEOUT_S
 ) -> Completed:
     """Run a pg_autoctl command on a host to its end. Raises ClusterError with its words when it fails."""
-    program, install = find(spec.version, spec.image)
+    program, install = program_of(spec, PROCESS), find(spec.version, postgres_origin(spec))
     env = {
         **await _environment(spec, host, install),
         "PG_AUTOCTL_DEBUG": "1",

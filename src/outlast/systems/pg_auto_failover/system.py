@@ -19,6 +19,7 @@ from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems import credentials
 from outlast.systems.base import Progress
+from outlast.systems.builds import postgres_origin, program_of
 from outlast.systems.pg_auto_failover import keeper, settings
 from outlast.systems.pg_auto_failover.cluster import PgAutoFailoverCluster
 from outlast.systems.postgres.bootstrap import identifier, literal, make_data, password, the_seed
@@ -55,14 +56,13 @@ class PgAutoFailoverSystem:
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
-        return settings.illegal(spec) or refused_parameters(
-            spec, lambda version, image: keeper.find(version, image)[1]
-        )
+        return settings.illegal(spec) or refused_parameters(spec, keeper.find)
 
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
-            keeper.find(spec.version, spec.image)
+            program_of(spec, keeper.PROCESS)
+            keeper.find(spec.version, postgres_origin(spec))
         except UnavailableError as error:
             return f"{error.message} ({error.hint})"
         return self.illegal(spec)
@@ -78,7 +78,7 @@ class PgAutoFailoverSystem:
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> PgAutoFailoverCluster:
         """Put the cluster on a fresh lab and return once its first node takes writes."""
-        _program, install = keeper.find(spec.version, spec.image)
+        install = keeper.find(spec.version, postgres_origin(spec))
         users = (SUPERUSER, REPLICATOR, settings.REPLICATOR, settings.MONITOR_USER, spec.user)
         passwords = credentials.generate(lab.folder, users)
         cluster = PgAutoFailoverCluster(lab, spec, passwords)

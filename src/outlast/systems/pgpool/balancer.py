@@ -9,13 +9,14 @@ from __future__ import annotations
 import signal
 from typing import Final
 
+from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Program
+from outlast.systems.builds import program_of
 from outlast.systems.pgpool import settings
 from outlast.systems.pgpool.pcp import Pcp, PcpError
 from outlast.systems.postgres import server
 from outlast.systems.postgres.seed import POSTGRES_UID
-from outlast.systems.programs import program
 from outlast.systems.wait import wait_for
 
 PROCESS: Final = "pgpool"
@@ -28,7 +29,8 @@ STATUS: Final = "pgpool_status"
 class BalancerProcess:
     """The Pgpool-II that runs, or is to run, on a host."""
 
-    def __init__(self, host: Host) -> None:
+    def __init__(self, host: Host, spec: ClusterSpec) -> None:
+        self._spec = spec
         self._host = host
 
     async def pids(self) -> list[int]:
@@ -51,7 +53,7 @@ class BalancerProcess:
             return
         left = [f"{server.SOCKET_DIR}/{name}" for name in ("pgpool.pid", ".s.PGSQL.9999", ".s.PGSQL.9898")]
         await host.run(Program("rm", ["rm", "-f", *left], settings.LOG), timeout_s=10.0)
-        argv = [program("pgpool", host.image), "-n"]
+        argv = [program_of(self._spec, PROCESS), "-n"]
         for option, name in (("-f", settings.CONF), ("-F", settings.PCP_CONF), ("-a", settings.HBA)):
             argv += [option, str(host.folder / name)]
         await host.spawn(Program(PROCESS, argv, settings.LOG, uid=POSTGRES_UID))

@@ -60,7 +60,7 @@ class PgpoolCluster(ReplicationCluster):
     @property
     def process(self) -> BalancerProcess:
         """The balancer's process."""
-        return BalancerProcess(self.host)
+        return BalancerProcess(self.host, self.spec)
 
     def number(self, node: str) -> int:
         """Return a node's backend number."""

@@ -39,7 +39,7 @@ class PgpoolSystem:
         """Return what of spec no machine can give it, None when it is sound."""
         if settings.balancer(spec) is None:
             return "the cluster has no service of kind pgpool"
-        if not spec.image and (refused := refusals(spec.pgpool)):
+        if not spec.image and "pgpool" not in spec.bin and (refused := refusals(spec.pgpool)):
             name, reason = next(iter(refused.items()))
             return f"pgpool.{name}: {reason}"
         if text(spec.pgpool.get("use_watchdog", "off")).lower() in ("on", "true", "yes", "1"):

@@ -22,6 +22,7 @@ from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
 from outlast.errors import ClusterError, UnavailableError
 from outlast.hosts.base import Completed, Lab, Program
 from outlast.systems.base import Cluster, HasPrimary
+from outlast.systems.builds import postgres_origin
 from outlast.systems.postgres.install import find, installed
 from outlast.systems.postgres.seed import POSTGRES_UID, SUPERUSER
 from outlast.systems.postgres.server import PostgresServer, quote
@@ -92,8 +93,9 @@ def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
     if spec.system in WITHOUT_SERVERS:
         raise UnavailableError(f"backup=on needs PostgreSQL, which {spec.system} has not")
     image = spec.image
-    version = spec.version or _newest(image)
-    if (install := find(version, image)).major not in _majors(image):
+    origin = postgres_origin(spec)
+    version = spec.version or (None if isinstance(origin, Path) else _newest(image))
+    if (install := find(version, origin)).major not in _majors(image):
         raise UnavailableError(
             f"pgBackRest {'.'.join(map(str, _version(image)))} cannot read PostgreSQL {install.major}",
             hint=f"leave version out, or choose one of {', '.join(map(str, _majors(image)))}",
@@ -248,7 +250,7 @@ async def primary_server(cluster: Cluster) -> PostgresServer:
     name = await cluster.primary()
     if name is None:
         raise ClusterError("no node accepts writes, so nothing can be backed up", hint="outlast status")
-    return PostgresServer(cluster.lab.hosts[name], find(cluster.spec.version, cluster.spec.image))
+    return PostgresServer(cluster.lab.hosts[name], find(cluster.spec.version, postgres_origin(cluster.spec)))
 
 
 def _words(lab: Lab) -> list[str]:

@@ -14,12 +14,16 @@ from outlast.errors import UnavailableError
 from outlast.hosts.runtimes import image_files
 from outlast.systems.programs import self_description
 
+Origin = str | Path | None
+"""Where to look: in an image, in the folder of a build's programs, or all over this machine."""
+
+BUILD: Final = "build"
 NEEDED: Final = ("postgres", "initdb", "pg_ctl", "pg_basebackup", "pg_rewind", "pg_controldata", "psql")
 
 
 @dataclass(frozen=True, slots=True)
 class PostgresInstall:
-    """One installed PostgreSQL. version: ``18.4``; bin_dir: where its programs are; source: who brought it.
+    """One installed PostgreSQL. version: ``18.4``, ``19beta1``; bin_dir: of its programs; source: who brought it.
 
     image: the container image that it is in, None for this machine.
     """
@@ -32,7 +36,7 @@ class PostgresInstall:
     @property
     def major(self) -> int:
         """The major version: 18."""
-        return int(self.version.split(".", 1)[0])
+        return int(re.split(r"\D", self.version)[0])
 
     def program(self, name: str) -> str:
         """Return the path of one of its programs."""
@@ -55,30 +59,33 @@ def _is_file(path: Path, image: str | None) -> bool:
 
 
 @cache
-def installed(image: str | None = None) -> tuple[PostgresInstall, ...]:
-    """Return every complete PostgreSQL of an image or of this machine, newest first, the wheel's first. Cached."""
-    installs = []
-    places = (
-        [(file.parent, "image") for file in image_files(image) if file.name == "postgres"]
-        if image
-        else _places()
-    )
+def installed(origin: Origin = None) -> tuple[PostgresInstall, ...]:
+    """Return every complete PostgreSQL of an origin: releases first, newest first, the wheel's first. Cached."""
+    installs, image = [], origin if isinstance(origin, str) else None
+    if image:
+        places = [(file.parent, "image") for file in image_files(image) if file.name == "postgres"]
+    else:
+        places = [(origin, BUILD)] if isinstance(origin, Path) else _places()
     for bin_dir, source in places:
         if all(_is_file(bin_dir / program, image) for program in NEEDED):
             printed = self_description(str(bin_dir / "postgres"), "--version", image)
-            if version := re.search(r"^postgres \(.*?\) (\d+\.\d+)\b", printed, re.MULTILINE):
+            if version := re.search(
+                r"^postgres \(.*?\) (\d+(\.\d+|devel|(beta|rc)\d+))\b", printed, re.MULTILINE
+            ):
                 installs.append(PostgresInstall(version[1], bin_dir, source, image))
-    return tuple(
-        sorted(installs, key=lambda install: tuple(map(int, install.version.split("."))), reverse=True)
-    )
+    return tuple(sorted(installs, key=_recency, reverse=True))
 
 
-def find(version: int | str | None, image: str | None = None) -> PostgresInstall:
+def _recency(install: PostgresInstall) -> tuple[int, ...]:
+    return ("." in install.version, *map(int, re.findall(r"\d+", install.version)))
+
+
+def find(version: int | str | None, origin: Origin = None) -> PostgresInstall:
     """Return the PostgreSQL to use: the newest of that major version, of all when version is None.
 
     Raises UnavailableError naming what is there when there is none.
     """
-    candidates = installed(image)
+    candidates = installed(origin)
     if version is not None:
         wanted = str(version)
         candidates = tuple(node for node in candidates if wanted in (node.version, str(node.major)))
@@ -86,12 +93,17 @@ def find(version: int | str | None, image: str | None = None) -> PostgresInstall
         candidates = tuple(node for node in candidates if node.source == "wheel") or candidates
     if not candidates:
         there = (
-            ", ".join(f"{install.version} ({install.source})" for install in installed(image))
+            ", ".join(f"{install.version} ({install.source})" for install in installed(origin))
             or "none at all"
         )
-        if image:
+        if isinstance(origin, Path):
             raise UnavailableError(
-                f"image {image} has no PostgreSQL{f' {version}' if version else ''}; found: {there}",
+                f"{origin} has no complete PostgreSQL{f' {version}' if version else ''}; found: {there}",
+                hint=f"it must run here, and have {', '.join(NEEDED)}",
+            )
+        if origin:
+            raise UnavailableError(
+                f"image {origin} has no PostgreSQL{f' {version}' if version else ''}; found: {there}",
                 hint="choose another image, or its version with --set version=…",
             )
         raise UnavailableError(

@@ -16,7 +16,8 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.pace import scaled
-from outlast.systems.postgres.install import PostgresInstall, find, installed
+from outlast.systems.builds import postgres_origin
+from outlast.systems.postgres.install import Origin, PostgresInstall, find, installed
 from outlast.systems.postgres.server import quote
 from outlast.systems.postgres.settings import server_parameters
 
@@ -27,15 +28,15 @@ _PLACE: Final = re.compile(r" in file \"[^\"]*\" line \d+")
 
 
 def refused_parameters(
-    spec: ClusterSpec, find_install: Callable[[int | None, str | None], PostgresInstall] = find
+    spec: ClusterSpec, find_install: Callable[[int | None, Origin], PostgresInstall] = find
 ) -> str | None:
     """Return why the PostgreSQL that spec asks for would not start with its parameters, None when it would.
 
-    find_install: finds the one that will run, by its major version and image. None, too, where it is not installed:
+    find_install: finds the one that will run, by its major version and origin. None, too, where it is not installed:
     then there is nobody to ask. The first time costs some 20 ms.
     """
     try:
-        install = find_install(spec.version, spec.image)
+        install = find_install(spec.version, postgres_origin(spec))
     except UnavailableError:
         return None
     parameters = server_parameters(spec)

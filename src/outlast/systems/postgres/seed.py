@@ -18,7 +18,7 @@ from outlast.errors import ClusterError
 from outlast.hosts.base import Lab, Program
 from outlast.hosts.runtimes import image_output
 from outlast.hosts.state import cache_folder
-from outlast.systems.postgres.install import PostgresInstall
+from outlast.systems.postgres.install import BUILD, PostgresInstall
 
 SUPERUSER: Final = "postgres"
 POSTGRES_UID: Final = 1000
@@ -43,6 +43,8 @@ def seed_path(install: PostgresInstall, *, checksums: bool) -> Path:
         kind += (
             f"-{zlib.crc32(image_output(install.image, 'cksum', install.program('postgres')).encode()):08x}"
         )
+    elif install.source == BUILD:
+        kind += f"-{zlib.crc32(Path(install.program('postgres')).read_bytes()):08x}"
     return cache_folder() / "seeds" / f"postgres-{install.version}-{install.source}-{kind}-{_FORMAT}"
 
 

@@ -22,6 +22,7 @@ from outlast.hosts.base import Host
 from outlast.pace import scaled
 from outlast.systems import maintenance
 from outlast.systems.base import ClusterView, NodeView, OutageModel, Progress, Role
+from outlast.systems.builds import postgres_origin
 from outlast.systems.postgres import views
 from outlast.systems.postgres.operations import OperableServers
 from outlast.systems.postgres.server import PostgresServer, log_file
@@ -61,7 +62,7 @@ class RepmgrCluster(OperableServers):
     def member(self, name: str) -> RepmgrMember:
         """Return a node or the witness."""
         return RepmgrMember(
-            PostgresServer(self.lab.hosts[name], settings.find(self.spec.version, self.spec.image))
+            PostgresServer(self.lab.hosts[name], settings.find(self.spec.version, postgres_origin(self.spec)))
         )
 
     def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:

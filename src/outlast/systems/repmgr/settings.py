@@ -13,8 +13,9 @@ from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import UnavailableError
 from outlast.systems.base import OutageModel
+from outlast.systems.builds import postgres_origin
 from outlast.systems.postgres import settings as servers
-from outlast.systems.postgres.install import PostgresInstall, installed
+from outlast.systems.postgres.install import Origin, PostgresInstall, installed
 from outlast.systems.postgres.server import NODE_SETTING, quote
 from outlast.systems.streaming.promotion import synchronous_standby_names
 from outlast.systems.streaming.settings import eligible
@@ -78,9 +79,9 @@ _CHOICES: Final = {
 }
 
 
-def find(version: int | None, image: str | None = None) -> PostgresInstall:
+def find(version: int | None, origin: Origin = None) -> PostgresInstall:
     """Return the newest PostgreSQL that has repmgr, of a major version if one is given. Raises UnavailableError."""
-    for install in installed(image):
+    for install in installed(origin):
         if version in (None, install.major) and install.bin_dir / "repmgrd" in install.programs():
             return install
     raise UnavailableError(
@@ -149,7 +150,7 @@ def _chosen(spec: ClusterSpec) -> dict[str, str]:
     values = {**_DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **spec.repmgr}
     if values["child_nodes_disconnect_command"] == "fence":
         values["child_nodes_disconnect_command"] = (
-            f"{find(spec.version, spec.image).program('pg_ctl')} "
+            f"{find(spec.version, postgres_origin(spec)).program('pg_ctl')} "
             f"stop -D {HOME}/data -m immediate && touch {HOME}/{FENCED}"
         )
     return {name: servers.text(value) for name, value in values.items()}
@@ -178,7 +179,7 @@ def files(spec: ClusterSpec, member: Member) -> dict[str, bytes]:
 
 
 def _repmgr_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
-    install = find(spec.version, spec.image)
+    install = find(spec.version, postgres_origin(spec))
     repmgr = f"{install.program('repmgr')} -f {HOME}/{CONF}"
     # A witness belongs where the primary is: standbys elsewhere promote only while they see that location.
     placed = member if isinstance(member, NodeSpec) else spec.primary()

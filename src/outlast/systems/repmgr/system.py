@@ -16,6 +16,7 @@ from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems import credentials
 from outlast.systems.base import Progress
+from outlast.systems.builds import postgres_origin
 from outlast.systems.postgres.bootstrap import make_data, not_streaming, password
 from outlast.systems.postgres.parameter_check import refused_parameters
 from outlast.systems.postgres.seed import SUPERUSER, initdb, run_single_user
@@ -42,7 +43,7 @@ class RepmgrSystem:
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
-            settings.find(spec.version, spec.image)
+            settings.find(spec.version, postgres_origin(spec))
         except UnavailableError as error:
             return f"{error.message} ({error.hint})"
         return self.illegal(spec)

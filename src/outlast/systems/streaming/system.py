@@ -11,6 +11,7 @@ from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems import credentials
 from outlast.systems.base import Progress
+from outlast.systems.builds import postgres_origin
 from outlast.systems.postgres import standby_server
 from outlast.systems.postgres.bootstrap import make_data, not_streaming
 from outlast.systems.postgres.install import find
@@ -41,7 +42,7 @@ class StreamingSystem:
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
-            find(spec.version, spec.image)
+            find(spec.version, postgres_origin(spec))
         except UnavailableError as error:
             return error.message
         return self.illegal(spec)

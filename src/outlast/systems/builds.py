@@ -1,0 +1,64 @@
+"""Programs that a user has built, and names in a cluster's ``bin``."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.pace import scaled
+from outlast.systems.programs import ANSWER_TIMEOUT_S, program
+
+
+def own_program(spec: ClusterSpec, name: str) -> Path | None:
+    """Return the user's build of a program, None when there is none. Raises UnavailableError when it is not there.
+
+    ``bin`` names the program itself, its folder, or the prefix or virtual environment that it is installed in.
+    """
+    if name not in spec.bin:
+        return None
+    given = Path(spec.bin[name])
+    for path in (given, given / name, given / "bin" / name):
+        if os.access(path, os.X_OK) and path.is_file():
+            return path
+    raise UnavailableError(
+        f"bin.{name}: there is no executable {name} at {given}",
+        hint="name the program, its folder, or the prefix that it is installed in",
+    )
+
+
+def program_of(spec: ClusterSpec, name: str) -> str:
+    """Return the path of a cluster's program: the user's build, else the usual one. Raises UnavailableError."""
+    return str(own_program(spec, name) or program(name, spec.image))
+
+
+def postgres_origin(spec: ClusterSpec) -> str | Path | None:
+    """Return where a cluster's PostgreSQL is from: the folder of a build's programs, an image, None for this machine.
+
+    repmgr installs itself into a PostgreSQL, so its build names that too. Raises UnavailableError.
+    """
+    own = own_program(spec, "repmgr" if spec.system == "repmgr" and "repmgr" in spec.bin else "postgres")
+    return spec.image if own is None else own.parent
+
+
+def build_folders(spec: ClusterSpec) -> list[str]:
+    """Return the folders that hosts must see to run the builds. Raises UnavailableError for one that is not there.
+
+    For each that is all of its second-level folder, such as /tmp/work: libraries and sources may lie anywhere in it.
+    """
+    paths = [path for name in spec.bin if (path := own_program(spec, name))]
+    return [str(Path(*place.parent.parts[:3])) for path in paths for place in (path, path.resolve())]
+
+
+def describe_build(path: Path) -> str:
+    """Return a program's path, with the present commit of the Git checkout that it lies in, if there is one."""
+    argv = ["git", "-C", str(path.parent), "describe", "--always", "--dirty", "--long"]
+    try:
+        done = subprocess.run(
+            argv, capture_output=True, text=True, timeout=scaled(ANSWER_TIMEOUT_S), check=True
+        )
+    except (OSError, subprocess.SubprocessError):
+        return str(path)
+    return f"{path}, in a checkout of {done.stdout.strip()}"
