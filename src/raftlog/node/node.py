@@ -169,6 +169,9 @@ class Node:
             peers, self.machine, incoming, settings.compression, self._snapshot_fetched
         )
         server = SnapshotServer(self.snapshots, self.machine, settings.compression, settings.max_concurrent)
+        self.snapshotter.is_read = lambda index: (
+            server.is_busy or bool(self.uploader and self.uploader.reading < index)
+        )
 
         def other(inbound: InboundPeer, kind: FrameKind, body: bytes) -> None:
             if kind == FrameKind.PULL:
@@ -226,7 +229,7 @@ class Node:
         if self.leads() and time.monotonic() >= self._next_expiry:
             self._next_expiry = time.monotonic() + self.config.kafka.retention_check_s
             now_ms = int(time.time() * 1000)
-            if any(self.machine.expired(now_ms)):
+            if any(self.machine.expired(now_ms)) and not self.peers.outdated():
                 self.ready_loop.propose(expire_records(now_ms), lambda _outcome: None)
 
     def _watch_snapshots(self) -> None:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -159,6 +160,8 @@ class Uploader:
     def __init__(self, bucket: Bucket, topics: Path, keep: int) -> None:
         self.uploaded = self.failed = self.sent_bytes = 0
         self.last_error = ""
+        self.reading: float = math.inf
+        """The index of the snapshot that is being uploaded."""
         self._bucket, self._topics, self._keep = bucket, topics, keep
         self._next: Snapshot | None = None
         self._task: asyncio.Task[None] | None = None
@@ -171,7 +174,7 @@ class Uploader:
 
     async def _run(self) -> None:
         while (snapshot := self._next) is not None:
-            self._next = None
+            self._next, self.reading = None, snapshot.point.index
             try:
                 upload = asyncio.to_thread(self._bucket.upload, snapshot, self._topics, self._keep)
                 self.sent_bytes += await upload
@@ -181,3 +184,4 @@ class Uploader:
                 self.failed += 1
                 self.last_error = error.message
                 log.warning("snapshot at %d was not uploaded: %s", snapshot.point.index, error)
+        self.reading = math.inf

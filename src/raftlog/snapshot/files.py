@@ -12,6 +12,7 @@ import gzip
 import json
 import os
 import struct
+from collections.abc import Iterable
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -84,6 +85,13 @@ def decode(data: bytes, name: str) -> Snapshot:
         return Snapshot(point, document["state"])
     except (ValueError, KeyError, TypeError) as error:
         raise CorruptError(f"{name} is not valid: {error}") from error
+
+
+def sync_files(paths: Iterable[Path]) -> None:
+    """Make files durable, as they must be before a snapshot that names them is saved. Raises OSError."""
+    for path in paths:
+        with path.open("rb") as file:
+            os.fdatasync(file)
 
 
 class SnapshotFolder:

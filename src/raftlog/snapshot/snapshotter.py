@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import os
 import shutil
 import time
 from collections.abc import Callable
@@ -15,7 +14,7 @@ from raftlog.core.types import ProgressState, SnapshotPoint
 from raftlog.errors import RaftlogError
 from raftlog.metrics import Histogram
 from raftlog.node.ready_loop import ReadyLoop
-from raftlog.snapshot.files import Snapshot, SnapshotFolder
+from raftlog.snapshot.files import Snapshot, SnapshotFolder, sync_files
 
 log = logging.getLogger("raftlog")
 
@@ -38,13 +37,15 @@ class Snapshotter:
     ) -> None:
         self.newest = newest
         self.seconds = Histogram()
+        self.is_read: Callable[[int], bool] = lambda index: False
+        """Whether somebody may be reading the files of a snapshot before an index."""
         self.taken = self.freed_bytes = 0
         self._ready_loop, self._folder, self._settings = ready_loop, folder, settings
         self._fail, self._saved = fail, saved
         self._since = time.monotonic() - settings.min_interval_secs
         self._task: asyncio.Task[None] | None = None
-        self._unnamed: list[Path] = []
-        """Garbage that the newest snapshot on the disk no longer names."""
+        self._unnamed: list[tuple[int, list[Path]]] = []
+        """Garbage, with the index of the first snapshot on the disk that no longer names it."""
 
     def tick(self) -> None:
         """Look whether one is due, and whether the log can let go of more. Called on every tick."""
@@ -86,7 +87,7 @@ class Snapshotter:
         start = time.perf_counter()
         loop = asyncio.get_running_loop()
         try:
-            await loop.run_in_executor(None, _sync, unsynced)
+            await loop.run_in_executor(None, sync_files, unsynced)
             await loop.run_in_executor(None, self._folder.save, snapshot)
         except RaftlogError as error:
             self._fail(error)
@@ -99,23 +100,17 @@ class Snapshotter:
             self.newest = snapshot.point
             self._ready_loop.wal.point = snapshot.point
         self._since = time.monotonic()
-        self._unnamed += garbage
+        if garbage:
+            self._unnamed.append((snapshot.point.index, garbage))
         self.taken += 1
         self.seconds.observe(time.perf_counter() - start)
         log.info("snapshot at %d taken in %.3f s", snapshot.point.index, time.perf_counter() - start)
         self._saved(snapshot)
 
     def _collect_garbage(self) -> None:
-        """Remove the files of deleted records, unless a follower is pulling an earlier snapshot that names them."""
-        core = self._ready_loop.core
-        if not self._unnamed:
-            return
-        if core.leads and any(
-            progress.state == ProgressState.SNAPSHOT for progress in core.progress().values()
-        ):
-            return
-        paths, self._unnamed = self._unnamed, []
-        asyncio.get_running_loop().run_in_executor(None, _remove, paths)
+        """Remove the files of deleted records, unless somebody is reading an earlier snapshot that names them."""
+        while self._unnamed and not self.is_read(self._unnamed[0][0]):
+            asyncio.get_running_loop().run_in_executor(None, _remove, self._unnamed.pop(0)[1])
 
     def _compact(self) -> None:
         """Drop what the newest snapshot covers, save what followers that are heard from still need."""
@@ -144,12 +139,6 @@ class Snapshotter:
         """Wait for the one that is being taken."""
         if self._task is not None:
             await asyncio.wait([self._task], timeout=10)
-
-
-def _sync(paths: list[Path]) -> None:
-    for path in paths:
-        with path.open("rb") as file:
-            os.fdatasync(file)
 
 
 def _remove(paths: list[Path]) -> None:

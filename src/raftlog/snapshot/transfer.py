@@ -10,6 +10,7 @@ import asyncio
 import json
 import logging
 import os
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,7 +22,8 @@ from raftlog.core.types import Message, SnapshotPoint
 from raftlog.errors import CorruptError, ProtocolError, RaftlogError
 from raftlog.node.peers import InboundPeer, Peers
 from raftlog.peer_protocol import FrameKind, FrameReader, frame
-from raftlog.snapshot.files import Snapshot, SnapshotFolder, decode, pack, unpack
+from raftlog.snapshot.bucket import pieces_of
+from raftlog.snapshot.files import Snapshot, SnapshotFolder, decode, pack, sync_files, unpack
 from raftlog.store.partition import Piece
 from raftlog.store.state_machine import StateMachine, valid_topic
 
@@ -29,6 +31,7 @@ log = logging.getLogger("raftlog")
 
 PIECE_BYTES: Final = 4 << 20
 _TIMEOUT_S: Final = 30.0
+_NEXT_PULL_S: Final = 5.0
 _PAUSE_S: Final = 0.05
 _PAUSE_MAX_S: Final = 2.0
 
@@ -43,6 +46,12 @@ class SnapshotServer:
         self._folder, self._machine, self._codec = folder, machine, codec
         self._slots = asyncio.Semaphore(at_once_max)
         self._tasks: set[asyncio.Task[None]] = set()
+        self._busy_until = 0.0
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a follower seems to be in the middle of pulling."""
+        return bool(self._tasks) or time.monotonic() < self._busy_until
 
     def pull(self, inbound: InboundPeer, body: bytes) -> None:
         """Answer one pull; what makes no sense raises ProtocolError."""
@@ -76,6 +85,7 @@ class SnapshotServer:
                 inbound.close()
                 return
             inbound.send(FrameKind.PIECE, body)
+            self._busy_until = time.monotonic() + _NEXT_PULL_S
 
     def _read(self, path: Path | None, offset: int, length: int) -> bytes:
         if path is None:
@@ -203,9 +213,12 @@ class SnapshotFetcher:
             with (folder / f"{tail.piece.base:020d}.log").open("ab") as file:
                 os.ftruncate(file.fileno(), tail.start)  # what was applied meanwhile is in the tail too
                 file.write(tail.path.read_bytes())
-                file.flush()
-                os.fsync(file.fileno())
             tail.path.unlink()
+        # Also those that were complete here: the log that could rebuild them is about to go.
+        sync_files(
+            topics / topic / str(number) / f"{piece.base:020d}.log"
+            for topic, number, piece in pieces_of(snapshot)
+        )
         return snapshot
 
 

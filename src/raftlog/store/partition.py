@@ -222,7 +222,7 @@ class Partition:
         wanted = {piece.base: piece for piece in pieces}
         for path in self.folder.glob("*.log"):
             if int(path.stem) not in wanted:
-                path.unlink()
+                path.unlink(missing_ok=True)  # the collector of garbage may be at it too
         self.start = self.end = start
         for piece in pieces:
             self._restore_file(piece)

@@ -245,7 +245,7 @@ class StateMachine:
         if self.folder.is_dir():
             for folder in self.folder.iterdir():
                 if folder.name not in state["topics"]:
-                    shutil.rmtree(folder)
+                    shutil.rmtree(folder, ignore_errors=True)
         self.registers = {_bytes(key): _bytes(value) for key, value in state["registers"].items()}
         self.consumers = ConsumerGroups(state.get("groups"))
         self.addresses = {int(node): address for node, address in state["addresses"].items()}
