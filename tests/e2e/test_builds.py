@@ -54,7 +54,7 @@ def test_a_version_need_not_be_a_release(version: str, tmp_path: Path) -> None:
     ("words", "reason"),
     [
         ("--bin=patroni=/nowhere", "no executable patroni at /nowhere"),
-        ("--bin=postgres=/bin/true", "no complete PostgreSQL"),
+        ("--bin=postgres=/bin/true", "no executable postgres"),
         ("--bin=mysql=/usr", "must be one of postgres"),
         ("--bin=etcd=/usr --runtime=docker", "containers cannot"),
     ],

@@ -14,7 +14,7 @@ import psycopg
 import outlast
 from outlast.errors import UnavailableError
 from outlast.systems.base import Cluster, HasPrimary, HasServers
-from outlast.systems.builds import describe_build, program_of
+from outlast.systems.builds import builds_in_use, describe_build, program_of
 from outlast.systems.etcd.member import etcd_of
 from outlast.systems.programs import self_description
 
@@ -44,11 +44,11 @@ async def versions(cluster: Cluster) -> dict[str, str]:
     if spec.image:
         by_program["image"] = spec.image
     with contextlib.suppress(UnavailableError):
-        for name in spec.bin:
+        for name in builds_in_use(spec):
             by_program[f"build of {name}"] = await asyncio.to_thread(
                 describe_build, Path(program_of(spec, name))
             )
-        if "patroni" in spec.bin:
+        if "patroni" in builds_in_use(spec):
             by_program |= await _asked("Patroni", program_of(spec, "patroni"), None)
         if spec.system in _PROGRAMS:
             label, name = _PROGRAMS[spec.system]

@@ -6,8 +6,9 @@ import os
 import subprocess
 from pathlib import Path
 
-from outlast.config.cluster import ClusterSpec
+from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
 from outlast.errors import UnavailableError
+from outlast.hosts.agent.syscalls import PRIVATE_PLACES
 from outlast.pace import scaled
 from outlast.systems.programs import ANSWER_TIMEOUT_S, program
 
@@ -21,7 +22,7 @@ def own_program(spec: ClusterSpec, name: str) -> Path | None:
         return None
     given = Path(spec.bin[name])
     for path in (given, given / name, given / "bin" / name):
-        if os.access(path, os.X_OK) and path.is_file():
+        if path.name == name and os.access(path, os.X_OK) and path.is_file():
             return path
     raise UnavailableError(
         f"bin.{name}: there is no executable {name} at {given}",
@@ -34,12 +35,22 @@ def program_of(spec: ClusterSpec, name: str) -> str:
     return str(own_program(spec, name) or program(name, spec.image))
 
 
+def builds_in_use(spec: ClusterSpec) -> list[str]:
+    """Return the names in ``bin`` that this cluster runs: a suite gives all of them to every system."""
+    used: set[str] = {"pg_autoctl" if spec.system == "pg_auto_failover" else spec.system}
+    if spec.dcs:
+        used.add("etcd")
+    if spec.system not in WITHOUT_SERVERS and not ("repmgr" in used and "repmgr" in spec.bin):
+        used.add("postgres")
+    return [name for name in spec.bin if name in used]
+
+
 def postgres_origin(spec: ClusterSpec) -> str | Path | None:
     """Return where a cluster's PostgreSQL is from: the folder of a build's programs, an image, None for this machine.
 
     repmgr installs itself into a PostgreSQL, so its build names that too. Raises UnavailableError.
     """
-    own = own_program(spec, "repmgr" if spec.system == "repmgr" and "repmgr" in spec.bin else "postgres")
+    own = own_program(spec, "repmgr" if "repmgr" in builds_in_use(spec) else "postgres")
     return spec.image if own is None else own.parent
 
 
@@ -49,7 +60,12 @@ def build_folders(spec: ClusterSpec) -> list[str]:
     For each that is all of its second-level folder, such as /tmp/work: libraries and sources may lie anywhere in it.
     """
     paths = [path for name in spec.bin if (path := own_program(spec, name))]
-    return [str(Path(*place.parent.parts[:3])) for path in paths for place in (path, path.resolve())]
+    folders = [str(Path(*place.parent.parts[:3])) for path in paths for place in (path, path.resolve())]
+    if hidden := PRIVATE_PLACES.keys() & folders:
+        raise UnavailableError(
+            f"hosts have their own {hidden.pop()}", hint="move the build to a folder of its own"
+        )
+    return folders
 
 
 def describe_build(path: Path) -> str:

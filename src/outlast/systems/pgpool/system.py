@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec
+from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems import credentials
 from outlast.systems.base import Progress
@@ -77,7 +78,9 @@ class PgpoolSystem:
         )
         balancer = settings.balancer(spec)
         assert balancer is not None
-        if reason := missing(*TOOLS, image=spec.image):
+        if reason := missing(*(tool for tool in TOOLS if tool not in spec.bin), image=spec.image):
+            if "pgpool" in spec.bin:
+                raise UnavailableError(reason, hint="put the folder of your build's programs on PATH")
             progress(f"left out: {balancer.name}, because {reason}; the servers come up without it")
             alone = StreamingCluster(lab, spec, passwords)
             await start_servers(alone, progress)
