@@ -23,6 +23,7 @@ from outlast.systems.postgres import standby_server
 from outlast.systems.postgres.install import PostgresInstall
 from outlast.systems.postgres.server import PostgresServer
 from outlast.systems.postgres.standby_server import ServerConfig
+from outlast.systems.streaming.promotion import HELD_TIMELINE
 
 CONFIG: Final = "agent.json"
 PROCESS: Final = "agent"
@@ -36,7 +37,7 @@ _STATE: Final = (
     "SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery() "
     "THEN coalesce(greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()), '0/0') "
     "ELSE pg_current_wal_lsn() END, "
-    "coalesce((SELECT received_tli FROM pg_stat_wal_receiver), (SELECT timeline_id FROM pg_control_checkpoint()))"
+    f"{HELD_TIMELINE}"
 )
 
 

@@ -391,26 +391,29 @@ class PgpoolCluster(ReplicationCluster):
             raise ClusterError("no node takes writes, so none can hand over", hint="outlast failover")
         if target == view.primary:
             raise ClusterError(f"{target} is the primary already")
-        fit = [node for node in view.nodes if node.role is Role.STANDBY and node.state == "streaming"]
+        able = servers.candidates(self.spec, view.primary)
+        fit = [node for node in view.nodes if node.name in able and node.state == "streaming"]
         if target is None:
             fit.sort(key=lambda node: node.sync not in ("sync", "quorum"))
             target = next((node.name for node in fit), None)
         if target is None or target not in [node.name for node in view.nodes if node.state == "streaming"]:
             raise ClusterError(f"{target or 'no standby'} streams", hint="outlast status")
-        await self.pcp.promote(self.number(target), switchover=True)
-        return await self._leads(lambda primary: primary == target, target)
+        return await self.failover(target)
 
     async def failover(self, target: str | None) -> str:
         """Have Pgpool-II promote a standby, also when there is no primary that takes writes; returns it."""
-        record = self.leadership.read()
-        if target == record.primary:
+        old = self.leadership.read().primary
+        if target == old:
             raise ClusterError(f"{target} is the primary already")
-        if target is not None:
+        wish = await self.host.put(command.TARGET, (target or "").encode())
+        try:
+            if target is None:
+                await self.pcp.detach(self.number(old))
+                return await self._leads(lambda primary: primary not in (None, old), "another node")
             await self.pcp.promote(self.number(target), switchover=True)
             return await self._leads(lambda primary: primary == target, target)
-        old = record.primary
-        await self.pcp.detach(self.number(old))
-        return await self._leads(lambda primary: primary not in (None, old), "another node")
+        finally:
+            wish.unlink(missing_ok=True)
 
     async def _leads(self, wanted: Callable[[str | None], bool], who: str) -> str:
         """Wait until the primary is as wanted, and Pgpool-II knows it too; returns it."""

@@ -11,6 +11,7 @@ Kept to the standard library and small modules: it starts anew for every call.
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import json
 import os
@@ -25,6 +26,8 @@ from pathlib import Path
 from typing import Any, Final
 
 CONFIG: Final = "failover.json"
+TARGET: Final = "target"
+"""A file that is there while Outlast moves the primary: the node that was asked for, or nothing for the best."""
 LOG: Final = "log/failover.log"
 CONNECT_TIMEOUT_S: Final = 1.0
 STATE_TIMEOUT_S: Final = 4.0
@@ -91,18 +94,21 @@ class Commands:
 
         record = leadership.read()
         old = self._nodes[failed]
-        ranks = dict(old.successors)
+        ranks, target = dict(old.successors), ""
         try:
-            is_planned = self._tell(old, {"do": "fence"}, FENCE_TIMEOUT_S)["was_running"]
-            if is_planned and new_main in self._nodes and self._nodes[new_main].name in ranks:
-                ranks[self._nodes[new_main].name] = sys.maxsize  # the target of a switchover
+            if self._tell(old, {"do": "fence"}, FENCE_TIMEOUT_S)["was_running"] and new_main in self._nodes:
+                target = self._nodes[new_main].name  # pcp_promote_node, as far as its arguments tell
             say(f"{old.name} is fenced")
         except (CommandError, OSError) as error:
             say(f"{old.name} could not be fenced: {error}; Pgpool leads no client to it")
+        with contextlib.suppress(FileNotFoundError):
+            target = (self._folder / TARGET).read_text()
+        if target in old.eligible:
+            ranks[target] = sys.maxsize
         others = {number: node for number, node in self._nodes.items() if number != failed}
         held = self._held(list(others.values()))
         order = [node.name for number, node in sorted(others.items(), key=lambda other: other[0] != new_main)]
-        candidates = sorted(filter(ranks.__contains__, order), key=lambda name: -ranks[name]) or order
+        candidates = sorted(filter(ranks.__contains__, order), key=lambda name: -ranks[name])
         if behind := needs_catch_up(held, ranks):
             self._catch_up(self._named(behind[0]), self._named(behind[1]), held[behind[1]].lsn)
             held = self._held([self._named(name) for name in held])

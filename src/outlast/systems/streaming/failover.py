@@ -19,7 +19,7 @@ from outlast.pace import scaled
 from outlast.systems.postgres import standby_server
 from outlast.systems.streaming import settings
 from outlast.systems.streaming.leadership import Record
-from outlast.systems.streaming.promotion import Held, choose, needs_catch_up
+from outlast.systems.streaming.promotion import HELD_TIMELINE, Held, choose, needs_catch_up
 from outlast.systems.streaming.replication import ReplicationCluster
 from outlast.systems.wait import wait_for
 from outlast.units import parse_lsn
@@ -30,8 +30,7 @@ CATCH_UP_TIMEOUT_S: Final = 20.0
 
 _RECEIVED: Final = (
     "SELECT coalesce(greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()), '0/0')::text, "
-    "coalesce((SELECT received_tli FROM pg_stat_wal_receiver), "
-    "(SELECT timeline_id FROM pg_control_checkpoint())) WHERE pg_is_in_recovery()"
+    f"{HELD_TIMELINE} WHERE pg_is_in_recovery()"
 )
 
 

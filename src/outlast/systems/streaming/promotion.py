@@ -7,8 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from outlast.errors import ClusterError
+
+HELD_TIMELINE: Final = (
+    "(SELECT max(('x' || left(name, 8))::bit(32)::int) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$')"
+)
+"""SQL for the newest timeline that a server has WAL of. A standby that has lost its primary has no WAL receiver to ask,
+and its control file keeps the timeline before until the next restartpoint."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
