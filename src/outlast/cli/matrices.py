@@ -10,7 +10,7 @@ import click
 
 from outlast.campaigns.matrix import LAB, MatrixPlan, run_matrix
 from outlast.cli.console import OUT, Reporter
-from outlast.cli.options import RunOptions, collect, json_option, seed_option, set_option, set_words
+from outlast.cli.options import RunOptions, as_it_is, collect, json_option, seed_option, set_option, set_words
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json
 from outlast.cli.stored_runs import write_matrix
 from outlast.config import split_overrides
@@ -67,7 +67,9 @@ async def matrix(options: MatrixOptions) -> int:
 
     Each run of a system has a fresh lab. A cell that cannot run says why. The result is stored: ``outlast report``.
     """
-    split_overrides(options.sets)  # a key that is none is refused first
+    for_cluster, _for_drill = split_overrides(options.sets)  # a key that is none is refused first
+    if options.systems is None:
+        as_it_is(options.lab, *for_cluster)
     if options.html_file is not None:
         from outlast.report.html import check_page_file
 

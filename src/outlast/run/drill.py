@@ -202,7 +202,8 @@ class _DrillRun:
                 self._feed.begin(start_ns, nemesis.records)
                 say(f"load for {drill.duration_s:g} s")
                 await within_limits(cluster, self._start.folder / RECORDINGS, nemesis.run(end_ns))
-                await outlast_outage(load, prepared.checkers, nemesis.records, cluster.model.outage_s)
+                overtime = outlast_outage(load, prepared.checkers, nemesis.records, cluster.model.outage_s)
+                await within_limits(cluster, self._start.folder / RECORDINGS, overtime)
                 complete = True
             finally:
                 end_ns = now_ns()

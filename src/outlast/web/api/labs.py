@@ -34,7 +34,7 @@ async def labs() -> dict[str, list[str]]:
 @router.get("/{lab}")
 async def status(lab: Lab) -> dict[str, Any]:
     """A lab's nodes, as ``outlast status --json`` shows them."""
-    cluster = lookup.attach(lab)
+    cluster = lookup.attach(lab, lookup.LOOK)
     view = await cluster.view()
     nodes = [
         {"name": node.name, "role": node.role, "state": node.state, "healthy": node.healthy, "timeline": node.timeline,
