@@ -80,6 +80,24 @@ def _left_out(spec: ClusterSpec) -> set[str]:
     }
 
 
+def _lab_plan(spec: ClusterSpec, ports: Mapping[str, Mapping[int, int]]) -> LabPlan:
+    nodes = [node.name for node in spec.nodes]
+    return LabPlan(
+        spec.subnet,
+        hosts={
+            member.name: member.address for member in spec.members() if member.name not in _left_out(spec)
+        },
+        network=spec.network,
+        disks_for=nodes if spec.disks else (),
+        clocks_for=nodes if spec.clocks else (),
+        shared=(ARCHIVE,) if spec.backup else (),
+        ports=ports,
+        image=spec.image,
+        visible=build_folders(spec),
+        container_names=spec.container_names,
+    )
+
+
 def pinned_ports(spec: ClusterSpec) -> dict[str, dict[int, int]]:
     """Return, by member, at which port of the machine each of its own will be published, where the spec says.
 
@@ -149,21 +167,7 @@ async def bring_up(
     if pace.factor() > 1:
         progress(pace.describe())
     start = now_ns()
-    nodes = [node.name for node in spec.nodes]
-    plan = LabPlan(
-        spec.subnet,
-        hosts={
-            member.name: member.address for member in spec.members() if member.name not in _left_out(spec)
-        },
-        network=spec.network,
-        disks_for=nodes if spec.disks else (),
-        clocks_for=nodes if spec.clocks else (),
-        shared=(ARCHIVE,) if spec.backup else (),
-        ports=ports,
-        image=spec.image,
-        visible=build_folders(spec),
-        container_names=spec.container_names,
-    )
+    plan = _lab_plan(spec, ports)
     try:
         lab = await made_by.create(folder, plan)
     except FileExistsError as error:  # another process has made it since

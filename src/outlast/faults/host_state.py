@@ -9,12 +9,14 @@ from typing import Final
 
 from outlast.clusters.service_registry import start_member
 from outlast.errors import HostError
+from outlast.files import exclusive_lock
 from outlast.hosts.base import Host, Program
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
 
 DIAL_TIMEOUT_S: Final = 0.3
 BOOT_TIMEOUT_S: Final = 5.0
+POWER_TIMEOUT_S: Final = 60.0
 
 
 async def answers(cluster: Cluster, host: str) -> str:
@@ -69,7 +71,11 @@ async def bring_back(cluster: Cluster, targets: Sequence[str]) -> None:
     for target in targets:
         host = cluster.lab.hosts[target]
         if not host.is_on:
-            await host.power_on()
+            # Two faults of a host may be healed at once, and a container that is switched on twice goes off again.
+            lock = cluster.lab.folder / f"power-{target}.lock"
+            async with exclusive_lock(lock, POWER_TIMEOUT_S, f"{target} is still being switched on"):
+                if not host.is_on:
+                    await host.power_on()
         if target in members:
             await start_member(cluster, target)
 

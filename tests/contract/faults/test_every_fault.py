@@ -5,6 +5,7 @@ Parametrised over the registry, so that a new fault is covered by being in it, a
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import random
 from collections.abc import Callable
@@ -16,6 +17,7 @@ from waiting import until_async
 
 from outlast.faults import journal
 from outlast.faults.base import Effect, Fault, Injection, with_defaults
+from outlast.faults.host_state import bring_back
 from outlast.faults.registry import fault, faults
 from outlast.faults.targets import resolve
 from outlast.hosts import disks
@@ -56,7 +58,7 @@ IN_CONTAINERS_TOO = ("process_kill", "host_power_off", "net_delay")
 """What ``make test`` tries of containers: a signal, their power, their packets."""
 
 
-def each(shortly: Callable[[str, str], bool]) -> pytest.MarkDecorator:
+def each(shortly: Callable[[str, str], bool], only: str = "") -> pytest.MarkDecorator:
     """Parametrise a test over runtimes and faults. shortly: whether ``make test`` runs it for these two."""
     return pytest.mark.parametrize(
         ("runtime", "name"),
@@ -72,6 +74,7 @@ def each(shortly: Callable[[str, str], bool]) -> pytest.MarkDecorator:
             )
             for runtime in RUNTIMES
             for one in faults()
+            if only in ("", one.name)
         ],
     )
 
@@ -146,3 +149,12 @@ async def test_an_injection_that_does_nothing_is_found_out(name: str, cluster: C
 
     await until_async(told, "the effect", SHOW_TIMEOUT_S)
     assert last[0].bit is False, last[0].words
+
+
+@each(lambda _runtime, _name: False, only="host_power_off")
+async def test_two_healings_at_once_switch_a_host_on_once(name: str, cluster: Cluster) -> None:
+    await ready(name, cluster)
+    targets = await resolve("one-standby", cluster, random.Random(7))
+    await cluster.lab.hosts[targets[0]].power_off()
+    await asyncio.gather(bring_back(cluster, targets), bring_back(cluster, targets))
+    await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
