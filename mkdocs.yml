@@ -41,6 +41,7 @@ nav:
       - attach.md
       - soak.md
       - campaigns.md
+      - tuning.md
       - workloads.md
       - datasets.md
       - monitoring.md

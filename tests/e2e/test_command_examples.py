@@ -10,11 +10,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from daemon import need_daemon
 from program import command, outlast
 from skips import needs
 from waiting import until
 
 from outlast.cli.examples import EXAMPLES
+from outlast.clusters import lookup
 from outlast.pace import scaled
 
 SAMPLES = Path(__file__).parents[2] / "examples"
@@ -30,15 +32,21 @@ SESSIONS = {
     "soak": "soak:2",
     "campaign": "campaign:1",
     "bench": "bench:1",
+    "attach": "attach:1 detach:2",
+    "image": "image:1",
+    "search": "search:1",
+    "shrink": "shrink:1",
+    "tune": "tune:1",
 }
-NOT_HERE = {"attach", "detach", "image", "shrink", "tune"}
-"""They need a cluster of one's own, Docker or a failed run; the tests of those features run them."""
 
 SHORTER = {
     "load": "--duration 3",
     "soak": "--duration 60 --failover-interval 30",
     "campaign": "--runs 1",
-    "chaos": "--profile fast",
+    "chaos": "--profile fast --duration 40s",
+    "search": "--runs 1",
+    "shrink": "--fails 1 --of 1 --runs 1",
+    "tune": "--set patroni.ttl=20 --within 8",
 }
 UNTIL_INTERRUPTED = ("serve", "notify", "logs -f", "status --watch")
 
@@ -49,7 +57,7 @@ def examples(session: str) -> Iterator[str]:
 
 
 def test_every_command_has_an_example_that_is_run() -> None:
-    assert {line.split()[0] for session in SESSIONS for line in examples(session)} == set(EXAMPLES) - NOT_HERE
+    assert {line.split()[0] for session in SESSIONS for line in examples(session)} == set(EXAMPLES)
 
 
 def interrupt_once_it_prints(words: list[str], log: Path) -> None:
@@ -60,6 +68,23 @@ def interrupt_once_it_prints(words: list[str], log: Path) -> None:
             assert running.wait(scaled(30)) in (0, 130), log.read_text()
         finally:
             running.kill()
+
+
+def prepare(session: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Provide what the examples of a session take for granted."""
+    if session == "image":
+        need_daemon()
+    elif session == "shrink":
+        lossy = ("--system=streaming", "--profile=fast", "--duration=15s", "--set=sync=off")
+        assert outlast("drill", "primary-partition", *lossy, timeout_s=200).code == 1
+    elif session == "attach":  # db1 and db2, with a user monitor
+        assert outlast("up", "streaming", "--name=theirs", "--set=nodes=2", "--set=user=monitor").code == 0
+        theirs = lookup.attach("theirs")
+        ports = [str(theirs.lab.published[node.name].port) for node in theirs.spec.nodes]
+        monkeypatch.setenv("PGPASSFILE", str(theirs.credentials.passfile))
+        place = f"host=127.0.0.1,127.0.0.1 port={','.join(ports)} dbname=postgres"
+        example = EXAMPLES["attach"][0].replace("host=db1,db2", place)
+        monkeypatch.setitem(EXAMPLES, "attach", (f"{example} --name staging", ""))
 
 
 @pytest.mark.slow
@@ -77,6 +102,7 @@ def test_the_examples_succeed(session: str, tmp_path: Path, monkeypatch: pytest.
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path / "state"))
     failed = []
     try:
+        prepare(session, monkeypatch)
         for line in examples(session):
             run = max((tmp_path / "state/runs").glob("*"), default="")
             words = shlex.split(f"{line.replace('RUN', str(run))} {SHORTER.get(line.split()[0], '')}")

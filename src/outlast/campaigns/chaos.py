@@ -223,8 +223,8 @@ def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -
         raise ConfigError(f"there is no scenario {name}", hint=did_you_mean(name, SCENARIOS))
     for choice in (*scenario.choices, *scenario.namesake):
         _known(name, choice)
-    choices = [choice for choice in scenario.choices if _fits(choice, cluster)]
-    namesake = [choice for choice in scenario.namesake or scenario.choices if _fits(choice, cluster)]
+    choices = [choice for choice in scenario.choices if fits(choice, cluster)]
+    namesake = [choice for choice in scenario.namesake or scenario.choices if fits(choice, cluster)]
     if scenario.choices and not namesake:
         raise UnavailableError(
             f"{name}: {cluster.system}, as it is set up here, can suffer none of its faults"
@@ -286,7 +286,7 @@ def _has_servers(cluster: ClusterSpec) -> bool:
     return issubclass(system(cluster.system).cluster_type, HasServers)
 
 
-def _fits(choice: Choice, cluster: ClusterSpec) -> bool:
+def fits(choice: Choice, cluster: ClusterSpec) -> bool:
     """Whether the system has what a fault acts on; what only this machine lacks is refused later, with its reason."""
     if choice.on.startswith(DCS) or choice.params.get("kind") == "dcs-only":
         return bool(cluster.dcs)

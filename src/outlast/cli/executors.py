@@ -1,4 +1,4 @@
-"""``--executor`` and ``--jobs``: where the runs of ``campaign``, ``shrink`` and ``tune`` are made."""
+"""``--executor`` and ``--jobs``: where the runs of ``campaign``, ``search``, ``shrink`` and ``tune`` are made."""
 
 from __future__ import annotations
 

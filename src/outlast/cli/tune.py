@@ -2,36 +2,41 @@
 
 from __future__ import annotations
 
-import asyncio
 import shutil
-from dataclasses import asdict, dataclass
-from typing import Final
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
 
 import click
 
 from outlast.campaigns.executor import together
-from outlast.campaigns.tune import StallTuner, Tolerance, recommended, timing_of
-from outlast.cli.console import OUT, Reporter, table
+from outlast.campaigns.timings import Timing, knob_of, timings_within
+from outlast.campaigns.tune import DISTURBANCES, Tolerance, Tuner, disturbed, pareto_front, recommended
+from outlast.cli.campaigns import grid
+from outlast.cli.console import Reporter
 from outlast.cli.executors import LOCAL, executor_option, executors, jobs_option
-from outlast.cli.options import Duration, OutputFile, collect, json_option, seed_option
+from outlast.cli.options import Duration, OutputFile, collect, json_option, seed_option, set_option
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast.clusters import system_registry
+from outlast.config import ClusterSpec, load_cluster, preset_names, to_document
+from outlast.config.document import did_you_mean
+from outlast.config.writing import written, yaml_text
 from outlast.errors import ConfigError
 from outlast.history.history import JSON
 from outlast.hosts.state import new_run_folder
-from outlast.systems.patroni.settings import FAILOVER_MARGIN_S, PatroniTiming
+from outlast.units import parse_duration_s
 
-TTL_MIN: Final = 20
-"""Patroni raises a shorter one."""
+BAR_CHARS: Final = 24
 
 
 @dataclass(frozen=True, slots=True)
 class TuneOptions:
-    """What a person said of a tuning. Times in seconds. ttls: as they were written, with commas."""
+    """The options of ``tune``. Times in seconds. tolerate: as it was written."""
 
     seed: int
     rto: float
-    ttls: str | None = None
-    loop_wait: int = 1
+    tolerate: str = ""
+    sets: Sequence[str] = ()
     within: float = 1.0
     executor: str = LOCAL
     jobs: int | None = None
@@ -40,144 +45,173 @@ class TuneOptions:
 
 
 @click.command()
-@click.argument("system", type=click.Choice(["patroni"]), metavar="patroni")
+@click.argument("system", metavar="SYSTEM|FILE")
 @collect(
     TuneOptions,
     click.option(
         "--rto", type=Duration(), required=True, metavar="D", help="The longest outage that is acceptable."
     ),
     click.option(
-        "--ttl",
-        "ttls",
-        metavar="N,…",
-        help="Values to measure; by default 20, and the longest that --rto allows.",
+        "--tolerate",
+        default="",
+        metavar="KIND=AMOUNT,…",
+        help="What must not cause a failover: stall=8s, partition=5s, dcs=15s, loss=10%, latency=200ms.",
     ),
+    set_option,
     click.option(
-        "--loop-wait",
-        type=click.IntRange(1, 60),
-        default=1,
+        "--within",
+        type=Duration(),
+        default="1",
         show_default=True,
-        help="Patroni's loop_wait, with all.",
-    ),
-    click.option(
-        "--within", type=Duration(), default="1", show_default=True, help="How exactly a boundary is wanted."
+        help="How exactly a boundary in time is wanted.",
     ),
     executor_option,
     jobs_option,
-    click.option(
-        "--out",
-        "-o",
-        type=OutputFile(),
-        metavar="FILE",
-        help="Write the recommended settings for patronictl.",
-    ),
+    click.option("--out", "-o", type=OutputFile(), metavar="FILE", help="Write the recommended settings."),
     seed_option(top=2**62),
     json_option,
 )
 @asynchronous
 async def tune(system: str, options: TuneOptions) -> int:
-    """Measure how long a stall of the primary's machine each ttl forgives, and how long a real failover takes with it.
+    """Measure what a manager's timing forgives and how long a real failover takes with it, and recommend one.
 
-    Patroni fails over falsely when a machine stalls for longer than its key lasts; a longer ttl forgives more and makes
-    every outage longer. Each boundary takes about four runs of a minute.
+    It compares the least patient timing with the most patient that --rto allows, or else the values that --set lists
+    (patroni.ttl=20,30). Each boundary takes about five runs of under a minute.
     """
-    timings = [timing_of(ttl, options.loop_wait) for ttl in _ttls(options)]
+    wanted = objectives(options.tolerate)
+    clusters = _clusters(system, options)
+    for spec in clusters.values():
+        for name, amount in wanted.items():
+            disturbed(name, amount, spec)  # refused before anything runs
     async with executors(options.executor, options.jobs) as executor_for:
         folder = new_run_folder("tune")
         try:
             with Reporter(f"tune {system}") as progress:
-                executor = executor_for(folder)
-                free = asyncio.Semaphore(executor.places)
-                tuner = StallTuner(executor, folder, options.seed, options.within, progress)
-
-                async def measured(timing: PatroniTiming) -> Tolerance:
-                    async with free:
-                        return await tuner.measure(timing)
-
-                found = await together(measured(timing) for timing in timings)
+                tuner = Tuner(executor_for(folder), folder, options.seed, options.within, progress)
+                measured = await together(tuner.measure(*candidate, wanted) for candidate in clusters.items())
         finally:
             shutil.rmtree(folder, ignore_errors=True)
-    best = recommended(found, options.rto)
-    text = (
-        "" if best is None else "".join(f"{name}: {value}\n" for name, value in asdict(best.timing).items())
-    )
+    best, front = recommended(measured, options.rto, wanted), pareto_front(measured)
     if options.out is not None and best is not None:
-        write_file(options.out, text)
+        write_file(options.out, _file(best.timing, clusters[best.timing]))
     if options.as_json:
-        settings: list[JSON] = [_document(one) for one in found]
-        chosen = None if best is None else _document(best)
+        documents: dict[Timing, JSON] = {
+            tolerance.timing: _document(tolerance, clusters[tolerance.timing])
+            | {"pareto": tolerance in front, "misses": list(tolerance.shortfalls(options.rto, wanted))}
+            for tolerance in measured
+        }
+        chosen, file = (None, None) if best is None else (documents[best.timing], options.out)
         print_json(
-            {
-                "system": system,
-                "settings": settings,
-                "recommended": chosen,
-                "file": options.out if best else None,
-            }
+            {"system": system, "settings": list(documents.values()), "recommended": chosen, "file": file}
         )
     else:
-        _tell(found, best, options)
+        _print(measured, options.rto, wanted)
+        if best is None:
+            say("no timing that was measured meets all objectives")
+        else:
+            say("recommended:")
+            for name, value in _values(best.timing, clusters[best.timing]).items():
+                say(f"  {name} = {value}")
     return EXIT_CODES["pass" if best else "fail"]
 
 
-def _ttls(options: TuneOptions) -> list[int]:
-    """Return the values to measure. Raises ConfigError for what Patroni would not run with."""
-    longest = int(options.rto - options.loop_wait - FAILOVER_MARGIN_S)
-    if options.ttls is None:
-        return sorted({TTL_MIN, max(TTL_MIN, longest)})
-    try:
-        ttls = [int(text) for text in options.ttls.split(",")]
-    except ValueError:
-        raise ConfigError(
-            f"{options.ttls} is no list of whole seconds", key="--ttl", hint="--ttl 20,25,30"
-        ) from None
-    if min(ttls) < max(TTL_MIN, options.loop_wait + 6):
-        raise ConfigError(
-            f"Patroni wants at least {TTL_MIN}, and loop_wait + 2 × retry_timeout (3 or more)", key="--ttl"
-        )
-    return ttls
+def objectives(text: str) -> dict[str, float]:
+    """Return the amounts of --tolerate by disturbance, each in its unit. Raises ConfigError."""
+    wanted = {}
+    for name, _, amount in (entry.strip().partition("=") for entry in text.split(",") if entry):
+        if name not in DISTURBANCES:
+            raise ConfigError(
+                f"there is no disturbance {name}", key="--tolerate", hint=did_you_mean(name, DISTURBANCES)
+            )
+        kind = DISTURBANCES[name]
+        try:
+            if kind.unit == "percent":
+                wanted[name] = float(amount.removesuffix("%"))
+            else:
+                wanted[name] = parse_duration_s(amount) * (1000 if kind.unit == "ms" else 1)
+        except ValueError:
+            wanted[name] = 0.0
+        if not 0 < wanted[name] <= kind.most:
+            raise ConfigError(
+                f"{name} must be above 0 and at most {kind.most:g} {kind.unit}, got {amount!r}",
+                key="--tolerate",
+            )
+    return wanted
 
 
-def _document(one: Tolerance) -> dict[str, JSON]:
+def _clusters(system: str, options: TuneOptions) -> dict[Timing, ClusterSpec]:
+    """Return the timings to measure, each with its cluster. A preset checks often; a file keeps its own settings."""
+    fixed, cells = grid(options.sets)
+    base = ["profile=fast", "dataset=null"] if system in preset_names() else []
+
+    def cluster(timing: Sequence[str]) -> ClusterSpec:
+        return load_cluster(system, [*base, "ports={}", *fixed, *timing])
+
+    if len(cells) == 1:
+        cells = tuple(timings_within(options.rto, cluster, fixed))
+    clusters = {timing: cluster(timing) for timing in cells}
+    for spec in clusters.values():
+        knob_of(spec)
+        if reason := system_registry.system(spec.system).illegal(spec):
+            raise ConfigError(reason, key="--set")
+    return clusters
+
+
+def _values(timing: Timing, spec: ClusterSpec) -> dict[str, Any]:
+    """Return a timing's settings, and all time-outs that were in force beside them, by the manager's own names."""
+    values: dict[str, Any] = dict(knob_of(spec).in_force(spec))
+    for key in (text.partition("=")[0] for text in timing):
+        value: Any = to_document(spec)
+        for part in key.split("."):
+            value = value[int(part)] if isinstance(value, list) else value.get(part)
+        values[key.removeprefix(f"{spec.system}.")] = value
+    return values
+
+
+def _file(timing: Timing, spec: ClusterSpec) -> str:
+    """Return all time-outs that were in force, by the manager's names; a cluster file where more than those varied."""
+    if any(not text.startswith(f"{spec.system}.") for text in timing):
+        return written(spec)
+    return yaml_text({**knob_of(spec).in_force(spec), **getattr(spec, spec.system)})
+
+
+def _document(tolerance: Tolerance, spec: ClusterSpec) -> dict[str, JSON]:
+    limits = {f"{name}_{DISTURBANCES[name].unit}": limit for name, limit in tolerance.forgives.items()}
     return {
-        "values": asdict(one.timing),
-        "forgives": {"stall_s": one.forgives_s, "not_s": one.fails_over_s, "rule_s": list(one.rule_s)},
-        "outage_s": one.outage_s,
-        "runs": one.runs,
+        "values": _values(tolerance.timing, spec),
+        "forgives": {
+            **{key: limit.forgiven for key, limit in limits.items()},
+            "not_s": limits["stall_s"].too_much,
+            "rule_s": list(tolerance.rule_s),
+        },
+        "too_much": {key: limit.too_much for key, limit in limits.items()},
+        "outage_s": tolerance.outage_s,
+        "runs": tolerance.runs,
     }
 
 
-def _tell(found: list[Tolerance], best: Tolerance | None, options: TuneOptions) -> None:
-    shown = table(
-        "ttl",
-        "loop_wait",
-        "retry_timeout",
-        "forgives s",
-        "fails over at s",
-        "by its rule",
-        "outage s",
-        "runs",
-    )
-    for one in found:
-        timing, (first, last) = one.timing, one.rule_s
-        shown.add_row(
-            *(str(timing.ttl), str(timing.loop_wait), str(timing.retry_timeout)),
-            *(
-                f"{one.forgives_s:g}",
-                f"{one.fails_over_s:g}",
-                f"{first}–{last}",
-                f"{one.outage_s:.1f}",
-                str(one.runs),
-            ),
-        )
-    OUT.print(shown)
-    if best is None:
-        say(f"none is back within {options.rto:g} s: Patroni takes no ttl below {TTL_MIN}")
-        return
-    settings = " ".join(f"-s {name}={value}" for name, value in asdict(best.timing).items())
-    say(
-        f"take ttl {best.timing.ttl}: it forgives {best.forgives_s:g} s, and is back within {options.rto:g} s"
-    )
-    say(f"  patronictl edit-config {settings}")
+def _print(measured: Sequence[Tolerance], rto_s: float, wanted: Mapping[str, float]) -> None:
+    front = pareto_front(measured)
+    longest_s = max(tolerance.outage_s or 0.0 for tolerance in measured)
+    for tolerance in measured:
+        notes = [
+            f"{tolerance.runs} runs",
+            *(f"misses {name}" for name in tolerance.shortfalls(rto_s, wanted)),
+        ]
+        say(f"{' '.join(tolerance.timing)} ({', '.join(notes + ['Pareto-optimal'] * (tolerance in front))})")
+        outage = "writes did not come back" if tolerance.outage_s is None else f"{tolerance.outage_s:.1f} s"
+        say(_bar("outage", tolerance.outage_s or 0.0, longest_s) + outage)
+        for name, limit in tolerance.forgives.items():
+            line = _bar(name, limit.forgiven, max(other.forgives[name].forgiven for other in measured))
+            line += f"forgives {round(limit.forgiven, 1):g} {DISTURBANCES[name].unit}, "
+            line += (
+                "the most that was tried" if limit.too_much is None else f"not {round(limit.too_much, 1):g}"
+            )
+            say(line + ("; its rule: {:g}–{:g}".format(*tolerance.rule_s) if name == "stall" else ""))
+
+
+def _bar(name: str, value: float, greatest: float) -> str:
+    return f"  {name:<10}{'#' * round(BAR_CHARS * value / (greatest or 1)):<{BAR_CHARS}} "
 
 
 COMMANDS: Final = (tune,)

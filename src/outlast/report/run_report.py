@@ -18,6 +18,7 @@ from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
 from outlast.report.picture import picture
 from outlast.report.refusals import Refusal, refusals
+from outlast.report.transitions import transitions
 from outlast.units import NS_PER_S
 
 Number = int | float
@@ -128,6 +129,7 @@ class RunReport:
     refused: why ops were not acknowledged. soak: the figures of a soak, None of any other run.
     lateness: how late the tool was itself, None where that was not
     noted. expectation: of a suite's member, where there is one. picture: lines for a terminal.
+    transitions: see report/transitions.py.
     """
 
     drill: str
@@ -158,6 +160,7 @@ class RunReport:
     lateness: Mapping[str, JSON] | None = None
     expectation: Expectation | None = None
     picture: tuple[str, ...] = ()
+    transitions: tuple[Mapping[str, JSON], ...] = ()
 
     @property
     def acked(self) -> int:
@@ -194,6 +197,7 @@ class RunReport:
             "rejoin_s": self.rejoin_s,
             "plan": [dict(step) for step in self.plan],
             "faults": [fault.to_document() for fault in self.faults],
+            "transitions": [dict(change) for change in self.transitions],
             "refused": [refusal.to_document() for refusal in self.refused],
             "lateness": None if self.lateness is None else dict(self.lateness),
             "checks": [check.to_document() for check in self.checks],
@@ -249,6 +253,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         lateness=None
         if history.lateness is None
         else lateness_figures(history.lateness, history.faults, unsent_share(history)),
+        transitions=transitions(history),
         picture=picture(history),
     )
 

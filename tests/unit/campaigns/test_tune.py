@@ -1,22 +1,28 @@
-"""The boundary of false failovers is found where it is, by few runs."""
+"""The boundary of needless failovers is found where it is, by few runs, and only what was measured is recommended."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 from reports import run_of
 
+from outlast.campaigns.executor import LocalExecutor
 from outlast.campaigns.outcome import RunEnd
-from outlast.campaigns.tune import StallTuner, boundary, recommended, timing_of
+from outlast.campaigns.timings import KNOBS, timings_within
+from outlast.campaigns.tune import Boundary, Tolerance, boundary, pareto_front
 from outlast.checkers.base import Verdict
-from outlast.config import load_cluster, load_drill
+from outlast.cli.tune import tune
+from outlast.config import ClusterSpec, load_cluster, load_drill
+from outlast.errors import OutlastError
 from outlast.report.findings import CheckResult
-from outlast.systems.patroni.settings import PatroniTiming, illegal_timing
+from outlast.systems.patroni.settings import illegal_timing, timing
 
 
-@pytest.mark.parametrize("true", [0.5, 19.0, 20.4, 47.0])
+@pytest.mark.parametrize("true", [0.5, 19.0, 20.4, 47.0, 1000.0])
 async def test_a_boundary_is_found_also_where_nobody_expected_it(true: float) -> None:
     asked: list[float] = []
 
@@ -24,41 +30,92 @@ async def test_a_boundary_is_found_also_where_nobody_expected_it(true: float) ->
         asked.append(value)
         return value > true
 
-    low, high = await boundary((18, 21), 1, fails)
-    assert low <= true < high <= low + 1
-    assert len(asked) <= (4 if 18 < true < 21 else 14)
+    limit = await boundary((18, 21, 20.3), 1, 80, fails)
+    if limit.too_much is None:
+        assert limit.forgiven == 80 < true
+    else:
+        assert limit.forgiven <= true < limit.too_much <= limit.forgiven + 1
+    assert (limit.forgiven >= 20.3) == (true >= 20.3), "what is wanted is never left open"
+    assert len(asked) <= (5 if 18 < true < 21 else 10)
 
 
-class Frozen:
-    """Runs of a Patroni that fails over when a stall outlasts its key."""
+@pytest.fixture(autouse=True)
+def _model_of_patroni(monkeypatch: pytest.MonkeyPatch) -> None:
+    """It fails over when a stall outlasts its key, and steps down after retry_timeout without a DCS. No loss bites."""
 
-    places = 1
-
-    async def run(self, words: Sequence[str]) -> RunEnd:
+    async def run(_self: object, words: Sequence[str]) -> RunEnd:
         drill = load_drill(words[1])
-        ttl = load_cluster("patroni", needs=drill.cluster).patroni["ttl"]
-        heal = drill.timeline[0].heal
-        assert isinstance(heal, float) and isinstance(ttl, int)
-        changed = CheckResult("leader_changes", Verdict.PASS, "", int(heal > ttl - 0.5))
-        return RunEnd(0, run_of("stall", "pass", changed, outage_s=ttl + 2).to_document())
+        pace, (entry,) = timing(load_cluster("patroni", needs=drill.cluster)), drill.timeline
+        lasts_s = entry.heal if isinstance(entry.heal, float) else pace.ttl + 2.0
+        on_dcs = entry.on == "dcs-all"
+        checks = (
+            CheckResult("leader_changes", Verdict.PASS, "", int(not on_dcs and lasts_s > pace.ttl - 0.5)),
+            CheckResult("fault_effects", Verdict.INVALID if entry.params else Verdict.PASS, "did not bite"),
+            CheckResult("outage", Verdict.PASS, ""),
+        )
+        outage_s = 0.1 if on_dcs and lasts_s <= pace.retry_timeout else lasts_s
+        return RunEnd(0, run_of("tune", "pass", *checks, outage_s=outage_s).to_document())
+
+    monkeypatch.setattr(LocalExecutor, "run", run)
 
 
-async def test_what_forgives_most_within_the_objective_is_recommended(tmp_path: Path) -> None:
-    tuner = StallTuner(Frozen(), tmp_path, 1, 1.0, lambda _text: None)
-    found = [await tuner.measure(timing_of(ttl, 1)) for ttl in (20, 24, 30)]
-    for one in found:
-        assert one.forgives_s <= one.timing.ttl - 0.5 < one.fails_over_s <= one.forgives_s + 1
-        assert one.runs <= 4
-    best = recommended(found, 30)
-    assert best is not None and best.timing == PatroniTiming(24, 1, 10)
-    assert recommended(found, 10) is None
+def tuned(words: str) -> str:
+    return CliRunner().invoke(tune, words.split(), catch_exceptions=False, standalone_mode=False).stdout
 
 
-def test_every_timing_is_one_that_patroni_runs_with() -> None:
-    for ttl in (20, 24, 30, 60):
-        for loop_wait in (1, 10):
-            timing = timing_of(ttl, loop_wait)
-            settings = [
-                f"patroni.{name}={getattr(timing, name)}" for name in ("ttl", "loop_wait", "retry_timeout")
-            ]
-            assert illegal_timing(load_cluster("patroni", settings)) == ""
+def test_what_meets_all_objectives_is_recommended_and_written(tmp_path: Path) -> None:
+    report = json.loads(tuned(f"patroni --rto 30s --tolerate dcs=10s -o {tmp_path}/out --json"))
+    assert [setting["misses"] for setting in report["settings"]] == [["dcs"], []]
+    assert report["recommended"]["values"] == {"ttl": 24, "loop_wait": 1, "retry_timeout": 11}
+    assert (tmp_path / "out").read_text() == "ttl: 24\nloop_wait: 1\nretry_timeout: 11\n"
+
+
+def test_values_that_are_listed_are_measured_and_none_may_do() -> None:
+    printed = tuned("patroni --rto 30s --tolerate stall=25s --set patroni.ttl=20,40")
+    assert all(words in printed for words in ("misses stall", "misses rto", "no timing"))
+
+
+@pytest.mark.parametrize(
+    ("words", "reason"),
+    [
+        ("patroni --tolerate loss=5%", "proves nothing: did not bite"),
+        ("patroni --tolerate stal=5s", "no disturbance stal"),
+        ("patroni --tolerate loss=nan", "above 0"),
+        ("patroni --tolerate stall", "above 0"),
+        ("pgpool --tolerate dcs=5s", "neither a DCS nor a monitor"),
+        ("streaming", "no manager to tune"),
+    ],
+)
+def test_what_cannot_be_measured_is_an_error(words: str, reason: str) -> None:
+    with pytest.raises(OutlastError, match=reason):
+        tuned(f"{words} --rto 30s")
+
+
+@pytest.mark.parametrize("profile", ["default", "fast"])
+@pytest.mark.parametrize("system", KNOBS)
+def test_the_most_patient_timing_is_legal_and_within_the_objective(system: str, profile: str) -> None:
+    def cluster(settings: Sequence[str]) -> ClusterSpec:
+        return load_cluster(system, [f"profile={profile}", *settings])
+
+    least, most = map(cluster, timings_within(90, cluster))
+    assert KNOBS[system].model(least).outage_s < 78 < KNOBS[system].model(most).outage_s <= 90
+    assert illegal_timing(least) == illegal_timing(most) == ""
+
+
+def test_a_timing_that_is_worse_in_every_respect_is_not_on_the_front() -> None:
+    measured = [
+        Tolerance((), {"stall": Boundary(stall_s, None)}, (0, 0), outage_s, 1)
+        for stall_s, outage_s in ((5, 8), (20, 25), (15, 25), (99, None))
+    ]
+    assert pareto_front(measured) == measured[:2]
+
+
+def test_one_lucky_run_meets_no_objective() -> None:
+    lucky = Tolerance((), {"stall": Boundary(28, 29)}, (20, 40), 35, 5)
+    assert [lucky.shortfalls(60, {"stall": stall_s}) for stall_s in (20, 28)] == [[], ["stall"]]
+
+
+@pytest.mark.parametrize(("setting", "ttls"), [("ttl=30", [30]), ("retry_timeout=10", [21, 54])])
+def test_what_the_user_has_set_stays_and_the_rest_fits_it(setting: str, ttls: list[int]) -> None:
+    report = json.loads(tuned(f"patroni --rto 60s --within 9 --set patroni.{setting} --json"))
+    assert [measured["values"]["ttl"] for measured in report["settings"]] == ttls

@@ -122,11 +122,10 @@ def priority(node: NodeSpec) -> int:
     return 0 if node.role == "read-only" else (PRIORITY_DEFAULT if node.priority is None else node.priority)
 
 
-def outage_model(spec: ClusterSpec) -> OutageModel:
-    """Return what the time-outs promise.
+def detection_s(spec: ClusterSpec) -> float:
+    """Return the seconds until a silent primary is given up.
 
-    A silent primary is given up when it has not reported for node_considered_unhealthy_timeout and its health check
-    has failed too, retries included; the one to be promoted then waits primary_demote_timeout.
+    It has not reported for node_considered_unhealthy_timeout, and its health check has failed too, retries included.
     """
     told = pace(spec)
     retries = told["health_check_max_retries"]
@@ -135,8 +134,12 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
         + (retries + 1) * told["health_check_timeout"]
         + retries * told["health_check_retry_delay"]
     )
-    unhealthy_s = max(check_ms, told["node_considered_unhealthy_timeout"]) / 1000
-    demote_s = told["primary_demote_timeout"] / 1000
+    return max(check_ms, told["node_considered_unhealthy_timeout"]) / 1000
+
+
+def outage_model(spec: ClusterSpec) -> OutageModel:
+    """Return what the time-outs promise: the primary is given up, and its successor waits primary_demote_timeout."""
+    unhealthy_s, demote_s = detection_s(spec), pace(spec)["primary_demote_timeout"] / 1000
     return OutageModel(
         unhealthy_s + demote_s + MARGIN_S,
         f"{unhealthy_s:g} s until a silent node counts as unhealthy + primary_demote_timeout {demote_s:g} s"

@@ -98,6 +98,18 @@ def pace(spec: ClusterSpec) -> HealthCheckPace:
     )
 
 
+def health_checks(spec: ClusterSpec) -> dict[str, int]:
+    """Return the health checks of a cluster as settings of pgpool.conf."""
+    checks = pace(spec)
+    return {
+        "health_check_period": checks.period_s,
+        "health_check_timeout": checks.timeout_s,
+        "health_check_max_retries": checks.retries,
+        "health_check_retry_delay": checks.delay_s,
+        "connect_timeout": checks.timeout_s * 1000,
+    }
+
+
 def outage_model(spec: ClusterSpec) -> OutageModel:
     """Return what the health checks promise: a check begins, fails as often as it may, and a standby is promoted."""
     checks = pace(spec)
@@ -140,7 +152,6 @@ def _is_number(value: object) -> TypeGuard[int]:
 
 def pgpool_conf(spec: ClusterSpec) -> str:
     """Return pgpool.conf, the person's own settings last. Paths are below the host's folder, where Pgpool-II starts."""
-    checks = pace(spec)
     command = f"sh {COMMAND}"
     lines: dict[str, str] = {
         "backend_clustering_mode": "streaming_replication",
@@ -166,11 +177,7 @@ def pgpool_conf(spec: ClusterSpec) -> str:
         "sr_check_database": "postgres",
         "health_check_user": SUPERUSER,
         "health_check_database": "postgres",
-        "health_check_period": str(checks.period_s),
-        "health_check_timeout": str(checks.timeout_s),
-        "health_check_max_retries": str(checks.retries),
-        "health_check_retry_delay": str(checks.delay_s),
-        "connect_timeout": str(checks.timeout_s * 1000),
+        **{name: str(value) for name, value in health_checks(spec).items()},
         "failover_on_backend_error": "off",
         "search_primary_node_timeout": "10",
         "failover_command": f"{command} failover %d %m %P",

@@ -156,12 +156,18 @@ def _chosen(spec: ClusterSpec) -> dict[str, str]:
     return {name: servers.text(value) for name, value in values.items()}
 
 
+def timing(spec: ClusterSpec) -> dict[str, int]:
+    """Return monitor_interval_secs, reconnect_attempts and reconnect_interval by name, in this order."""
+    chosen = _chosen(spec)
+    return {
+        name: int(chosen[name])
+        for name in ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
+    }
+
+
 def outage_model(spec: ClusterSpec) -> OutageModel:
     """Return the longest outage that repmgrd's settings allow after the loss of a primary."""
-    chosen = _chosen(spec)
-    look_s, attempts, pause_s = (
-        int(chosen[name]) for name in ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
-    )
+    look_s, attempts, pause_s = timing(spec).values()
     return OutageModel(
         look_s + attempts * (pause_s + CONNECT_TIMEOUT_S) + ELECTION_S,
         f"monitor_interval_secs {look_s} + reconnect_attempts {attempts} × (reconnect_interval {pause_s} "
