@@ -25,10 +25,9 @@ from outlast.config.cluster import NodeSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Host
 from outlast.systems.base import Cluster, HasPrimary, HasServers, Progress
-from outlast.systems.builds import postgres_origin
+from outlast.systems.builds import postgres_of
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.postgres.backup import Backup, Kind, RecoveryTarget, Repository, primary_server
-from outlast.systems.postgres.install import find
 from outlast.systems.postgres.server import LOG, PostgresServer, last_lines
 from outlast.systems.postgres.settings import POSTGRES_PORT, hba_lines, own_parameters
 from outlast.systems.postgres.views import server_view, timeline_starts
@@ -175,7 +174,7 @@ async def _restore(
     began = now_ns()
     host = await _new_host(cluster, name)
     try:
-        server = PostgresServer(host, find(cluster.spec.version, postgres_origin(cluster.spec)))
+        server = PostgresServer(host, postgres_of(cluster.spec))
         progress(f"restoring {backup.label} to {host.name}")
         await Repository(lab).restore(server, backup, target)
         node = NodeSpec(name=host.name, address=host.address)

@@ -15,8 +15,7 @@ from outlast.config.cluster import with_parameters
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Program
 from outlast.systems.base import Cluster, Configurable, HasServers, Progress
-from outlast.systems.builds import postgres_origin
-from outlast.systems.postgres.install import find
+from outlast.systems.builds import postgres_of
 from outlast.systems.postgres.seed import POSTGRES_UID, cached_seed
 from outlast.systems.postgres.views import settings_of
 from outlast.systems.wait import wait_for, wait_until_ready
@@ -137,7 +136,7 @@ async def _checked(cluster: Cluster, parameters: Mapping[str, str]) -> dict[str,
     Asked with ``postgres -C`` on a data directory that nobody uses; it starts no server.
     """
     spec = cluster.spec
-    install = find(spec.version, postgres_origin(spec))
+    install = postgres_of(spec)
     seed = cached_seed(install, checksums=spec.checksums)
     values = {}
     for name, value in parameters.items():

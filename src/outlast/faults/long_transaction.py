@@ -12,9 +12,8 @@ from outlast.faults.sql_fault import SqlFault, rows
 from outlast.history.history import JSON
 from outlast.hosts.base import Program
 from outlast.systems.base import Cluster
-from outlast.systems.builds import postgres_origin
+from outlast.systems.builds import postgres_of
 from outlast.systems.credentials import PASSFILE
-from outlast.systems.postgres.install import find
 from outlast.systems.postgres.seed import SUPERUSER
 
 _HOLD: Final = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT txid_current(); SELECT pg_sleep(86400)"
@@ -47,7 +46,7 @@ class LongTransaction(SqlFault):
                 Program(
                     "psql",
                     [
-                        find(cluster.spec.version, postgres_origin(cluster.spec)).program("psql"),
+                        postgres_of(cluster.spec).program("psql"),
                         "-X",
                         where,
                         "-c",

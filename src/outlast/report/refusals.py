@@ -17,6 +17,7 @@ REASONS_MAX: Final = 12
 
 CHARS_MAX: Final = 160
 _NO_ANSWER: Final = "no answer before the load ended"
+_LIBPQ_GUESS: Final = " This probably means"
 _OTHERS: Final = "other reasons"
 _VARYING: Final = re.compile(r"(?<![\d.])\d{3,}(?!\.?\d)|0x[0-9a-f]+")
 """Numbers of three digits and more, but no IP address: ports, process ids, rows. Reasons that differ so are one."""
@@ -79,9 +80,7 @@ def _refusal(history: History, outcome: str, reason: str, seen: list[int]) -> Re
 
 def _reason(error: str) -> str:
     """Return an error as it is told: one line, with what varies from op to op left out."""
-    line = " ".join(error.split()).partition(" This probably means")[
-        0
-    ]  # libpq's guess at a closed connection
+    line = " ".join(error.split()).partition(_LIBPQ_GUESS)[0]
     sqlstate, colon, message = line.partition(": ")
     if colon and len(sqlstate) == 5:  # a SQLSTATE has digits that say something
         return f"{sqlstate}: {_VARYING.sub('…', message)}"[:CHARS_MAX]

@@ -10,6 +10,7 @@ from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.hosts.agent.syscalls import PRIVATE_PLACES
 from outlast.pace import scaled
+from outlast.systems.postgres.install import Origin, PostgresInstall, find
 from outlast.systems.programs import ANSWER_TIMEOUT_S, program
 
 
@@ -45,13 +46,18 @@ def builds_in_use(spec: ClusterSpec) -> list[str]:
     return [name for name in spec.bin if name in used]
 
 
-def postgres_origin(spec: ClusterSpec) -> str | Path | None:
+def postgres_origin(spec: ClusterSpec) -> Origin:
     """Return where a cluster's PostgreSQL is from: the folder of a build's programs, an image, None for this machine.
 
     repmgr installs itself into a PostgreSQL, so its build names that too. Raises UnavailableError.
     """
     own = own_program(spec, "repmgr" if "repmgr" in builds_in_use(spec) else "postgres")
     return spec.image if own is None else own.parent
+
+
+def postgres_of(spec: ClusterSpec) -> PostgresInstall:
+    """Return a cluster's PostgreSQL by its version and origin. Raises UnavailableError."""
+    return find(spec.version, postgres_origin(spec))
 
 
 def build_folders(spec: ClusterSpec) -> list[str]:

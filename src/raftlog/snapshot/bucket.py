@@ -19,7 +19,7 @@ from zlib import crc32
 
 from raftlog.config import ObjectStoreSettings
 from raftlog.errors import CorruptError, RaftlogError
-from raftlog.snapshot.files import Snapshot, decode, encode, pack, unpack
+from raftlog.snapshot.files import Snapshot, decode, encode, pack, pieces_of, unpack
 from raftlog.store.partition import Piece
 
 log = logging.getLogger("raftlog")
@@ -127,16 +127,6 @@ def _client_errors() -> Iterator[None]:
         yield
     except (BotoCoreError, ClientError, OSError, KeyError, ValueError) as error:
         raise RaftlogError(f"the bucket is unavailable: {error}") from error
-
-
-def pieces_of(snapshot: Snapshot) -> list[tuple[str, int, Piece]]:
-    """Return topic, partition and piece of every file that a snapshot names."""
-    return [
-        (topic, number, Piece(*raw))
-        for topic, partitions in snapshot.state["topics"].items()
-        for number, stored in enumerate(partitions)
-        for raw in stored["pieces"]
-    ]
 
 
 def _piece_name(topic: str, number: int, piece: Piece) -> str:

@@ -24,6 +24,7 @@ import zstandard
 from raftlog.core.types import SnapshotPoint
 from raftlog.errors import CorruptError
 from raftlog.peer_protocol import membership_of
+from raftlog.store.partition import Piece
 from raftlog.wal.wal import storage_error, sync_folder
 
 _HEAD: Final = struct.Struct(">4sBI")
@@ -39,6 +40,16 @@ class Snapshot:
 
     point: SnapshotPoint
     state: dict[str, Any]
+
+
+def pieces_of(snapshot: Snapshot) -> list[tuple[str, int, Piece]]:
+    """Return topic, partition and piece of every file that a snapshot names."""
+    return [
+        (topic, number, Piece(*raw))
+        for topic, partitions in snapshot.state["topics"].items()
+        for number, stored in enumerate(partitions)
+        for raw in stored["pieces"]
+    ]
 
 
 def pack(data: bytes, codec: str) -> bytes:

@@ -22,8 +22,7 @@ from raftlog.core.types import Message, SnapshotPoint
 from raftlog.errors import CorruptError, ProtocolError, RaftlogError
 from raftlog.node.peers import InboundPeer, Peers
 from raftlog.peer_protocol import FrameKind, FrameReader, frame
-from raftlog.snapshot.bucket import pieces_of
-from raftlog.snapshot.files import Snapshot, SnapshotFolder, decode, pack, sync_files, unpack
+from raftlog.snapshot.files import Snapshot, SnapshotFolder, decode, pack, pieces_of, sync_files, unpack
 from raftlog.store.partition import Piece
 from raftlog.store.state_machine import StateMachine, valid_topic
 
@@ -167,14 +166,10 @@ class SnapshotFetcher:
                 for _, number, partition in self._machine.each()
                 for piece in partition.pieces()
             }
-            for topic, partitions in snapshot.state["topics"].items():
-                for number, stored in enumerate(partitions):
-                    for raw in stored["pieces"]:
-                        piece = Piece(*raw)
-                        have = local.get((topic, number, piece.base), Piece(piece.base, 0, 0))
-                        tail = await self._pull_tail(puller, topic, number, piece, have)
-                        if tail is not None:
-                            tails.append(tail)
+            for topic, number, piece in pieces_of(snapshot):
+                have = local.get((topic, number, piece.base), Piece(piece.base, 0, 0))
+                if tail := await self._pull_tail(puller, topic, number, piece, have):
+                    tails.append(tail)
             return snapshot, tails
         finally:
             puller.close()

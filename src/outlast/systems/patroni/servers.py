@@ -13,12 +13,11 @@ from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.hosts.base import Host, Lab, Program
 from outlast.systems import http, maintenance
 from outlast.systems.base import ClusterView, HealthCheck, NodeView, OutageModel, Role
-from outlast.systems.builds import own_program, postgres_origin
+from outlast.systems.builds import own_program, postgres_of
 from outlast.systems.credentials import Credentials
 from outlast.systems.etcd import member as etcd
 from outlast.systems.patroni import settings
 from outlast.systems.postgres import server, views
-from outlast.systems.postgres.install import find
 from outlast.systems.postgres.operations import OperableServers
 from outlast.systems.postgres.seed import POSTGRES_UID
 from outlast.systems.postgres.server_group import LOOK_TIMEOUT_S, POSTGRES
@@ -102,9 +101,7 @@ class PatroniServers(OperableServers):
 
     def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:
         """Return what Patroni, the server and its clients read on a node's host."""
-        document = settings.member_document(
-            self.spec, node, find(self.spec.version, postgres_origin(self.spec)), self.credentials, host
-        )
+        document = settings.member_document(self.spec, node, postgres_of(self.spec), self.credentials, host)
         return {
             **super().node_files(node, host),
             # JSON is YAML too, and leaves no word to be read as something else: "on", "0600".

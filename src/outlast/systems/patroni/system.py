@@ -21,12 +21,11 @@ from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems import credentials
 from outlast.systems.base import Progress
-from outlast.systems.builds import postgres_origin
+from outlast.systems.builds import postgres_of
 from outlast.systems.etcd import member as etcd
 from outlast.systems.patroni import settings
 from outlast.systems.patroni.cluster import PatroniCluster
 from outlast.systems.postgres.bootstrap import make_data, not_streaming
-from outlast.systems.postgres.install import find
 from outlast.systems.postgres.parameter_check import refused_parameters
 from outlast.systems.postgres.seed import SUPERUSER
 from outlast.systems.postgres.server import PostgresServer
@@ -84,7 +83,7 @@ class PatroniSystem:
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
-            find(spec.version, postgres_origin(spec))
+            postgres_of(spec)
             etcd.etcd_of(spec)
         except UnavailableError as error:
             return error.message
@@ -106,7 +105,7 @@ class PatroniSystem:
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> PatroniCluster:
         """Put the cluster on a fresh lab and return once Patroni leads a primary that takes writes."""
-        install = find(spec.version, postgres_origin(spec))
+        install = postgres_of(spec)
         users = (SUPERUSER, REPLICATOR, settings.REST_USER, spec.user)
         cluster = PatroniCluster(lab, spec, credentials.generate(lab.folder, users))
         progress("starting etcd and the servers")

@@ -22,7 +22,7 @@ from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
 from outlast.errors import ClusterError, UnavailableError
 from outlast.hosts.base import Completed, Lab, Program
 from outlast.systems.base import Cluster, HasPrimary
-from outlast.systems.builds import postgres_origin
+from outlast.systems.builds import postgres_of, postgres_origin
 from outlast.systems.postgres.install import find, installed
 from outlast.systems.postgres.seed import POSTGRES_UID, SUPERUSER
 from outlast.systems.postgres.server import PostgresServer, quote
@@ -250,7 +250,7 @@ async def primary_server(cluster: Cluster) -> PostgresServer:
     name = await cluster.primary()
     if name is None:
         raise ClusterError("no node accepts writes, so nothing can be backed up", hint="outlast status")
-    return PostgresServer(cluster.lab.hosts[name], find(cluster.spec.version, postgres_origin(cluster.spec)))
+    return PostgresServer(cluster.lab.hosts[name], postgres_of(cluster.spec))
 
 
 def _words(lab: Lab) -> list[str]:

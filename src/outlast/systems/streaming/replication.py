@@ -18,10 +18,9 @@ from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Lab
 from outlast.systems import maintenance
 from outlast.systems.base import ClusterView, OutageModel, Role
-from outlast.systems.builds import postgres_origin
+from outlast.systems.builds import postgres_of
 from outlast.systems.credentials import Credentials
 from outlast.systems.postgres import server, standby_server
-from outlast.systems.postgres.install import find
 from outlast.systems.postgres.operations import OperableServers
 from outlast.systems.postgres.server import PostgresServer
 from outlast.systems.postgres.server_group import POSTGRES
@@ -261,7 +260,7 @@ class ReplicationCluster(OperableServers):
         """Return a node's server with its settings; waits_for: whom its commits wait for, all eligible by default."""
         waits_for = settings.eligible(self.spec, name) if waits_for is None else waits_for
         return ServerConfig(
-            PostgresServer(self.lab.hosts[name], find(self.spec.version, postgres_origin(self.spec))),
+            PostgresServer(self.lab.hosts[name], postgres_of(self.spec)),
             settings.parameters(self.spec, self.node(name), waits_for),
             hba_lines(self.spec),
         )

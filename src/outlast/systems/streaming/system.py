@@ -11,10 +11,9 @@ from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems import credentials
 from outlast.systems.base import Progress
-from outlast.systems.builds import postgres_origin
+from outlast.systems.builds import postgres_of
 from outlast.systems.postgres import standby_server
 from outlast.systems.postgres.bootstrap import make_data, not_streaming
-from outlast.systems.postgres.install import find
 from outlast.systems.postgres.parameter_check import refused_parameters
 from outlast.systems.postgres.seed import SUPERUSER
 from outlast.systems.postgres.settings import POSTGRES_PORT, REPLICATOR
@@ -42,7 +41,7 @@ class StreamingSystem:
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
-            find(spec.version, postgres_origin(spec))
+            postgres_of(spec)
         except UnavailableError as error:
             return error.message
         return self.illegal(spec)
