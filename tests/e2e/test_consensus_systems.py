@@ -7,19 +7,27 @@ from shutil import which
 
 import pytest
 from program import outlast
+from waiting import until
 
 from outlast.pace import scaled
 
 MESSAGES = [b"message %d" % number for number in range(50)]
 
 
-def through_a_client_of_the_machine(bootstrap: str) -> tuple[set[int], list[bytes]]:
-    """Produce and consume with librdkafka by one published port; return the ports of all brokers it was told."""
+def through_a_client_of_the_machine(ports: set[int]) -> list[bytes]:
+    """Produce and consume with librdkafka by one published port, once it has been told of all others."""
     from confluent_kafka import Consumer, Producer, TopicPartition
 
     failed: list[object] = []
+    bootstrap = f"127.0.0.1:{min(ports)}"
     producer = Producer({"bootstrap.servers": bootstrap, "acks": "all"})
-    ports = {broker.port for broker in producer.list_topics("machine", timeout=scaled(20)).brokers.values()}
+
+    def told() -> set[int]:
+        return {
+            broker.port for broker in producer.list_topics("machine", timeout=scaled(20)).brokers.values()
+        }
+
+    until(lambda: told() == ports, "metadata that names every member")
     for message in MESSAGES:
         producer.produce(
             "machine", message, partition=0, on_delivery=lambda e, _: failed.append(e) if e else None
@@ -34,14 +42,12 @@ def through_a_client_of_the_machine(bootstrap: str) -> tuple[set[int], list[byte
         assert batch, found
         found += [value for one in batch if one.error() is None and (value := one.value()) is not None]
     consumer.close()
-    return ports, found
+    return found
 
 
 def the_machine_reaches_every_member(ports: set[int]) -> None:
     """Whichever published port a client is given, it is told all of them, finds the leader and gets its messages."""
-    told, found = through_a_client_of_the_machine(f"127.0.0.1:{min(ports)}")
-    assert told == ports
-    assert found == MESSAGES
+    assert through_a_client_of_the_machine(ports) == MESSAGES
     if which("kcat"):
         words = [
             "kcat",
