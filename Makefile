@@ -60,7 +60,7 @@ test: check ## all tests, real clusters included
 	exit $$failed
 
 proof: dev ## what takes longer: drills of known verdict, 100,000 histories a model, 200 kills at random moments
-	@$(BIN)/pytest -q -m slow tests/contract tests/drills tests/e2e
+	@$(BIN)/pytest -q -m slow tests/contract tests/drills tests/e2e tests/sim
 	@$(BIN)/pytest -q tests/proof
 	@OUTLAST_ORACLE_HISTORIES=100000 $(BIN)/pytest -q -n 2 --timeout 0 tests/oracle
 	@OUTLAST_KILLS=200 $(BIN)/pytest -q tests/e2e/test_nothing_left.py

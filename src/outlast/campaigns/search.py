@@ -180,17 +180,24 @@ class ScheduleSearch:
     passed: int = 0
     failures: dict[str, Counterexample] = field(default_factory=dict)
 
+    @property
+    def failed(self) -> int:
+        """How many runs failed."""
+        return sum(failure.times for failure in self.failures.values())
+
     async def run(self, seed: int, runs: int, *, keep_going: bool) -> None:
         """Make so many runs, or stop after the first failure. Raises UnavailableError for what cannot be run."""
         numbers = iter(range(1, runs + 1))
 
         async def work() -> None:
             while (keep_going or not self.failures) and (number := next(numbers, 0)):
-                await self._try(self.explorer.propose(), number, seed + number)
+                await self.step(number, seed + number)
 
         await together(work() for _ in range(self.executor.places))
 
-    async def _try(self, schedule: Schedule, number: int, seed: int) -> None:
+    async def step(self, number: int, seed: int) -> None:
+        """Run the next schedule, as the run of that number. Raises UnavailableError."""
+        schedule = self.explorer.propose()
         space, file = self.explorer.space, self.folder / f"{number}.yaml"
         file.write_text(written_drill(space.drill(schedule), space.spec))
         report = await judged(self.executor, ["drill", str(file), "--seed", str(seed)])

@@ -3,7 +3,7 @@
 Delta debugging: halves of the schedule are tried alone and left out, then quarters, and so on, until no single fault
 can be left out. Runs are not exact: a schedule is run a few times, and counts as failing when it fails in enough of
 them. What a shorter schedule leaves idle is cut out of it, so that it also takes less time. The faults just
-before the failure are tried first, which as a rule saves all the long runs. Then load and cluster are reduced.
+before the failure are tried first, which as a rule saves all the long runs. Then load, cluster and faults are reduced.
 
 Source: Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input, IEEE TSE 28 (2002), ddmin.
 """
@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import islice, pairwise
 from pathlib import Path
 from typing import Any, Final
@@ -29,6 +30,13 @@ SUSPECTS: Final = 2
 UNREPLICATED_S: Final = 1.0
 """A write may be lost to a fault that comes so much later."""
 RATE_MIN: Final = 20.0
+NARROWER: Final = {
+    "all": "majority",
+    "majority": "primary",
+    "minority": "one-standby",
+    "dcs-all": "dcs-majority",
+    "dcs-majority": "dcs-leader",
+}
 
 Kept = tuple[int, ...]
 """The places, in the timeline of the whole drill, of the faults that a schedule keeps."""
@@ -145,21 +153,43 @@ def _fewer_nodes(case: Reproducer) -> Reproducer:
     return replace(case, cluster=without_node(case.cluster, spare[-1], nodes[0].name))
 
 
-def _shorter_faults(case: Reproducer) -> Reproducer:
-    timeline = tuple(
-        entry if isinstance(entry.heal, str) or entry.heal < 4 else replace(entry, heal=entry.heal // 2)
-        for entry in case.drill.timeline
-    )
-    return replace(case, drill=replace(case.drill, timeline=timeline))
+Reduction = Callable[[Reproducer], Reproducer]
+"""Makes a case smaller, or returns an equal one."""
 
 
-REDUCTIONS: Final[Mapping[str, Callable[[Reproducer], Reproducer]]] = {
-    "a lower rate": _lower_rate,
-    "one node fewer": _fewer_nodes,
-    "fewer clients": _fewer_clients,
-    "shorter faults": _shorter_faults,
-}
-"""Each makes a case smaller, or returns an equal one."""
+def _of_entry(place: int, change: Callable[[TimelineEntry], TimelineEntry]) -> Reduction:
+    def reduction(case: Reproducer) -> Reproducer:
+        timeline = list(case.drill.timeline)
+        timeline[place] = change(timeline[place])
+        return replace(case, drill=replace(case.drill, timeline=tuple(timeline)))
+
+    return reduction
+
+
+def _narrower(entry: TimelineEntry) -> TimelineEntry:
+    return replace(entry, on=NARROWER.get(entry.on or "", entry.on))
+
+
+def _shorter(entry: TimelineEntry) -> TimelineEntry:
+    return entry if isinstance(entry.heal, str) or entry.heal < 4 else replace(entry, heal=entry.heal // 2)
+
+
+def _without(name: str, entry: TimelineEntry) -> TimelineEntry:
+    return replace(entry, params={key: value for key, value in entry.params.items() if key != name})
+
+
+def reductions(case: Reproducer) -> Iterator[tuple[str, Reduction]]:
+    """Yield the ways in which a case may get smaller, each with its name: first those that make runs cheaper."""
+    yield "a lower rate", _lower_rate
+    yield "one node fewer", _fewer_nodes
+    yield "fewer clients", _fewer_clients
+    for place, entry in enumerate(case.drill.timeline):
+        what = f"{entry.fault or entry.action} at {entry.at_s:g} s"
+        yield f"a single {what}", _of_entry(place, lambda entry: replace(entry, every_s=None))
+        yield f"fewer targets for {what}", _of_entry(place, _narrower)
+        for name in entry.params:
+            yield f"the default {name} for {what}", _of_entry(place, partial(_without, name))
+        yield f"a shorter {what}", _of_entry(place, _shorter)
 
 
 @dataclass(slots=True)
@@ -194,8 +224,8 @@ class Shrinker:
         return None
 
     async def reduce(self, case: Reproducer) -> Reproducer:
-        """Return a failing case with each of REDUCTIONS applied for as long as it still fails."""
-        for what, reduction in REDUCTIONS.items():
+        """Return a failing case with each of its reductions applied for as long as it still fails."""
+        for what, reduction in reductions(case):
             try:
                 while (smaller := reduction(case)) != case and await self._fails(smaller, what):
                     case = smaller

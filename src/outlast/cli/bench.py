@@ -38,6 +38,7 @@ BENCHES: Final = (
     "raftlog",
     "recorder",
     "report",
+    "search",
     "soak",
 )
 
@@ -50,7 +51,7 @@ def bench(name: str, runtime: str | None, as_json: bool) -> None:
     """Measure Outlast, beside a peer that does the same work where there is one.
 
     NAME: bringup, campaign, commands, destroy, faults, healthcare, idle, linearizable, list-append, load, monitoring,
-    outage, raftlog, recorder, report or soak.
+    outage, raftlog, recorder, report, search or soak.
     """
     with Reporter(f"bench {name}", quiet=as_json) as progress:
         progress("measuring")

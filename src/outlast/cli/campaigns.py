@@ -5,11 +5,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import hashlib
-import itertools
 import json
-import re
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
@@ -19,6 +17,7 @@ import click
 import outlast
 from outlast.campaigns.campaign import Campaign, Until
 from outlast.campaigns.chaos import ALIASES, SCENARIOS
+from outlast.campaigns.grid import CELLS_MAX, grid
 from outlast.campaigns.metrics import serving_metrics
 from outlast.cli import chaos, drills
 from outlast.cli.console import ERR, OUT, Reporter
@@ -42,7 +41,7 @@ from outlast.cli.options import (
 )
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json
 from outlast.clock import timestamp
-from outlast.config import drill_suites, split_overrides, to_document
+from outlast.config import drill_suites, to_document
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError, UnavailableError
 from outlast.history.campaigns import DRILL, FILE, SYSTEM, CampaignPlan, CampaignStore
@@ -59,10 +58,7 @@ RUNS: Final = 10
 RUNS_MAX: Final = 100_000
 OPEN_RUNS: Final = 1000
 """At most so many runs of each cell where something else ends the campaign."""
-CELLS_MAX: Final = 100
 CHAOS_S: Final = 60.0
-
-Choices = tuple[tuple[str, ...], ...]
 
 
 class UntilParam(click.ParamType[Until]):
@@ -90,6 +86,7 @@ class CampaignOptions(RunOptions):
     """RunOptions, and those of a campaign alone. duration: of each load, seconds."""
 
     runs: int | None = None
+    draw: int | None = None
     executor: str = LOCAL
     jobs: int | None = None
     until: Until | None = None
@@ -131,6 +128,9 @@ class CampaignOptions(RunOptions):
     route_option,
     click.option("--duration", type=Duration(), metavar="D", help=f"Of each load; of chaos {CHAOS_S:g}s."),
     set_option,
+    click.option(
+        "--draw", type=click.IntRange(1, CELLS_MAX), metavar="N", help="Run a sample of N combinations."
+    ),
     click.option("--html", "html_file", type=OutputFile(), metavar="FILE", help="Keep a page up to date."),
     click.option(
         "--metrics-port", type=click.IntRange(1, 65535), help="Serve progress to Prometheus on 127.0.0.1."
@@ -179,34 +179,6 @@ async def campaign(what: tuple[str, ...], options: CampaignOptions) -> int:
     return EXIT_CODES[report.verdict] if code is None else code
 
 
-def grid(
-    sets: Sequence[str], axes: Mapping[str, Sequence[str]] | None = None
-) -> tuple[tuple[str, ...], Choices]:
-    """Return the settings that all runs share, and those of each cell: every choice from each ``key=a,b``.
-
-    Commas within brackets and quotes belong to a value. axes: what else cells may differ in, by key.
-    Raises ConfigError for no setting, and for too many cells.
-    """
-    split_overrides(sets)  # a key that is none is refused first
-    fixed = []
-    open_ = [
-        [f"{key}={value}" for value in values] for key, values in (axes or {}).items() if len(values) > 1
-    ]
-    for text in sets:
-        key, _equals, value = text.partition("=")
-        values = re.findall(r"(?:\[[^\]]*\]|\{[^}]*\}|\"[^\"]*\"|'[^']*'|[^,])+", value)
-        if len(values) > 1:
-            open_.append([f"{key}={one.strip()}" for one in values])
-        else:
-            fixed.append(text)
-    count = 1
-    for choices in open_:
-        count *= len(choices)
-    if count > CELLS_MAX:
-        raise ConfigError(f"{count} combinations, at most {CELLS_MAX}", key="--set", hint="give fewer values")
-    return tuple(fixed), tuple(dict.fromkeys(itertools.product(*open_)))
-
-
 def _plan(what: Sequence[str], options: CampaignOptions) -> CampaignPlan:
     """Return what is to be run, once all of it makes sense. Raises ConfigError, UnavailableError."""
     duration = None if options.duration is None else f"{options.duration:g}s"
@@ -214,6 +186,7 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> CampaignPlan:
         *("outlast", "campaign", *map(_from_anywhere, what)),
         *given(("--system", options.system), ("--route", options.route), ("--duration", duration)),
         *set_words(options.overrides()),
+        *(("--draw", str(options.draw)) if options.draw else ()),
         *("--runs", str(options.end().runs), "--seed", str(options.seed)),
     ]
     if is_chaos := what[0] == CHAOS:
@@ -223,7 +196,7 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> CampaignPlan:
         names, options = _drills(what, options)
         command = ["drill", *(names if len(names) == 1 else ())]
     systems = [_from_anywhere(source) for source in (options.system or "").split(",") if source]
-    fixed, cells = grid(options.overrides(duration=duration), {DRILL: names, SYSTEM: systems})
+    fixed, cells = grid(options.overrides(duration=duration), {DRILL: names, SYSTEM: systems}, options.draw)
     system = systems[0] if len(systems) == 1 else None
     command += [*given(("--system", system), ("--route", options.route)), *set_words(fixed)]
 

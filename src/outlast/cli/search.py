@@ -85,7 +85,7 @@ async def search(options: SearchOptions) -> int:
 
 def _report(hunt: ScheduleSearch, verdict: str, options: SearchOptions) -> None:
     failures, seen = hunt.failures.values(), len(hunt.explorer.coverage)
-    failed = sum(failure.times for failure in failures)
+    failed = hunt.failed
     if options.as_json:
         counts = {"runs": hunt.runs, "passed": hunt.passed, "failed": failed, "transitions": seen}
         print_json(

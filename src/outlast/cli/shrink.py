@@ -90,7 +90,7 @@ class Shrunk:
         show_default=True,
         help="Of the smallest schedule, to say how often it fails.",
     ),
-    click.option("--faults-only", is_flag=True, help="Leave the load and the cluster as they are."),
+    click.option("--faults-only", is_flag=True, help="Leave faults out, and change nothing else."),
     executor_option,
     jobs_option,
     click.option(

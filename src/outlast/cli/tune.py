@@ -10,9 +10,9 @@ from typing import Any, Final
 import click
 
 from outlast.campaigns.executor import together
+from outlast.campaigns.grid import grid
 from outlast.campaigns.timings import Timing, knob_of, timings_within
 from outlast.campaigns.tune import DISTURBANCES, Tolerance, Tuner, disturbed, pareto_front, recommended
-from outlast.cli.campaigns import grid
 from outlast.cli.console import Reporter
 from outlast.cli.executors import LOCAL, executor_option, executors, jobs_option
 from outlast.cli.options import Duration, OutputFile, collect, json_option, seed_option, set_option

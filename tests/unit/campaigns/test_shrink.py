@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import random
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -13,17 +14,17 @@ from reports import run_of
 from outlast.campaigns.chaos import chaos_drill
 from outlast.campaigns.outcome import RunEnd
 from outlast.campaigns.shrink import (
-    REDUCTIONS,
     Kept,
     Repeats,
     Reproducer,
     Shrinker,
     all_faults,
+    reductions,
     smallest,
     with_faults,
 )
 from outlast.checkers.base import Verdict
-from outlast.config import load_cluster, load_drill
+from outlast.config import TimelineEntry, load_cluster, load_drill
 from outlast.report.findings import CheckResult
 
 CLUSTER = load_cluster("patroni-3dcs", ["sync=off", "profile=fast"])
@@ -104,8 +105,23 @@ async def test_load_and_cluster_shrink_to_what_the_failure_needs(tmp_path: Path)
     )
 
 
+async def test_a_fault_keeps_only_the_targets_and_parameters_that_matter(tmp_path: Path) -> None:
+    class SlowQuorum(Planted):
+        async def run(self, words: Sequence[str]) -> RunEnd:
+            [entry] = load_drill(words[1]).timeline
+            fails = entry.on in ("dcs-all", "dcs-majority") and "delay_ms" in entry.params
+            check = CheckResult("lost_writes", Verdict.FAIL if fails else Verdict.PASS, "")
+            return RunEnd(fails, run_of("x", check.verdict, check).to_document())
+
+    needed = TimelineEntry(at_s=3, fault="net_delay", on="dcs-majority", heal=2, params={"delay_ms": 900})
+    entry = replace(needed, on="dcs-all", every_s=10, params={"delay_ms": 900, "peers": "nodes"})
+    whole = Reproducer(replace(CHAOS, timeline=(entry,)), CLUSTER)
+    assert (await shrinker_on(SlowQuorum(""), tmp_path).reduce(whole)).drill.timeline == (needed,)
+
+
 def test_runs_with_fewer_nodes_do_not_fight_over_ports(tmp_path: Path) -> None:
-    case = REDUCTIONS["one node fewer"](Reproducer(load_drill("manager-kill"), CLUSTER))
+    whole = Reproducer(load_drill("manager-kill"), CLUSTER)
+    case = dict(reductions(whole))["one node fewer"](whole)
     (tmp_path / "case.yaml").write_text(case.text())
     needs = load_drill(tmp_path / "case.yaml").cluster
     cluster = load_cluster(str(needs.preset), needs=needs)
@@ -123,8 +139,6 @@ def test_a_schedule_without_some_faults_takes_less_time_and_keeps_its_order() ->
 
 
 def test_the_file_brings_its_cluster_along(tmp_path: Path) -> None:
-    from dataclasses import replace
-
     from outlast.config import preset_names
     from outlast.config.writing import written_drill
 

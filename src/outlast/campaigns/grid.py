@@ -1,0 +1,74 @@
+"""The settings that a campaign compares: every combination of some values, or a sample of them."""
+
+from __future__ import annotations
+
+import itertools
+import math
+import random
+import re
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from outlast.config import split_overrides
+from outlast.errors import ConfigError
+
+CELLS_MAX: Final = 100
+_VALUE: Final = re.compile(r"(?:\[[^\]]*\]|\{[^}]*\}|\"[^\"]*\"|'[^']*'|[^,])+")
+_RANGE: Final = re.compile(r"(\d{1,9})\.\.(\d{1,9})")
+
+Settings = tuple[str, ...]
+"""``key=value`` texts."""
+
+
+def grid(
+    sets: Sequence[str], axes: Mapping[str, Sequence[str]] | None = None, draw: int | None = None
+) -> tuple[Settings, tuple[Settings, ...]]:
+    """Return the settings that all runs share, and those of each cell.
+
+    sets: ``key=value``, ``key=a,b`` or ``key=20..60``; commas within brackets and quotes belong to a value. axes: what
+    else cells differ in, by key. draw: how many cells to sample; the same arguments give the same sample, so that a
+    campaign can be resumed. Raises ConfigError for an unknown key, an empty range, and too many cells.
+    """
+    split_overrides(sets)
+    fixed = []
+    varied: dict[str, Sequence[object]] = {
+        key: names for key, names in (axes or {}).items() if len(names) > 1
+    }
+    for text in sets:
+        key, _equals, value = text.partition("=")
+        if ends := _RANGE.fullmatch(value):
+            varied[key] = range(int(ends[1]), int(ends[2]) + 1)
+            if not varied[key]:
+                raise ConfigError(f"{text} is an empty range", key="--set", hint="put the lower end first")
+        elif len(values := _VALUE.findall(value)) > 1:
+            varied[key] = list(dict.fromkeys(map(str.strip, values)))
+        else:
+            fixed.append(text)
+    sizes = [len(values) for values in varied.values()]
+    if draw is not None and draw < math.prod(sizes):
+        points = _sample(sizes, draw)
+    elif (count := math.prod(sizes)) > CELLS_MAX:
+        hint = "give fewer values, or sample them with outlast campaign --draw N"
+        raise ConfigError(f"{count} combinations, at most {CELLS_MAX}", key="--set", hint=hint)
+    else:
+        points = list(itertools.product(*map(range, sizes)))
+    return tuple(fixed), tuple(
+        tuple(f"{key}={varied[key][index]}" for key, index in zip(varied, point, strict=True))
+        for point in points
+    )
+
+
+def _sample(sizes: Sequence[int], count: int) -> list[tuple[int, ...]]:
+    """Return distinct points of a grid that has more than count, in order, spread evenly along every axis.
+
+    Source: McKay, Beckman and Conover, Technometrics 21 (1979), Latin hypercube sampling.
+    """
+    rng = random.Random(0)
+    columns = [
+        [(2 * stratum + 1) * size // (2 * count) for stratum in rng.sample(range(count), count)]
+        for size in sizes
+    ]
+    points = set(zip(*columns, strict=True))
+    while len(points) < count:  # axes with few values can give the same point twice
+        points.add(tuple(map(rng.randrange, sizes)))
+    return sorted(points)
