@@ -75,7 +75,9 @@ def yaml_text(document: Mapping[str, JsonValue]) -> str:
     """Return a document as the YAML that a person would write, its keys in their order."""
     yaml, out = YAML(), io.StringIO()
     yaml.width = 2 * LINE_CHARS  # what fits a line is decided below, and never broken
-    yaml.dump(CommentedMap({key: _laid_out(value, len(key)) for key, value in document.items()}), out)
+    # In a drill's cluster an empty value says something: it replaces the preset's.
+    entries = {key: _laid_out(value, len(key), whole=key == "cluster") for key, value in document.items()}
+    yaml.dump(CommentedMap(entries), out)
     return out.getvalue()
 
 
@@ -86,13 +88,13 @@ def _without_role(member: JsonValue) -> JsonValue:
     )
 
 
-def _laid_out(value: JsonValue, indent: int) -> object:
-    """Return a value without what is empty or not set, on one line where it fits and holds nothing nested."""
+def _laid_out(value: JsonValue, indent: int, *, whole: bool = False) -> object:
+    """Return a value on one line where it fits and holds nothing nested. whole: with its empty entries, too."""
     if isinstance(value, Mapping):
         entries = {
-            key: _laid_out(inner, indent + len(key))
+            key: _laid_out(inner, indent + len(key), whole=whole)
             for key, inner in value.items()
-            if inner not in (None, {}, [], "")
+            if whole or inner not in (None, {}, [], "")
         }
         block: CommentedMap | CommentedSeq = CommentedMap(entries)
         inners = list(entries.values())

@@ -138,12 +138,13 @@ def test_a_schedule_without_some_faults_takes_less_time_and_keeps_its_order() ->
     assert with_faults(CHAOS, ()).timeline == ()
 
 
-def test_the_file_brings_its_cluster_along(tmp_path: Path) -> None:
+@pytest.mark.parametrize("sets", [["profile=fast"], ["dataset=null", "ports={}"]])
+def test_the_file_brings_its_cluster_along(sets: list[str], tmp_path: Path) -> None:
     from outlast.config import preset_names
     from outlast.config.writing import written_drill
 
     for preset in preset_names():
-        cluster = load_cluster(preset, ["profile=fast"])
+        cluster = load_cluster(preset, sets)
         file = tmp_path / f"{preset}.yaml"
         file.write_text(written_drill(CHAOS, cluster))
         drill = load_drill(str(file))
