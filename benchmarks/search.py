@@ -13,7 +13,7 @@ import random
 import statistics
 import sys
 import tempfile
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from benchmarks.case import Case
@@ -24,8 +24,11 @@ from outlast.config import load_cluster
 from outlast.errors import ClusterError
 
 SEARCHES = 10
-RUNS_MAX = 4
+RUNS_MAX = 3
 JOBS_PER_CORE = 3
+RATE_PER_S = 20.0
+RECOVERY_S = {"pgpool": 15.0}
+"""A cluster that is left with two primaries would be waited for in vain."""
 SETTINGS = {
     "patroni": ("profile=fast",),
     "repmgr": ("profile=fast",),
@@ -53,7 +56,7 @@ DEFECTS = (
 
 
 def cases() -> list[Case]:
-    """Return the cases; about 170 runs, each reported on stderr."""
+    """Return the cases; about 140 runs, each reported on stderr."""
     with tempfile.TemporaryDirectory() as folder:
         runs = asyncio.run(_measure(Path(folder)))
 
@@ -76,7 +79,9 @@ async def _measure(folder: Path) -> dict[tuple[Defect, int, bool], int]:
     for system, settings in SETTINGS.items():
         spec = load_cluster(system, ["sync=off", "dataset=null", "ports={}", *settings])
         async with dry_lab(spec) as cluster:
-            spaces[system] = FaultSpace.of(cluster)
+            space = FaultSpace.of(cluster)
+        light = replace(space.workload, rate_per_s=RATE_PER_S)
+        spaces[system] = replace(space, workload=light, recovery_s=RECOVERY_S.get(system, space.recovery_s))
     searches = itertools.product(range(SEARCHES), (False, True), SETTINGS)
 
     async def work() -> None:

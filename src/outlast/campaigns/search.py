@@ -55,6 +55,7 @@ class FaultSpace:
     workload: WorkloadSpec
     faults: Schedule
     failover_s: float
+    recovery_s: float = 120.0
 
     @classmethod
     def of(cls, cluster: Cluster) -> FaultSpace:
@@ -96,6 +97,7 @@ class FaultSpace:
             workload={self.workload.name: self.workload},
             timeline=schedule,
             duration_s=duration_s,
+            recovery_s=self.recovery_s,
             checks={
                 "acked_lost": 0,
                 "two_writers_s": 0,
