@@ -48,6 +48,7 @@ nav:
       - live-page.md
       - backup.md
       - zones.md
+      - tls.md
       - cdc.md
       - runtimes.md
   - Reference:

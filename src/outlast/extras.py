@@ -18,6 +18,7 @@ EXTRAS: Final = {
     "dask": ("distributed",),
     "docker": ("docker",),
     "raftlog": ("uvloop", "h11", "kio", "aiokafka", "zstandard", "cramjam", "boto3"),
+    "tls": ("trustme",),
     "transactions": ("scipy", "pysat"),
     "web": ("fastapi", "uvicorn", "jwt"),
 }

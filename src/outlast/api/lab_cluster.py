@@ -33,6 +33,7 @@ from outlast.faults.attached import adapted
 from outlast.faults.base import Fault, with_defaults
 from outlast.faults.registry import fault as fault_named
 from outlast.history.history import JSON
+from outlast.hosts import certificates
 from outlast.routes.registry import route as route_to
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.nemesis import FAILOVER_GRACE_S
@@ -182,6 +183,7 @@ class OwnCluster(ClusterHandle):
             running.spec.database,
             running.spec.user,
             str(running.credentials.passfile),
+            certificates.libpq_parameters(running.lab.folder),
         )
 
     def route(self, kind: str, role: str = "primary") -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 
+from outlast.hosts import certificates
 from outlast.systems.base import Cluster, ClusterView, HasServers
 
 _SERVERS = ("primary", "standby", "read-only")
@@ -26,8 +27,12 @@ def connection_lines(cluster: Cluster, view: ClusterView) -> list[str]:
         "target_session_attrs": "read-write",
     }
     conninfo = " ".join(f"{name}={value}" for name, value in settings.items())
-    password = shlex.quote(str(cluster.credentials.passfile))
+    files = {
+        "passfile": str(cluster.credentials.passfile),
+        **certificates.libpq_parameters(cluster.lab.folder),
+    }
+    variables = " ".join(f"PG{name.upper()}={shlex.quote(value)}" for name, value in files.items())
     return [
-        f"connect:   PGPASSFILE={password} psql '{conninfo}'",
+        f"connect:   {variables} psql '{conninfo}'",
         f"passwords: outlast credentials --lab {cluster.lab.name}",
     ]

@@ -15,9 +15,11 @@ from outlast.cli.output import asynchronous, print_json
 from outlast.clusters import lookup
 from outlast.config.pg_auto_failover import MONITOR_DATABASE
 from outlast.errors import ClusterError, ConfigError
+from outlast.hosts import certificates
 from outlast.hosts.base import Lab
 from outlast.hosts.runtimes import ATTACHED, OwnLab
 from outlast.systems import credentials
+from outlast.systems.postgres.dsn import SSL_REQUEST
 from outlast.systems.postgres.install import newest_psql
 
 ELSEWHERE: Final = ("PGHOSTADDR", "PGSERVICE", "PGPASSWORD", "PGTARGETSESSIONATTRS")
@@ -26,8 +28,6 @@ ELSEWHERE: Final = ("PGHOSTADDR", "PGSERVICE", "PGPASSWORD", "PGTARGETSESSIONATT
 WITHOUT_SERVERS: Final = ("etcd", "raftlog")
 """Systems that know no SQL."""
 
-SSL_REQUEST: Final = b"\0\0\0\x08\x04\xd2\x16\x2f"
-"""What every server answers with a letter. Source: PostgreSQL manual, "Message Formats", SSLRequest."""
 
 ANSWER_TIMEOUT_S: Final = 2.0
 
@@ -75,7 +75,8 @@ async def psql(
     else:
         told = await _way_into_lab(opened, node, superuser=superuser)
     own = {} if database is None else {"PGDATABASE": database}
-    return await _run(told | own, node, arguments, as_json=as_json)
+    tls = opened.runtime == ATTACHED or certificates.has_tls(opened.folder)
+    return await _run(told | own, node, arguments, as_json=as_json, tls=tls)
 
 
 async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) -> dict[str, str]:
@@ -104,11 +105,14 @@ async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) ->
         "PGDATABASE": usual,
         "PGCONNECT_TIMEOUT": "5",
         "PGPASSFILE": str(credentials.load(opened.folder).passfile),
+        **certificates.libpq_environment(opened.folder),
     }
 
 
-async def _run(env: Mapping[str, str], node: str | None, arguments: Sequence[str], *, as_json: bool) -> int:
-    argv = [str(newest_psql()), *arguments]
+async def _run(
+    env: Mapping[str, str], node: str | None, arguments: Sequence[str], *, as_json: bool, tls: bool
+) -> int:
+    argv = [str(newest_psql(tls=tls)), *arguments]
     # psql talks to the person's own terminal; this process waits and passes its status on.
     done = await asyncio.to_thread(
         lambda: subprocess.run(

@@ -40,6 +40,10 @@ def configurations(
 
     Raises UnavailableError when its programs have none that we write.
     """
+    if spec.tls:
+        raise UnavailableError(
+            "tls=on cannot be exported: its certificates belong to a lab", hint="--set tls=off"
+        )
     files = {}
     if spec.system == "patroni":
         files = {

@@ -25,9 +25,11 @@ from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.extras import EXTRAS, MissingExtraError, missing
 from outlast.hosts import runtimes
 from outlast.hosts.base import Ability, Lab
+from outlast.hosts.certificates import Authority
 from outlast.hosts.ports import bind_port, port_holder
 from outlast.hosts.runtimes import LabPlan
 from outlast.hosts.state import labs_folder
+from outlast.routes.base import services_of
 from outlast.systems import credentials
 from outlast.systems.base import Cluster, Progress
 from outlast.systems.builds import build_folders
@@ -56,7 +58,9 @@ def _taken(name: str) -> ConfigError:
 
 
 def missing_extra(spec: ClusterSpec) -> MissingExtraError | None:
-    """Return the error for a system whose optional packages are not installed; None for any other."""
+    """Return the error for a cluster whose optional packages are not installed; None for any other."""
+    if spec.tls and (error := missing("tls")):
+        return error
     return missing(spec.system) if spec.system in EXTRAS else None  # a system's extra has its name
 
 
@@ -177,6 +181,8 @@ async def bring_up(
     try:
         if passwords:
             credentials.choose(folder, passwords)
+        if spec.tls:
+            Authority(proxy.address for proxy in services_of(spec, "haproxy")).save(folder)
         write_spec(folder, spec)
         cluster = await kind.deploy(lab, spec, progress)
         writable = now_ns()

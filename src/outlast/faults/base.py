@@ -74,6 +74,7 @@ class Mechanism(StrEnum):
     SOCKET = "socket"  # connections that the kernel is told to destroy
     SQL = "sql"  # statements to a server
     FILE = "file"  # pages written behind a server's back
+    CERTIFICATE = "certificate"  # replaced while a server runs
     MANAGER = "manager"  # what an operator asks of the cluster's manager
 
 

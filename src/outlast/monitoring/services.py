@@ -32,6 +32,13 @@ class _HttpService:
     processes: tuple[str, ...]
     logs: Mapping[str, str]
     path: str
+    programs: tuple[str, ...] = ()
+
+    def available(self, spec: ClusterSpec) -> str | None:
+        """Needs its programs, and a lab that allows plaintext."""
+        return (
+            "monitoring does not work with tls=on" if spec.tls else missing(*self.programs, image=spec.image)
+        )
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
         """Start the program when it does not run, and wait until it answers."""
@@ -73,10 +80,6 @@ class ExporterService(_HttpService):
     logs: Mapping[str, str] = {"exporter": exporter_service.LOG}
     path = "/healthz"
 
-    def available(self, spec: ClusterSpec) -> str | None:
-        """It comes with the tool."""
-        return None
-
     async def launch(self, cluster: Cluster, host: Host, running: set[str]) -> None:
         """Start the exporters."""
         await exporter_service.start(cluster, host, running)
@@ -90,10 +93,7 @@ class PrometheusService(_HttpService):
     processes: tuple[str, ...] = (prometheus.PROCESS,)
     logs: Mapping[str, str] = {"prometheus": prometheus.LOG}
     path = "/-/ready"
-
-    def available(self, spec: ClusterSpec) -> str | None:
-        """Needs the program."""
-        return missing(prometheus.PROGRAM, image=spec.image)
+    programs = (prometheus.PROGRAM,)
 
     async def launch(self, cluster: Cluster, host: Host, running: set[str]) -> None:
         """Start Prometheus; it asks what the spec has."""
@@ -112,10 +112,7 @@ class AlertmanagerService(_HttpService):
     processes: tuple[str, ...] = (alertmanager.PROCESS,)
     logs: Mapping[str, str] = {"alertmanager": alertmanager.LOG}
     path = "/-/ready"
-
-    def available(self, spec: ClusterSpec) -> str | None:
-        """Needs the program."""
-        return missing(alertmanager.PROGRAM, image=spec.image)
+    programs = (alertmanager.PROGRAM,)
 
     async def launch(self, cluster: Cluster, host: Host, running: set[str]) -> None:
         """Start Alertmanager."""

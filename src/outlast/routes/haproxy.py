@@ -12,12 +12,14 @@ import functools
 import json
 import subprocess
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from typing import Final
 
 from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec, NodeSpec, ServiceSpec
 from outlast.config.haproxy import HaproxySpec
 from outlast.errors import ClusterError
+from outlast.hosts import certificates
 from outlast.hosts.base import Host, Program, PublishedPort
 from outlast.pace import scaled
 from outlast.routes.base import services_of, view
@@ -166,7 +168,8 @@ def refusal(spec: ClusterSpec) -> str | None:
     services = services_of(spec, "haproxy")
     if not services or spec.image or missing("haproxy"):
         return None
-    text = config_text(spec, services[0], dict.fromkeys(_SECTIONS), metrics=has_metrics())
+    plain = replace(spec, tls=False)  # there are no certificates yet
+    text = config_text(plain, services[0], dict.fromkeys(_SECTIONS), metrics=has_metrics())
     done = subprocess.run(
         [program("haproxy"), "-c", "-f", "/dev/stdin"],
         input=text,
@@ -188,6 +191,8 @@ def config_text(
     metrics: whether this HAProxy has its Prometheus exporter."""
     own = spec.haproxy
     paths = {Role.PRIMARY: own.write_check, Role.STANDBY: own.read_check}
+    verified = f" check-ssl verify required ca-file {certificates.TRUSTED}" if spec.tls else ""
+    certificate = f" ssl crt {certificates.HOST_PEM}" if spec.tls else ""
     listeners = {}
     for role, section in _SECTIONS.items():
         check = checks[role]
@@ -201,7 +206,9 @@ def config_text(
         if role is Role.STANDBY:  # reads are better served by the primary than not at all
             lines.append("    use_backend fallback if { nbsrv(read) eq 0 }")
         for node in spec.nodes:
-            asked = f"port {check.port}" if check else f"addr 127.0.0.1 port {_health_port(spec, node)}"
+            asked = (
+                f"port {check.port}{verified}" if check else f"addr 127.0.0.1 port {_health_port(spec, node)}"
+            )
             lines.append(f"    server {node.name} {node.address}:{POSTGRES_PORT} check {asked}")
         listeners[role] = "\n".join(lines)
     # More connections than the machine lets a program open would end HAProxy at its start.
@@ -226,7 +233,7 @@ defaults
     default-server {_server_defaults(own)}
 listen stats
     mode http
-    bind {service.address}:{STATS_PORT}
+    bind {service.address}:{STATS_PORT}{certificate}
     {METRICS_RULE if metrics else ""}
     stats enable
     stats uri /
@@ -261,7 +268,7 @@ def _health_port(spec: ClusterSpec, node: NodeSpec) -> int:
 async def server_states(cluster: Cluster, service: ServiceSpec) -> dict[tuple[str, str], tuple[str, str]]:
     """Return (status, check status) by (section, node), as HAProxy's statistics say them. Raises OSError."""
     answer = await http.request(
-        cluster.lab, (service.address, STATS_PORT), "GET", "/;csv", timeout_s=LOOK_TIMEOUT_S
+        http.Secured(cluster.lab), (service.address, STATS_PORT), "GET", "/;csv", timeout_s=LOOK_TIMEOUT_S
     )
     rows = csv.DictReader(str(answer.body).removeprefix("# ").splitlines())
     return {

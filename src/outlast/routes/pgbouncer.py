@@ -16,6 +16,7 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.errors import ClusterError
+from outlast.hosts import certificates
 from outlast.hosts.base import Program, PublishedPort
 from outlast.pace import scaled
 from outlast.routes.base import services_of, view
@@ -34,6 +35,13 @@ PROCESS: Final = "pgbouncer"
 START_TIMEOUT_S: Final = 10.0
 ANSWER_TIMEOUT_S: Final = 5.0
 LOOK_TIMEOUT_S: Final = 1.0
+_TLS: Final = {
+    "client_tls_sslmode": "require",
+    "client_tls_cert_file": certificates.HOST_PEM,
+    "client_tls_key_file": certificates.HOST_PEM,
+    "server_tls_sslmode": "verify-full",
+    "server_tls_ca_file": certificates.TRUSTED,
+}
 _REFUSED: Final = re.compile(r"unknown parameter: pgbouncer/(\S+)|invalid value \".*\" for parameter (\S+)")
 
 
@@ -118,6 +126,7 @@ def pgbouncer_config(spec: ClusterSpec, service: ServiceSpec, users: str) -> str
         "ignore_startup_parameters": "extra_float_digits,options",
         "log_connections": "0",
         "log_disconnections": "0",
+        **(_TLS if spec.tls else {}),
         **{name: text(value) for name, value in spec.pgbouncer.items()},
         "listen_addr": service.address,
         "listen_port": str(CLIENT_PORT),

@@ -57,7 +57,7 @@ def postgres_origin(spec: ClusterSpec) -> Origin:
 
 def postgres_of(spec: ClusterSpec) -> PostgresInstall:
     """Return a cluster's PostgreSQL by its version and origin. Raises UnavailableError."""
-    return find(spec.version, postgres_origin(spec))
+    return find(spec.version, postgres_origin(spec), tls=spec.tls)
 
 
 def build_folders(spec: ClusterSpec) -> list[str]:

@@ -10,11 +10,15 @@ import base64
 import contextlib
 import json
 import socket
+import ssl
 from collections.abc import Iterator, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Final, Protocol
 from urllib.parse import urlsplit
+
+from outlast.hosts import certificates
+from outlast.hosts.base import Lab
 
 HEAD_BYTES_MAX: Final = 64 << 10
 BODY_BYTES_MAX: Final = 256 << 20
@@ -27,6 +31,17 @@ class Dialer(Protocol):
     async def dial(self, address: str, port: int, timeout_s: float) -> socket.socket:
         """Return a non-blocking TCP connection. Raises OSError."""
         ...
+
+
+@dataclass(frozen=True, slots=True)
+class Secured:
+    """Leads to those servers of a lab that speak TLS when the lab has it."""
+
+    lab: Lab
+
+    async def dial(self, address: str, port: int, timeout_s: float) -> socket.socket:
+        """See Dialer."""
+        return await self.lab.dial(address, port, timeout_s)
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,9 +72,11 @@ class HttpConnection:
         return cls(reader, writer, f"{host}:{port}")
 
     @classmethod
-    async def over(cls, sock: socket.socket, name: str) -> HttpConnection:
+    async def over(cls, sock: socket.socket, name: str, tls: ssl.SSLContext | None = None) -> HttpConnection:
         """Speak over a socket that is connected already; it is closed with this connection."""
-        reader, writer = await asyncio.open_connection(sock=sock, limit=HEAD_BYTES_MAX)
+        reader, writer = await asyncio.open_connection(
+            sock=sock, limit=HEAD_BYTES_MAX, ssl=tls, server_hostname=name.rpartition(":")[0] if tls else None
+        )
         return cls(reader, writer, name)
 
     async def request(
@@ -113,7 +130,7 @@ class HttpConnection:
 
     def close(self) -> None:
         """Drop the connection."""
-        self._writer.close()
+        self._writer.transport.abort()  # an orderly end of TLS would wait for the server
 
 
 _IDLE: Final[ContextVar[dict[tuple[Dialer | None, str, int], HttpConnection]]] = ContextVar("idle")
@@ -167,7 +184,8 @@ async def request(
         if lab is None:
             connection = await HttpConnection.open(*at)
         else:
-            connection = await HttpConnection.over(await lab.dial(*at, timeout_s), f"{at[0]}:{at[1]}")
+            tls = certificates.context(lab.lab.folder) if isinstance(lab, Secured) else None
+            connection = await HttpConnection.over(await lab.dial(*at, timeout_s), f"{at[0]}:{at[1]}", tls)
         return await ask(connection)
 
 

@@ -178,6 +178,14 @@ class SimulatedHost:
         if name == RECEIVER and self.pids_of(SERVER):
             self._running[next(self._pids)] = _Running(RECEIVER)
 
+    async def put(self, path: str, data: bytes) -> None:
+        """Write a file."""
+        (self.folder / path).write_bytes(data)
+
+    async def get(self, path: str) -> bytes:
+        """Read a file."""
+        return (self.folder / path).read_bytes()
+
     async def processes(self) -> list[ProcessInfo]:
         """Return what runs; what was told to end is seen once more."""
         if not self.is_on:
@@ -270,6 +278,7 @@ class SimulatedHost:
             "clock": (self.clock.offset_s, self.clock.pace),
             "ballast": (self.folder / BALLAST).exists(),
             "data": hashlib.sha256(data.read_bytes()).hexdigest() if data.exists() else "",
+            "certificates": {file.name: file.read_bytes() for file in self.folder.glob("tls/*.pem")},
             "server": self.server.in_force,
         }
 

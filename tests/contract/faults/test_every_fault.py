@@ -16,7 +16,7 @@ from skips import cannot, require
 from waiting import until_async
 
 from outlast.faults import journal
-from outlast.faults.base import Effect, Fault, Injection, with_defaults
+from outlast.faults.base import Effect, Fault, Injection, Mechanism, with_defaults
 from outlast.faults.host_state import bring_back
 from outlast.faults.registry import fault, faults
 from outlast.faults.targets import resolve
@@ -74,7 +74,7 @@ def each(shortly: Callable[[str, str], bool], only: str = "") -> pytest.MarkDeco
             )
             for runtime in RUNTIMES
             for one in faults()
-            if only in ("", one.name)
+            if only in ("", one.name) and one.mechanism is not Mechanism.CERTIFICATE  # see e2e/test_tls.py
         ],
     )
 

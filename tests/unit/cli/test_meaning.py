@@ -52,7 +52,6 @@ def test_a_target_that_no_node_has_is_refused_before_a_lab_is_made(
     ("text", "words"),
     [
         ("patroni: {ttl: soon}", "whole seconds"),
-        ("tls: on", "tls is not set up for patroni by this version"),
         ("database: template0", "belongs to PostgreSQL"),
         ("user: postgres", "a role of the cluster itself"),
     ],

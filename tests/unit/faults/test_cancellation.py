@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import random
+import shutil
 from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
 from typing import Any, cast
@@ -17,10 +18,11 @@ import pytest
 
 from outlast.config import ClusterSpec, load_cluster
 from outlast.faults import disk_full, journal
-from outlast.faults.base import Fault, with_defaults
+from outlast.faults.base import Fault, Mechanism, with_defaults
 from outlast.faults.registry import faults
 from outlast.faults.targets import resolve
 from outlast.hosts.base import Lab
+from outlast.hosts.certificates import HOST_PEM, POSTGRES_PEM, Authority
 from outlast.testing.simulated_cluster import BALLAST, SimulatedCluster, Steps
 
 STEPS_MAX = 500
@@ -37,9 +39,17 @@ def spec() -> ClusterSpec:
     return load_cluster("patroni", ["profile=fast", "dcs=3", "sync=on", "disks=on", "clocks=on", "backup=on"])
 
 
+def give_certificates(cluster: SimulatedCluster) -> None:
+    Authority(()).save(cluster.folder)
+    for host in cluster.hosts.values():
+        shutil.copytree(cluster.folder / "tls", host.folder / "tls")
+        shutil.copy(host.folder / HOST_PEM, host.folder / POSTGRES_PEM)
+        (host.folder / "data/PG_VERSION").touch()
+
+
 @pytest.fixture
 def make_cluster(
-    spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    fault: Fault, spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Callable[[], SimulatedCluster]:
     """Make clusters whose every wait, also one in another thread or for a while, is a step."""
     numbers = itertools.count()
@@ -70,6 +80,8 @@ def make_cluster(
 
     def make() -> SimulatedCluster:
         cluster = SimulatedCluster(spec, tmp_path / str(next(numbers)))
+        if fault.mechanism is Mechanism.CERTIFICATE:
+            give_certificates(cluster)
         current.append(cluster.steps)
         return cluster
 

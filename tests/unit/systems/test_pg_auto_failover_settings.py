@@ -23,7 +23,6 @@ PRESET = "pg_auto_failover"
         ("pg_auto_failover.primary_demote_timeout=soon", "whole number"),
         ("pg_auto_failover.mend_fast_forward=2", "0 or 1"),
         ("watchdog=on", "no watchdog"),
-        ("tls=on", "tls"),
     ],
 )
 def test_what_it_would_not_do_is_refused(given: str, words: str) -> None:

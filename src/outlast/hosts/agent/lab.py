@@ -22,6 +22,7 @@ from typing import Any, Final, Generic, NotRequired, TypedDict, TypeVar
 from outlast.clock import now_ns
 from outlast.errors import HostError
 from outlast.files import write_atomic
+from outlast.hosts import certificates
 from outlast.hosts.agent.host import AgentHost
 from outlast.hosts.agent.messages import GATE_SOCKET, INIT_SOCKET
 from outlast.hosts.agent.programs import Programs
@@ -118,6 +119,7 @@ class AgentLab(ABC, Generic[H]):
         host = self._host(name, address, is_on=False)
         self._hosts[name] = host
         (host.folder / "log").mkdir(parents=True, exist_ok=True, mode=0o700)
+        await certificates.enroll(self.folder, host)
         if power:
             await host.power_on()
         return host

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import HostError
+from outlast.hosts import certificates
 from outlast.hosts.agent import messages
 from outlast.hosts.agent.clocks import HostClock
 from outlast.hosts.agent.messages import INIT_SOCKET
@@ -186,4 +187,5 @@ def minimal_env(home: Path) -> dict[str, str]:
         "LANG": "C.UTF-8",
         "TZ": "UTC",
         "PYTHONDONTWRITEBYTECODE": "1",
+        **certificates.libpq_environment(home),
     }

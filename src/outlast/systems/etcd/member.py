@@ -18,10 +18,11 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.errors import UnavailableError
+from outlast.hosts import certificates
 from outlast.hosts.base import Host, Lab, Program
 from outlast.systems import programs
 from outlast.systems.builds import own_program
-from outlast.systems.http import request
+from outlast.systems.http import Secured, request
 
 CLIENT_PORT: Final = 2379
 PEER_PORT: Final = 2380
@@ -102,7 +103,9 @@ async def start_member(
     program: etcd_program() by default. more: further arguments. env: added to its environment.
     """
     here = next(member for member in members if member.name == host.name)
-    peers = ",".join(f"{member.name}=http://{member.address}:{PEER_PORT}" for member in members)
+    tls = _tls_arguments(host.folder)
+    scheme = "https" if tls else "http"
+    peers = ",".join(f"{member.name}={scheme}://{member.address}:{PEER_PORT}" for member in members)
     data = host.folder / "etcd"
     await host.spawn(
         Program(
@@ -111,10 +114,10 @@ async def start_member(
                 program or etcd_program(),
                 f"--name={here.name}",
                 f"--data-dir={data}",
-                f"--listen-client-urls=http://{here.address}:{CLIENT_PORT}",
-                f"--advertise-client-urls=http://{here.address}:{CLIENT_PORT}",
-                f"--listen-peer-urls=http://{here.address}:{PEER_PORT}",
-                f"--initial-advertise-peer-urls=http://{here.address}:{PEER_PORT}",
+                f"--listen-client-urls={scheme}://{here.address}:{CLIENT_PORT}",
+                f"--advertise-client-urls={scheme}://{here.address}:{CLIENT_PORT}",
+                f"--listen-peer-urls={scheme}://{here.address}:{PEER_PORT}",
+                f"--initial-advertise-peer-urls={scheme}://{here.address}:{PEER_PORT}",
                 f"--initial-cluster={peers}",
                 "--initial-cluster-state=new",  # ignored once there is data
                 f"--heartbeat-interval={pace.heartbeat_ms}",
@@ -122,6 +125,7 @@ async def start_member(
                 "--enable-v2=false",
                 "--logger=zap",
                 "--log-level=warn",
+                *tls,
                 *more,
             ],
             LOG,
@@ -130,10 +134,21 @@ async def start_member(
     )
 
 
+def _tls_arguments(folder: Path) -> list[str]:
+    """Return the arguments for mutual TLS with clients and peers; [] on a host without certificates."""
+    if not certificates.has_tls(folder):
+        return []
+    own, trusted = folder / certificates.HOST_PEM, folder / certificates.TRUSTED
+    options = (f"cert-file={own}", f"key-file={own}", f"trusted-ca-file={trusted}", "client-cert-auth")
+    return [f"--{side}{option}" for side in ("", "peer-") for option in options]
+
+
 async def is_healthy(lab: Lab, member: NodeSpec, timeout_s: float = 1.0) -> bool:
     """Return whether a member answers and sees a leader."""
     try:
-        answer = await request(lab, (member.address, CLIENT_PORT), "GET", "/health", timeout_s=timeout_s)
+        answer = await request(
+            Secured(lab), (member.address, CLIENT_PORT), "GET", "/health", timeout_s=timeout_s
+        )
     except OSError:
         return False
     return answer.status == 200 and answer.field("health") in ("true", True)
@@ -155,7 +170,12 @@ class MemberStatus:
 async def status(lab: Lab, member: NodeSpec, timeout_s: float = 1.0) -> MemberStatus:
     """Ask a member of itself; it answers without a majority too. Raises OSError."""
     answer = await request(
-        lab, (member.address, CLIENT_PORT), "POST", "/v3/maintenance/status", timeout_s=timeout_s, body={}
+        Secured(lab),
+        (member.address, CLIENT_PORT),
+        "POST",
+        "/v3/maintenance/status",
+        timeout_s=timeout_s,
+        body={},
     )
     header = answer.field("header")
     if answer.status != 200 or not isinstance(header, dict):
@@ -199,7 +219,12 @@ async def get(lab: Lab, members: Sequence[NodeSpec], key: str, timeout_s: float 
     for member in members:
         try:
             answer = await request(
-                lab, (member.address, CLIENT_PORT), "POST", "/v3/kv/range", timeout_s=timeout_s, body=wanted
+                Secured(lab),
+                (member.address, CLIENT_PORT),
+                "POST",
+                "/v3/kv/range",
+                timeout_s=timeout_s,
+                body=wanted,
             )
         except OSError:
             continue
@@ -218,7 +243,7 @@ async def delete(lab: Lab, members: Sequence[NodeSpec], key: str, timeout_s: flo
     for member in members:
         try:
             answer = await request(
-                lab,
+                Secured(lab),
                 (member.address, CLIENT_PORT),
                 "POST",
                 "/v3/kv/deleterange",

@@ -175,7 +175,13 @@ class PatroniServers(OperableServers):
         address = next(spec.address for spec in self.spec.nodes if spec.name == node)
         user = (settings.REST_USER, self.credentials.password(settings.REST_USER))
         return await http.request(
-            self.lab, (address, settings.REST_PORT), method, path, timeout_s=timeout_s, body=body, user=user
+            http.Secured(self.lab),
+            (address, settings.REST_PORT),
+            method,
+            path,
+            timeout_s=timeout_s,
+            body=body,
+            user=user,
         )
 
     async def manager(self, node: str) -> http.Answer | None:

@@ -11,6 +11,7 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.config.patroni import effective_timing
+from outlast.hosts import certificates
 from outlast.hosts.base import Host
 from outlast.systems.base import HealthCheck, OutageModel, Role
 from outlast.systems.credentials import Credentials
@@ -253,7 +254,19 @@ def member_document(
         "tags": member_tags(node),
     }
     own = {key: value for key, value in spec.patroni.items() if key not in DYNAMIC_KEYS}
-    return merge(document, own)
+    return merge(merge(document, _tls_document(folder) if spec.tls else {}), own)
+
+
+def _tls_document(folder: Path) -> Document:
+    """Return what has Patroni verify etcd, its peers and the servers. Its API wants a certificate for any change."""
+    own, trusted = str(folder / certificates.HOST_PEM), str(folder / certificates.TRUSTED)
+    libpq = {**certificates.libpq_parameters(folder), "sslcert": own, "sslkey": own}
+    return {
+        "restapi": {"certfile": own, "keyfile": own, "cafile": trusted, "verify_client": "optional"},
+        "ctl": {"certfile": own, "keyfile": own, "cacert": trusted},
+        "etcd3": {"protocol": "https", "cert": own, "key": own, "cacert": trusted},
+        "postgresql": {"authentication": {"superuser": libpq, "replication": libpq}},
+    }
 
 
 def watchdog_pipe(host: Host) -> Path:

@@ -30,7 +30,7 @@ from outlast.systems.postgres.parameter_check import refused_parameters
 from outlast.systems.postgres.seed import SUPERUSER
 from outlast.systems.postgres.server import PostgresServer
 from outlast.systems.postgres.settings import POSTGRES_PORT, REPLICATOR, hba_lines, own_parameters
-from outlast.systems.system import no_tls, publish
+from outlast.systems.system import publish
 from outlast.systems.wait import wait_for_with_logs
 
 
@@ -76,7 +76,6 @@ class PatroniSystem:
             settings.illegal_timing(spec)
             or settings.refused_settings(spec)
             or settings.illegal_tags(spec)
-            or no_tls(spec)
             or refused_parameters(spec)
         )
 

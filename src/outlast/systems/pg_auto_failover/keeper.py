@@ -10,6 +10,7 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.config.pg_auto_failover import KEEPER_DEFAULTS
 from outlast.errors import ClusterError, UnavailableError
+from outlast.hosts import certificates
 from outlast.hosts.base import Completed, Host, Program
 from outlast.systems.builds import postgres_origin, program_of
 from outlast.systems.credentials import PASSFILE
@@ -48,7 +49,7 @@ def monitor_words(spec: ClusterSpec, data: Path) -> list[str]:
     return [
         "create",
         "monitor",
-        *_common_words(data),
+        *_common_words(spec, data),
         "--hostname",
         settings.monitor(spec).address,
         "--run",
@@ -60,7 +61,7 @@ def node_words(spec: ClusterSpec, node: NodeSpec, data: Path) -> list[str]:
     return [
         "create",
         "postgres",
-        *_common_words(data),
+        *_common_words(spec, data),
         "--username",
         SUPERUSER,
         "--dbname",
@@ -81,15 +82,17 @@ def node_words(spec: ClusterSpec, node: NodeSpec, data: Path) -> list[str]:
     ]
 
 
-def _common_words(data: Path) -> list[str]:
+def _common_words(spec: ClusterSpec, data: Path) -> list[str]:
     """Return what monitor and nodes share. pg_hba.conf is ours: pg_autoctl's own lines would trust."""
+    own, trusted = (str(data.parent / path) for path in (certificates.POSTGRES_PEM, certificates.TRUSTED))
+    tls = ["--ssl-mode", "verify-full", "--ssl-ca-file", trusted, "--server-cert", own, "--server-key", own]
     return [
         "--pgdata",
         str(data),
         "--pgport",
         str(POSTGRES_PORT),
         "--skip-pg-hba",
-        "--no-ssl",
+        *(tls if spec.tls else ["--no-ssl"]),
     ]
 
 

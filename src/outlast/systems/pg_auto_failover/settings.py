@@ -9,7 +9,7 @@ from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.config.pg_auto_failover import KEEPER_DEFAULTS, MONITOR_DATABASE, MONITOR_DEFAULTS
 from outlast.systems.base import OutageModel
 from outlast.systems.postgres.server import NODE_SETTING, quote
-from outlast.systems.postgres.settings import server_parameters, text
+from outlast.systems.postgres.settings import server_parameters, text, tls_parameters, tls_rules
 
 FORMATION: Final = "default"
 GROUP: Final = 0
@@ -97,8 +97,6 @@ def illegal(spec: ClusterSpec) -> str:
         )
     if spec.watchdog:
         return "pg_auto_failover knows no watchdog: watchdog=off"
-    if spec.tls:
-        return "tls is not set up for pg_auto_failover by this version: tls=off"
     return ""
 
 
@@ -173,6 +171,7 @@ def monitor_parameters(spec: ClusterSpec) -> dict[str, str]:
         "unix_socket_directories": SOCKET_DIR,
         "fsync": "on" if spec.fsync else "off",
         **_common(),
+        **tls_parameters(spec),
         "include": f"../{MONITOR_CONF}",
     }
 
@@ -198,6 +197,7 @@ def hba_lines(spec: ClusterSpec) -> list[str]:
     """Return pg_hba.conf of the data nodes: passwords for all of the lab and nobody else."""
     return [
         *spec.postgresql.pg_hba,
+        *tls_rules(spec),
         f"host all {HEALTH_USER} {monitor(spec).address}/32 scram-sha-256",
         f"host all {HEALTH_USER} all reject",
         "local all all scram-sha-256",
@@ -226,6 +226,7 @@ def rewind_grants() -> list[str]:
 def monitor_hba_lines(spec: ClusterSpec) -> list[str]:
     """Return pg_hba.conf of the monitor: passwords for all of the lab, keepers and whoever looks, and nobody else."""
     return [
+        *tls_rules(spec),
         "local all all scram-sha-256",
         "host all all 127.0.0.1/32 scram-sha-256",
         f"host all all {spec.subnet} scram-sha-256",
@@ -235,4 +236,5 @@ def monitor_hba_lines(spec: ClusterSpec) -> list[str]:
 def monitor_uri(spec: ClusterSpec) -> str:
     """Return how keepers find the monitor. Their password is in the file that PGPASSFILE names."""
     more = FAST_URI if spec.profile == "fast" else ""
-    return f"postgres://{MONITOR_USER}@{monitor(spec).address}:5432/{MONITOR_DATABASE}?sslmode=disable{more}"
+    mode = "verify-full" if spec.tls else "disable"
+    return f"postgres://{MONITOR_USER}@{monitor(spec).address}:5432/{MONITOR_DATABASE}?sslmode={mode}{more}"

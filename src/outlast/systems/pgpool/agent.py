@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from outlast.errors import ClusterError, OutlastError
+from outlast.hosts import certificates
 from outlast.hosts.runtimes import host_here
 from outlast.systems.pgpool.settings import AGENT_PORT
 from outlast.systems.postgres import standby_server
@@ -52,7 +53,11 @@ class Agent:
         """Answer for ever."""
         config = self._config()
         server = await asyncio.start_server(
-            self._on_connection, config["address"], AGENT_PORT, limit=LINE_BYTES_MAX
+            self._on_connection,
+            config["address"],
+            AGENT_PORT,
+            limit=LINE_BYTES_MAX,
+            ssl=certificates.context(self._folder, server=True),
         )
         await server.serve_forever()
 

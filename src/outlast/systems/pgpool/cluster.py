@@ -234,7 +234,7 @@ class PgpoolCluster(ReplicationCluster):
         """Return "" once the balancer's REST API answers: without a token, by refusing."""
         try:
             answer = await http.request(
-                self.lab,
+                http.Secured(self.lab),
                 (self.balancer.address, settings.REST_PORT),
                 "GET",
                 "/api/v1/status",

@@ -25,6 +25,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
+from outlast.hosts import certificates
+
 CONFIG: Final = "failover.json"
 TARGET: Final = "target"
 """A file that is there while Outlast moves the primary: the node that was asked for, or nothing for the best."""
@@ -234,8 +236,11 @@ class Commands:
 
     def _tell(self, node: CommandNode, order: Mapping[str, object], timeout_s: float) -> Mapping[str, Any]:
         """Give a node's agent an order and return its answer. Raises CommandError, OSError."""
-        with socket.create_connection((node.address, self._port), CONNECT_TIMEOUT_S) as connection:
-            connection.settimeout(timeout_s)
+        connection = socket.create_connection((node.address, self._port), CONNECT_TIMEOUT_S)
+        connection.settimeout(timeout_s)
+        if tls := certificates.context(self._folder):
+            connection = tls.wrap_socket(connection, server_hostname=node.address)
+        with connection:
             connection.sendall(json.dumps({"token": self._token, **order}).encode() + b"\n")
             with connection.makefile("r") as reader:
                 line = reader.readline()

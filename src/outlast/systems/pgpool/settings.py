@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final, TypeGuard
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast.hosts import certificates
 from outlast.systems.base import OutageModel
 from outlast.systems.credentials import Credentials
 from outlast.systems.postgres.seed import SUPERUSER
@@ -183,6 +184,9 @@ def pgpool_conf(spec: ClusterSpec) -> str:
         "failover_command": f"{command} failover %d %m %P",
         "follow_primary_command": f"{command} follow %d %m",
     }
+    if spec.tls:
+        own = certificates.HOST_PEM
+        lines |= {"ssl": "on", "ssl_cert": own, "ssl_key": own, "ssl_ca_cert": certificates.TRUSTED}
     numbers = node_ids(spec)
     for node in spec.nodes:
         number = numbers[node.name]
@@ -208,10 +212,11 @@ def files(spec: ClusterSpec, passwords: Credentials, folder: Path) -> dict[str, 
     argv = (sys.executable, "-m", "outlast.systems.pgpool.command", str(folder))
     users = (SUPERUSER, spec.user)
     pcp = passwords.password(PCP_USER)
+    kind = "hostssl" if spec.tls else "host"
     return {
         CONF: pgpool_conf(spec),
         COMMAND: f'exec {shlex.join(argv)} "$@"\n',
-        HBA: f"host all all {spec.subnet} scram-sha-256\nhost all all 127.0.0.1/32 scram-sha-256\n",
+        HBA: f"{kind} all all {spec.subnet} scram-sha-256\n{kind} all all 127.0.0.1/32 scram-sha-256\n",
         PASSWORDS: "".join(f"{user}:TEXT{passwords.password(user)}\n" for user in users),
         PCP_CONF: f"{PCP_USER}:{hashlib.md5(pcp.encode(), usedforsecurity=False).hexdigest()}\n",
         PCP_PASSFILE: f"127.0.0.1:{PCP_PORT}:{PCP_USER}:{pcp}\n",

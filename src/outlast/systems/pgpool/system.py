@@ -21,7 +21,7 @@ from outlast.systems.programs import missing
 from outlast.systems.streaming.cluster import StreamingCluster
 from outlast.systems.streaming.replication import ReplicationCluster
 from outlast.systems.streaming.system import StreamingSystem, start_servers, users
-from outlast.systems.system import no_tls, no_watchdog, publish
+from outlast.systems.system import no_watchdog, publish
 from outlast.systems.wait import wait_for_with_logs, wait_until_ready
 
 WHOLE_TIMEOUT_S: Final = 90.0
@@ -45,7 +45,7 @@ class PgpoolSystem:
             return f"pgpool.{name}: {reason}"
         if text(spec.pgpool.get("use_watchdog", "off")).lower() in ("on", "true", "yes", "1"):
             return "a lab has one Pgpool-II, and pgpool.use_watchdog is for several: use_watchdog=off"
-        return no_tls(spec) or no_watchdog(spec) or refused_parameters(spec)
+        return no_watchdog(spec) or refused_parameters(spec)
 
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can. Pgpool-II itself may be missing."""

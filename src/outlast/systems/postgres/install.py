@@ -38,6 +38,11 @@ class PostgresInstall:
         """The major version: 18."""
         return int(re.split(r"\D", self.version)[0])
 
+    @property
+    def has_tls(self) -> bool:
+        """Whether it was built with OpenSSL, and its libpq matches addresses in certificates, as it does since 15."""
+        return self.major >= 15 and (self.image is not None or _links_openssl(self.bin_dir / "postgres"))
+
     def program(self, name: str) -> str:
         """Return the path of one of its programs."""
         return str(self.bin_dir / name)
@@ -52,6 +57,11 @@ class PostgresInstall:
         if self.image:
             return [file for file in image_files(self.image) if file.parent == self.bin_dir]
         return list(self.bin_dir.iterdir())
+
+
+@cache
+def _links_openssl(program: Path) -> bool:
+    return b"SSL_CTX_new" in program.read_bytes()
 
 
 def _is_file(path: Path, image: str | None) -> bool:
@@ -80,12 +90,12 @@ def _recency(install: PostgresInstall) -> tuple[int, ...]:
     return ("." in install.version, *map(int, re.findall(r"\d+", install.version)))
 
 
-def find(version: int | str | None, origin: Origin = None) -> PostgresInstall:
+def find(version: int | str | None, origin: Origin = None, *, tls: bool = False) -> PostgresInstall:
     """Return the PostgreSQL to use: the newest of that major version, of all when version is None.
 
-    Raises UnavailableError naming what is there when there is none.
+    tls: it must speak that. Raises UnavailableError naming what is there when there is none.
     """
-    candidates = installed(origin)
+    candidates = tuple(install for install in installed(origin) if not tls or install.has_tls)
     if version is not None:
         wanted = str(version)
         candidates = tuple(node for node in candidates if wanted in (node.version, str(node.major)))
@@ -96,6 +106,11 @@ def find(version: int | str | None, origin: Origin = None) -> PostgresInstall:
             ", ".join(f"{install.version} ({install.source})" for install in installed(origin))
             or "none at all"
         )
+        if tls:
+            raise UnavailableError(
+                f"tls=on needs PostgreSQL {version or '15 or newer'} built with OpenSSL, which the wheel's are not; "
+                f"found: {there}. Install your distribution's, or name one with --bin postgres=DIR"
+            )
         if isinstance(origin, Path):
             raise UnavailableError(
                 f"{origin} has no complete PostgreSQL{f' {version}' if version else ''}; found: {there}",
@@ -113,12 +128,14 @@ def find(version: int | str | None, origin: Origin = None) -> PostgresInstall:
     return candidates[0]
 
 
-def newest_psql() -> Path:
+def newest_psql(*, tls: bool = False) -> Path:
     """Return a psql for servers of any version here, the wheel's newest first; runs nothing to find it.
 
-    Raises UnavailableError when there is none.
+    tls: prefer the machine's, because the wheel's has no TLS. Raises UnavailableError when there is none.
     """
-    newest_first = sorted(_places(), key=lambda place: place[1] == "wheel")[::-1]
+    if tls and (own := shutil.which("psql")):
+        return Path(own)
+    newest_first = sorted(_places(), key=lambda place: (place[1] == "wheel") != tls)[::-1]
     for bin_dir, _source in newest_first:
         if (bin_dir / "psql").is_file():
             return bin_dir / "psql"

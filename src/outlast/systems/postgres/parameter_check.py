@@ -16,8 +16,8 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.pace import scaled
-from outlast.systems.builds import postgres_origin
-from outlast.systems.postgres.install import Origin, PostgresInstall, find, installed
+from outlast.systems.builds import postgres_of, postgres_origin
+from outlast.systems.postgres.install import Origin, PostgresInstall, installed
 from outlast.systems.postgres.server import quote
 from outlast.systems.postgres.settings import server_parameters
 
@@ -28,7 +28,7 @@ _PLACE: Final = re.compile(r" in file \"[^\"]*\" line \d+")
 
 
 def refused_parameters(
-    spec: ClusterSpec, find_install: Callable[[int | None, Origin], PostgresInstall] = find
+    spec: ClusterSpec, find_install: Callable[[int | None, Origin], PostgresInstall] | None = None
 ) -> str | None:
     """Return why the PostgreSQL that spec asks for would not start with its parameters, None when it would.
 
@@ -36,7 +36,7 @@ def refused_parameters(
     then there is nobody to ask. The first time costs some 20 ms.
     """
     try:
-        install = find_install(spec.version, postgres_origin(spec))
+        install = find_install(spec.version, postgres_origin(spec)) if find_install else postgres_of(spec)
     except UnavailableError:
         return None
     parameters = server_parameters(spec)

@@ -6,6 +6,7 @@ from typing import Final
 
 from outlast.config import access
 from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.hosts import certificates
 from outlast.systems.postgres.server import NODE_SETTING, SOCKET_DIR
 
 POSTGRES_PORT: Final = 5432
@@ -35,6 +36,7 @@ def server_parameters(spec: ClusterSpec) -> dict[str, str]:
         # A standby whose slot its leader has not made yet tries again after this long, not after 5 s.
         "wal_retrieve_retry_interval": "500ms",
         "fsync": "on" if spec.fsync else "off",
+        **tls_parameters(spec),
     }
     own = {name: text(value) for name, value in spec.postgresql.parameters.items()}
     if spec.system == "patroni" and "wal_keep_segments" in own:
@@ -48,6 +50,29 @@ def server_parameters(spec: ClusterSpec) -> dict[str, str]:
     return {**parameters, **own}
 
 
+def tls_parameters(spec: ClusterSpec) -> dict[str, str]:
+    """Return the parameters that turn TLS on, if any. Paths are relative, so that they hold in a standby's copy."""
+    if not spec.tls:
+        return {}
+    own = f"../{certificates.POSTGRES_PEM}"
+    return {
+        "ssl": "on",
+        "ssl_cert_file": own,
+        "ssl_key_file": own,
+        "ssl_ca_file": f"../{certificates.TRUSTED}",
+    }
+
+
+def tls_rules(spec: ClusterSpec) -> list[str]:
+    """Return the lines of pg_hba.conf that refuse plaintext, and replication without a certificate; [] without TLS."""
+    if not spec.tls:
+        return []
+    return [
+        "hostnossl all,replication all all reject",
+        f"hostssl replication all {spec.subnet} scram-sha-256 clientcert=verify-ca",
+    ]
+
+
 def own_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
     """Return the parameters of one node's server, as it is started by us."""
     return {**server_parameters(spec), "listen_addresses": listen_addresses(node), NODE_SETTING: node.name}
@@ -55,7 +80,7 @@ def own_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
 
 def hba_lines(spec: ClusterSpec) -> list[str]:
     """Return pg_hba.conf: the person's lines first, then passwords for all of the lab and nobody else."""
-    return [*spec.postgresql.pg_hba, *access.own_rules(spec.subnet)]
+    return [*spec.postgresql.pg_hba, *tls_rules(spec), *access.own_rules(spec.subnet)]
 
 
 def listen_addresses(node: NodeSpec) -> str:

@@ -96,6 +96,9 @@ async def connect(
         password=password,
         connect_timeout=max(2, int(timeout_s)),
         application_name=application,
+        # Never verified, whatever the user's own settings: it must see servers whose certificates are broken.
+        sslmode="prefer",
+        sslrootcert="/nonexistent",
         options=f"-c statement_timeout={int(timeout_s * 1000)} -c synchronous_commit=local",
         autocommit=True,
         prepare_threshold=None,

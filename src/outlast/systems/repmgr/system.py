@@ -24,7 +24,7 @@ from outlast.systems.postgres.settings import POSTGRES_PORT, REPLICATOR, hba_lin
 from outlast.systems.repmgr import settings
 from outlast.systems.repmgr.cluster import RepmgrCluster
 from outlast.systems.repmgr.member import RepmgrMember
-from outlast.systems.system import no_tls, publish
+from outlast.systems.system import publish
 from outlast.systems.wait import wait_for, wait_for_with_logs
 
 TIMEOUT_S: Final = 90.0
@@ -38,7 +38,7 @@ class RepmgrSystem:
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
-        return settings.illegal(spec) or no_tls(spec) or refused_parameters(spec, settings.find)
+        return settings.illegal(spec) or refused_parameters(spec, settings.find)
 
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""

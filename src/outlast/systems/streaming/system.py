@@ -21,7 +21,7 @@ from outlast.systems.streaming import settings
 from outlast.systems.streaming.cluster import StreamingCluster
 from outlast.systems.streaming.leadership import Record
 from outlast.systems.streaming.replication import ReplicationCluster
-from outlast.systems.system import no_tls, no_watchdog, publish
+from outlast.systems.system import no_watchdog, publish
 from outlast.systems.wait import wait_for, wait_until_ready
 
 PRIMARY_TIMEOUT_S: Final = 120.0
@@ -36,7 +36,7 @@ class StreamingSystem:
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
-        return no_tls(spec) or no_watchdog(spec) or refused_parameters(spec)
+        return no_watchdog(spec) or refused_parameters(spec)
 
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""

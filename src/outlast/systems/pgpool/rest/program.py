@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import json
 import secrets
+import ssl
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -16,6 +17,7 @@ from typing import Any, Final
 
 from outlast import extras
 from outlast.errors import OutlastError
+from outlast.hosts import certificates
 from outlast.hosts.base import Host, Program
 from outlast.hosts.runtimes import host_here
 from outlast.systems.pgpool.pcp import Pcp
@@ -67,6 +69,7 @@ class AgentServers:
 
     def __init__(self, folder: Path) -> None:
         self._path = folder / SERVERS
+        self._tls = certificates.context(folder)
 
     def names(self) -> Mapping[int, str]:
         """Return the name of each backend, by number."""
@@ -77,7 +80,10 @@ class AgentServers:
         config = self._config()
         numbers = [int(number) for number in config["nodes"]]
         states = await asyncio.gather(
-            *(_state(node["address"], config["port"], config["token"]) for node in config["nodes"].values())
+            *(
+                _state(node["address"], config["port"], config["token"], self._tls)
+                for node in config["nodes"].values()
+            )
         )
         return dict(zip(numbers, states, strict=True))
 
@@ -86,10 +92,10 @@ class AgentServers:
         return config
 
 
-async def _state(address: str, port: int, token: str) -> ServerState:
+async def _state(address: str, port: int, token: str, tls: ssl.SSLContext | None) -> ServerState:
     try:
         async with asyncio.timeout(STATE_TIMEOUT_S):
-            reader, writer = await asyncio.open_connection(address, port, limit=LINE_BYTES_MAX)
+            reader, writer = await asyncio.open_connection(address, port, limit=LINE_BYTES_MAX, ssl=tls)
             try:
                 writer.write(json.dumps({"token": token, "do": "state"}).encode() + b"\n")
                 await writer.drain()
@@ -117,6 +123,7 @@ async def _serve(folder: Path) -> None:
         app,
         host=config["address"],
         port=REST_PORT,
+        ssl_certfile=folder / certificates.HOST_PEM if certificates.has_tls(folder) else None,
         log_level="warning",
         access_log=False,
         server_header=False,

@@ -1,0 +1,11 @@
+# Goal: the certificate authority is replaced under load, and clients can still connect.
+# Method: everyone is given the new authority, and then the servers get new certificates. Open sessions would prove
+# nothing, so the primary ends them.
+title: Replace the certificate authority under load
+cluster: {tls: on}
+workload: {append: {clients: 4, rate: 50/s}}
+timeline:
+  - {at: 2s, fault: ca_rotated, on: all, heal: 18s, params: {trusted: true}}
+  - {at: 5s, fault: backend_terminate, on: primary}
+duration: 24s
+checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 8}

@@ -1,0 +1,171 @@
+"""PostgreSQL is given another certificate and reloaded.
+
+TLS checks a certificate once, in the handshake: open sessions go on, and the trouble begins when they reconnect.
+Source: PostgreSQL manual, "SSL Server File Usage"; OpenSSL's x509_vfy.h for the codes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import signal
+import ssl
+from abc import abstractmethod
+from collections.abc import Mapping
+from datetime import UTC, datetime, timedelta
+from typing import Final
+
+from outlast.errors import ConfigError, HostError
+from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param
+from outlast.files import write_atomic
+from outlast.history.history import JSON
+from outlast.hosts.base import Host, Lab
+from outlast.hosts.certificates import AUTHORITY_PEM, HOST_PEM, POSTGRES_PEM, TRUSTED, Authority
+from outlast.pace import scaled
+from outlast.routes import pgbouncer
+from outlast.systems.base import Cluster
+from outlast.systems.postgres.dsn import SSL_REQUEST
+from outlast.systems.postgres.server import postmaster_pids
+from outlast.systems.postgres.settings import POSTGRES_PORT
+
+HANDSHAKE_TIMEOUT_S: Final = 2.0
+
+
+class CertificateFault(Fault):
+    """verify_code: with which a client that trusts the lab's first authority refuses the server."""
+
+    mechanism = Mechanism.CERTIFICATE
+    verify_code: int
+
+    def available(self, cluster: Cluster) -> str | None:
+        """Needs a lab with certificates."""
+        return None if cluster.spec.tls else "the cluster has no certificates: --set tls=on"
+
+    @abstractmethod
+    def certificate(self, authority: Authority, host: Host) -> bytes:
+        """Return the key and certificate that a server gets."""
+
+    async def issuer(self, lab: Lab, injection: Injection) -> Authority:
+        """Return the authority that signs them."""
+        return Authority.load(lab.folder)
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Refuse a target without a server."""
+        for target in targets:
+            if not (cluster.lab.hosts[target].folder / "data/PG_VERSION").exists():
+                raise ConfigError(f"{target} has no PostgreSQL server", hint="choose a node")
+        return Injection(self.name, targets, params)
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Replace the certificates."""
+        authority = await self.issuer(cluster.lab, injection)
+        for target in injection.targets:
+            host = cluster.lab.hosts[target]
+            await _install(host, self.certificate(authority, host))
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Shake hands with each server."""
+        seen = []
+        for target in injection.targets:
+            refusal = await _refusal(cluster.lab, cluster.lab.hosts[target])
+            seen.append(f"{target}: {refusal.verify_message if refusal else 'its certificate is valid'}")
+            if refusal is None or refusal.verify_code != self.verify_code:
+                return Effect(False, seen[-1])
+        return Effect(True, "; ".join(seen))
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Give each server its host's certificate back."""
+        for target in injection.targets:
+            host = cluster.lab.hosts[target]
+            await _install(host, await host.get(HOST_PEM))
+
+
+class CertExpired(CertificateFault):
+    """Nobody renewed it."""
+
+    name = "cert_expired"
+    about = "a server's certificate has expired: open sessions go on, and no new one can verify it"
+    verify_code = 10
+
+    def certificate(self, authority: Authority, host: Host) -> bytes:
+        """Return one that ended yesterday."""
+        return authority.issue_for(host, expires=datetime.now(UTC) - timedelta(days=1))
+
+
+class CertWrongName(CertificateFault):
+    """Another machine's was deployed."""
+
+    name = "cert_wrong_name"
+    about = "a server has a valid certificate for another host, which only verify-full refuses"
+    verify_code = 64
+
+    def certificate(self, authority: Authority, host: Host) -> bytes:
+        """Return one for a name that nobody has (RFC 2606)."""
+        return authority.issue("elsewhere.invalid")
+
+
+class CaRotated(CertificateFault):
+    """Harmless in the right order: first everyone trusts the new authority, then servers change to it."""
+
+    name = "ca_rotated"
+    about = "servers get certificates of a new authority"
+    params = (Param("trusted", True, "", "whether all hosts and clients are given the new authority first"),)
+    on = "all"
+    verify_code = 20
+
+    def certificate(self, authority: Authority, host: Host) -> bytes:
+        """Return a sound one."""
+        return authority.issue_for(host)
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Check the parameter, too."""
+        if not isinstance(params["trusted"], bool):
+            raise ConfigError(f"trusted must be true or false, got {params['trusted']!r}")
+        return await super().prepare(cluster, targets, params, rng)
+
+    async def issuer(self, lab: Lab, injection: Injection) -> Authority:
+        """Return a new authority, after handing it out if it is to be trusted. It stays trusted when healed."""
+        new = Authority(Authority.load(lab.folder).aliases)
+        if injection.params["trusted"]:
+            bundle = (lab.folder / TRUSTED).read_bytes() + new.certificate
+            write_atomic(lab.folder / TRUSTED, bundle.decode())
+            for host in list(lab.hosts.values()):
+                await host.put(TRUSTED, bundle)
+                if host.is_on:  # libpq and Pgpool-II read the file for every connection
+                    await host.signal(signal.SIGHUP, name=pgbouncer.PROCESS)
+        return new
+
+
+async def _install(host: Host, pem: bytes) -> None:
+    await host.put(POSTGRES_PEM, pem)
+    if host.is_on and (pids := await postmaster_pids(host, host.folder / "data")):
+        await host.signal(signal.SIGHUP, pids=pids)
+
+
+async def _refusal(lab: Lab, host: Host) -> ssl.SSLCertVerificationError | None:
+    """Return why a server's certificate is refused, None when it is not. Raises HostError without an answer."""
+    context = ssl.create_default_context(cafile=lab.folder / AUTHORITY_PEM)
+    timeout_s = scaled(HANDSHAKE_TIMEOUT_S)
+    try:
+        async with asyncio.timeout(timeout_s):
+            reader, writer = await asyncio.open_connection(
+                sock=await lab.dial(host.address, POSTGRES_PORT, timeout_s)
+            )
+            try:
+                writer.write(SSL_REQUEST)
+                await reader.read(1)
+                await writer.start_tls(context, server_hostname=host.address)
+            finally:
+                writer.transport.abort()
+    except ssl.SSLCertVerificationError as refusal:
+        return refusal
+    except OSError as error:
+        raise HostError(f"{host.name} does not answer a TLS handshake: {error!r}") from error
+    return None
+
+
+FAULTS: Final[tuple[Fault, ...]] = (CertExpired(), CertWrongName(), CaRotated())

@@ -1,0 +1,107 @@
+"""A lab's certificate authority, and the certificates that each of its hosts gets when it is made.
+
+Below the folder of the lab, and of each host:
+
+    tls/ca.crt        whom it trusts
+    tls/host.pem      key and certificate of its programs, as servers and as clients
+    tls/postgres.pem  those of its PostgreSQL server, which faults replace
+
+The authority's key is in the lab's folder alone. A lab without TLS has none of these files.
+"""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Iterable
+from datetime import datetime
+from functools import lru_cache
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from outlast.hosts.base import Host
+
+TRUSTED: Final = "tls/ca.crt"
+HOST_PEM: Final = "tls/host.pem"
+POSTGRES_PEM: Final = "tls/postgres.pem"
+AUTHORITY_PEM: Final = "tls/authority.pem"
+_ALIASES: Final = "tls/aliases"
+
+
+def has_tls(folder: Path) -> bool:
+    """Whether the lab or host of a folder speaks TLS."""
+    return (folder / TRUSTED).exists()
+
+
+class Authority:
+    """Issues certificates. aliases: addresses by which any server may be reached, such as that of a TCP proxy."""
+
+    def __init__(self, aliases: Iterable[str], pem: bytes | None = None) -> None:
+        """pem: its key and certificate; new ones by default."""
+        import trustme  # here: optional, and only labs with TLS wait for it
+
+        self._ca = trustme.CA() if pem is None else trustme.CA.from_pem(pem, pem)
+        self.aliases = tuple(aliases)
+        self.certificate = self._ca.cert_pem.bytes()
+
+    @classmethod
+    def load(cls, lab: Path) -> Authority:
+        """Return the authority of a lab's folder. Raises OSError."""
+        return cls((lab / _ALIASES).read_text().split(), (lab / AUTHORITY_PEM).read_bytes())
+
+    def save(self, lab: Path) -> None:
+        """Make it the authority of a lab that has no hosts yet. Raises OSError."""
+        (lab / TRUSTED).parent.mkdir(mode=0o700)
+        for path, content in {
+            AUTHORITY_PEM: self._ca.private_key_pem.bytes() + self.certificate,
+            _ALIASES: "\n".join(self.aliases).encode(),
+            HOST_PEM: self.issue("outlast"),
+            TRUSTED: self.certificate,
+        }.items():
+            (lab / path).touch(0o600)
+            (lab / path).write_bytes(content)
+
+    def issue(self, *names: str, expires: datetime | None = None) -> bytes:
+        """Return a new ECDSA key and its certificate for some names and addresses, as PEM."""
+        return self._ca.issue_cert(*names, not_after=expires).private_key_and_cert_chain_pem.bytes()
+
+    def issue_for(self, host: Host, expires: datetime | None = None) -> bytes:
+        """Return the same for every address by which a host is reached."""
+        return self.issue(host.address, "127.0.0.1", "localhost", *self.aliases, expires=expires)
+
+
+async def enroll(lab: Path, host: Host) -> None:
+    """Give a new host its files, if its lab has TLS."""
+    if has_tls(lab):
+        pem = Authority.load(lab).issue_for(host)
+        for path, content in {
+            HOST_PEM: pem,
+            POSTGRES_PEM: pem,
+            TRUSTED: (lab / TRUSTED).read_bytes(),
+        }.items():
+            await host.put(path, content)
+
+
+def libpq_parameters(folder: Path) -> dict[str, str]:
+    """Return the parameters with which libpq verifies servers from a lab's or host's folder; {} without TLS."""
+    return {"sslmode": "verify-full", "sslrootcert": str(folder / TRUSTED)} if has_tls(folder) else {}
+
+
+def libpq_environment(folder: Path) -> dict[str, str]:
+    """Return the same as environment variables, and the certificate that replication asks of a client."""
+    variables = {f"PG{name.upper()}": value for name, value in libpq_parameters(folder).items()}
+    return variables and variables | dict.fromkeys(("PGSSLCERT", "PGSSLKEY"), str(folder / HOST_PEM))
+
+
+def context(folder: Path, *, server: bool = False) -> ssl.SSLContext | None:
+    """Return mutual TLS for a program of a lab or host; None without TLS. Cached until the files change."""
+    return _context(folder, server, (folder / TRUSTED).stat().st_mtime_ns) if has_tls(folder) else None
+
+
+@lru_cache(maxsize=16)
+def _context(folder: Path, server: bool, _changed_ns: int) -> ssl.SSLContext:
+    purpose = ssl.Purpose.CLIENT_AUTH if server else ssl.Purpose.SERVER_AUTH
+    mutual = ssl.create_default_context(purpose, cafile=folder / TRUSTED)
+    mutual.load_cert_chain(folder / HOST_PEM)
+    mutual.verify_mode = ssl.CERT_REQUIRED
+    return mutual
