@@ -70,6 +70,7 @@ nav:
       - reports.md
       - checkers.md
       - track-record.md
+      - pitfalls.md
       - pg_auto_failover.md
       - peers.md
       - repmgr.md

@@ -77,7 +77,6 @@ SUITES = [
     ("dcs", "patroni"),
     ("clock", "patroni"),
     ("storage", "patroni"),
-    ("sites", "two-sites-and-witness"),
     ("failover", "pg_auto_failover"),
     ("replication", "pg_auto_failover"),
     ("integration", "pg_auto_failover"),
@@ -112,7 +111,7 @@ def test_every_known_defect_is_found_and_every_control_is_clean() -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("name", ["cdc"])
+@pytest.mark.parametrize("name", ["sites", "cdc", "pitfalls"])
 def test_drills_pass_and_their_controls_are_found(name: str) -> None:
     done = outlast("suite", name, "--json", timeout_s=1800)
     assert done.code == 0, done.out or done.err

@@ -1,0 +1,13 @@
+# Goal: a long recovery conflict on the synchronous standby stalls commits only briefly.
+# Method: with remote_apply, commits wait for replay. A transaction blocks replay for 12 s, unless
+# max_standby_streaming_delay ends it sooner.
+title: Block replay on the standby that commits wait for
+cluster:
+  preset: patroni
+  profile: fast
+  postgresql: {parameters: {synchronous_commit: remote_apply, max_standby_streaming_delay: 3s}}
+workload: {append: {clients: 4, rate: 50/s}}
+timeline:
+  - {at: 2s, fault: recovery_conflict, on: sync-standby, heal: 12s}
+duration: 17s
+checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 6}
