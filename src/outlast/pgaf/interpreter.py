@@ -71,12 +71,29 @@ class Interpreter:
         self._services, self._say = services, say
         self._monitor = MONITOR
         self._output = self._first = ""
+        self._late: list[str] = []
         self._nodes: list[KeeperState] = []
         self._events: list[KeeperState] = []
 
-    async def bring_up(self, formations: Sequence[str]) -> None:
-        """Start the services one after another, so that nodes get their ids in the order of the file."""
-        for name, service in self._services.items():
+    async def bring_up(self, formations: Sequence[str], setup: Commands) -> None:
+        """Start the services one after another, so that nodes get their ids in the order of the file.
+
+        A setup that waits for a ``single`` node counts on the others being slow. They start once a command names one.
+        """
+        goals = [word for command in setup for word in command.arguments if isinstance(word, StateGoal)]
+        alone = {goal.node for goal in goals if goal.state == "single"}
+        self._late = [
+            name
+            for name, service in self._services.items()
+            if alone
+            and name not in (MONITOR, *alone)
+            and not service.member.options.keys() & {"create", "launch"}
+        ]
+        await self._start_in_order([name for name in self._services if name not in self._late], formations)
+
+    async def _start_in_order(self, members: Sequence[str], formations: Sequence[str] = ()) -> None:
+        for name in members:
+            service = self._services[name]
             options = service.member.options.keys()
             if "stopped" in options:
                 continue
@@ -98,6 +115,9 @@ class Interpreter:
             self._say(command.text[:100])
             await asyncio.sleep(scaled(PAUSE_S))
             try:
+                if command.kind == "wait_states" or any(name in command.text for name in self._late):
+                    late, self._late = self._late, []
+                    await self._start_in_order(late)
                 await getattr(self, f"_{command.kind}")(*command.arguments)
             except (ClusterError, TimeoutError) as error:
                 raise ClusterError(f"line {command.line}: {command.text[:200]}: {error}") from error

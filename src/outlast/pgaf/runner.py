@@ -78,7 +78,8 @@ class PgafRun:
 
     async def _steps(self, services: Mapping[str, PgafService], request: RunRequest) -> list[Finding]:
         interpreter = Interpreter(services, request.say)
-        steps = [("cluster", partial(interpreter.bring_up, [*self._file.formations]))]
+        setup = dict(self._file.steps).get("setup", ())
+        steps = [("cluster", partial(interpreter.bring_up, [*self._file.formations], setup))]
         steps += [(name, partial(interpreter.run, commands)) for name, commands in self._file.steps]
         findings: list[Finding] = []
         for name, step in steps:
