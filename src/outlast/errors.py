@@ -86,6 +86,12 @@ class ClusterError(OutlastError):
     exit_code = 1
 
 
+class TooBusyError(ClusterError):
+    """The same while this machine was too busy to tell whose fault it was."""
+
+    exit_code = 2
+
+
 class FaultError(OutlastError):
     """A fault did not bite, so that what follows proves nothing, or could not be healed."""
 

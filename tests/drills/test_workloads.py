@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -68,3 +69,13 @@ async def test_appointments_and_their_log_lines_are_kept_together(store: Path, t
     assert {"healthcare", "healthcare-read"} <= set(outcome.history.ops.f_names)
     assert outcome.history.final is not None
     assert set(outcome.history.final.contents[0].row_counts) == {"audit_log", "appointments"}
+
+
+@pytest.mark.parametrize(("verdict", "code"), [(Verdict.FAIL, 1), (Verdict.INVALID, 2)])
+async def test_a_load_that_cannot_start_exits_as_its_stored_verdict_says(
+    run: Any, verdict: Verdict, code: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("outlast.run.drill.excused", lambda finding, *_: replace(finding, verdict=verdict))
+    with pytest.raises(ClusterError) as raised:
+        await run(drill("{healthcare: {clients: 4}}"))
+    assert raised.value.exit_code == code

@@ -12,7 +12,7 @@ import contextlib
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from outlast.checkers.base import Checker
+from outlast.checkers.base import Checker, Finding, Verdict
 from outlast.checkers.outage import Outage
 from outlast.checkers.rejoin import follows_again
 from outlast.checkers.too_busy import excused
@@ -20,7 +20,7 @@ from outlast.clock import now_ns, seconds_between
 from outlast.clusters import lookup
 from outlast.clusters.observation import Observer
 from outlast.config import to_document
-from outlast.errors import ClusterError, ConfigError, HistoryError, UnavailableError
+from outlast.errors import ClusterError, ConfigError, HistoryError, TooBusyError, UnavailableError
 from outlast.faults.base import Fault
 from outlast.faults.registry import fault
 from outlast.history.history import JSON, FaultRecord
@@ -77,11 +77,11 @@ async def run_drill(
         except (UnavailableError, ConfigError):
             raise
         except Exception as error:
-            with contextlib.suppress(
-                HistoryError
-            ):  # what ended the drill matters more than that it can't be stored
-                await run.store_error(error)
+            with contextlib.suppress(HistoryError):  # what ended the drill matters more
+                finding = await run.store_error(error)
                 request.say(f"what was recorded until then: {folder}")
+                if isinstance(error, ClusterError) and finding.verdict is Verdict.INVALID:
+                    raise TooBusyError(finding.summary, hint=error.hint) from error
             raise
         feed.phase, feed.verdict = "done", result.verdict
         tell("verdict", {"verdict": str(result.verdict), "seed": request.seed, "replay": request.replay})
@@ -153,8 +153,8 @@ class _DrillRun:
         self._nemesis: Nemesis | ManualNemesis | Bystander | None = None
         self._start_ns = 0
 
-    async def store_error(self, error: Exception) -> None:
-        """Store what there is of a run that ended with an error. Raises HistoryError when it cannot be written."""
+    async def store_error(self, error: Exception) -> Finding:
+        """Store what there is of a run that ended with an error, and return the finding on it. Raises HistoryError."""
         cluster, drill, request = self._cluster, self._prepared.drill, self._request
         what = Unjudged(
             *(drill.name, drill.title, cluster.spec, request.seed, request.replay),
@@ -170,6 +170,7 @@ class _DrillRun:
         )
         finding = excused(error_finding(error), what.lateness, what.faults, what.start_ns)
         await store_unjudged(self._start.folder, what, [finding])
+        return finding
 
     async def run(self, manual: ManualNemesis | None, injector: Callable[[str], Fault]) -> RunResult:
         """Run it to its end."""
