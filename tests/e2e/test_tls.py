@@ -15,6 +15,7 @@ from program import outlast
 from skips import require
 from waiting import until_async
 
+from outlast.checkers.too_busy import TOO_BUSY
 from outlast.clusters import lifecycle
 from outlast.clusters.system_registry import system
 from outlast.config import load_cluster
@@ -56,7 +57,7 @@ async def words_on_the_wires(cluster: Cluster, *options: str) -> set[bytes]:
     await until_async(lambda: all(file.exists() for file in files), "the captures to begin")
     for words in (["load", "append", "--duration", "2s", "--rate", "50/s", *options], ["switchover"]):
         done = await asyncio.to_thread(outlast, *words, "--lab", cluster.lab.name)
-        assert done.code == 0, done.out + done.err
+        assert done.code == 0 or TOO_BUSY in done.out, done.out + done.err  # only its packets matter
     captures = [file.read_bytes() for file in files]
     assert min(map(len, captures)) > 1000
     return {word for word in PLAINTEXT for capture in captures if word in capture}

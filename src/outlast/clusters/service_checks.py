@@ -45,7 +45,10 @@ async def beside(cluster: Cluster, view: ClusterView) -> list[Wrong]:
 
 async def dashboards(cluster: Cluster, _view: ClusterView) -> list[Wrong]:
     """A Prometheus that gets nothing of what it asks: then a dashboard has nothing to show."""
-    if not any(service.kind == "prometheus" for service in cluster.spec.services):
+    if not any(
+        service.kind == "prometheus" and service.name in cluster.lab.hosts
+        for service in cluster.spec.services
+    ):
         return [(CheckState.OK, "does not apply: this lab has no monitoring", None)]
     wrong: list[Wrong] = []
     for service in cluster.spec.services:

@@ -39,6 +39,7 @@ _TLS: Final = {
     "client_tls_sslmode": "require",
     "client_tls_cert_file": certificates.HOST_PEM,
     "client_tls_key_file": certificates.HOST_PEM,
+    "client_tls_ca_file": certificates.TRUSTED,  # it checks any certificate that a client shows
     "server_tls_sslmode": "verify-full",
     "server_tls_ca_file": certificates.TRUSTED,
 }

@@ -32,14 +32,12 @@ CLIENTS_MAX: Final = 4
 
 
 def check_lab(cluster: Cluster) -> None:
-    """Raise UnavailableError where the programs would ignore TLS, or an attached cluster's schema and limits."""
+    """Raise UnavailableError for an attached cluster: the programs would ignore its schema, TLS and load limits."""
     if isinstance(cluster, AttachedCluster):
         raise UnavailableError(
             "the driver kit does not run on attached clusters",
             hint="outlast import makes a local copy of the configuration; the workload command runs your own program",
         )
-    if cluster.spec.tls:
-        raise UnavailableError("the driver kit's programs do not use TLS", hint="--set tls=off")
 
 
 async def build_for(driver: Driver, host: Host) -> tuple[Toolchain, Path]:

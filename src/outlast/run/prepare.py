@@ -86,10 +86,12 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
 
 
 def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:
-    """Raise UnavailableError for a SQL workload on a system without PostgreSQL. Needs no lab."""
+    """Raise UnavailableError for a workload that cannot connect to such a cluster. Needs no lab."""
     for name in drill.workload:
         if spec.system in WITHOUT_SERVERS and not isinstance(WORKLOADS[name], Routed):
             raise _no_servers(name, spec)
+        if spec.tls and name in (DRIVERS, "pgbench"):
+            raise UnavailableError(f"the workload {name} cannot use TLS", hint="--set tls=off")
 
 
 def _no_servers(workload: str, spec: ClusterSpec) -> UnavailableError:

@@ -14,12 +14,12 @@ from outlast.checkers.base import Finding
 from outlast.clock import now_ns
 from outlast.errors import ClusterError, UnavailableError
 from outlast.monitoring.prometheus import PORT as PROMETHEUS_PORT
+from outlast.monitoring.services import SERVICES
 from outlast.suites import healthcare_checks, toolkit
 from outlast.suites.suite import Stage, SuiteCheck, expect
 from outlast.suites.toolkit import FAILOVER_S_MAX, injected, within_limit
 from outlast.systems import http
 from outlast.systems.base import Role
-from outlast.systems.programs import missing
 from outlast.systems.wait import wait_for
 
 TITLE: Final = "Bootstrap, failover, rejoin, monitoring: what to see before a cluster is trusted"
@@ -115,7 +115,7 @@ async def _query(stage: Stage, expression: str, label: str = "node") -> dict[str
     service = next((service for service in spec.services if service.kind == "prometheus"), None)
     if service is None:
         raise UnavailableError("no Prometheus beside this cluster: outlast up … --with monitoring")
-    if reason := missing("prometheus", image=spec.image):
+    if reason := SERVICES["prometheus"].available(spec):
         raise UnavailableError(reason)
     try:
         answer = await http.request(
