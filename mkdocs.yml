@@ -49,6 +49,7 @@ nav:
       - backup.md
       - zones.md
       - tls.md
+      - upgrades.md
       - cdc.md
       - runtimes.md
   - Reference:

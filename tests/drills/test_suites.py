@@ -111,8 +111,24 @@ def test_every_known_defect_is_found_and_every_control_is_clean() -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("name", ["sites", "cdc", "pitfalls"])
+@pytest.mark.parametrize("name", ["sites", "cdc", "pitfalls", "tls"])
 def test_drills_pass_and_their_controls_are_found(name: str) -> None:
     done = outlast("suite", name, "--json", timeout_s=1800)
     assert done.code == 0, done.out or done.err
     assert any(one.get("outcome") == "expected fail: found" for one in done.json["drills"])
+
+
+def test_one_check_of_patroni_runs_alone_on_a_cluster_of_its_own() -> None:
+    done = outlast("suite", "patroni", "--only", "ignored-slots", "--json")
+    assert [(member["drill"], member["verdict"]) for member in done.json["drills"]] == [
+        ("ignored-slots", "pass")
+    ]
+    assert "did you mean" in outlast("suite", "patroni", "--only", "ignored-slot").err
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("name", ["patroni", "upgrades"])
+def test_patroni_keeps_its_promises(name: str) -> None:
+    done = outlast("suite", name, "--json", timeout_s=1800)
+    assert done.code == 0, done.out or done.err

@@ -46,6 +46,7 @@ class SuiteOptions(RunOptions):
 
     duration: str | None = None
     html_file: str | None = None
+    only: str | None = None
 
 
 @click.command()
@@ -53,6 +54,7 @@ class SuiteOptions(RunOptions):
 @collect(
     SuiteOptions,
     click.option("--system", metavar="S", help="Preset or cluster file; the suite's own by default."),
+    click.option("--only", metavar="NAME,...", help="Run just these drills, checks and cases."),
     profile_option,
     runtime_option,
     image_option,
@@ -77,12 +79,18 @@ async def suite(name: str, options: SuiteOptions) -> int:
 
     --keep leaves the last lab up, and each on which a member did not pass.
     """
-    loaded = load_suite(name)
+    loaded = load_suite(name) if options.only is None else load_suite(name).only(options.only.split(","))
     if options.html_file is not None:
         check_page_file(Path(options.html_file))
     overrides = options.overrides(duration=options.duration)
     as_it_is(options.lab, options.system is not None, split_overrides(overrides)[0])
-    replay = ["outlast", "suite", name, *given(("--duration", options.duration)), *options.words()]
+    replay = [
+        "outlast",
+        "suite",
+        name,
+        *given(("--duration", options.duration), ("--only", options.only)),
+        *options.words(),
+    ]
 
     def shown(member: MemberReport) -> None:
         if not options.as_json:

@@ -44,6 +44,8 @@ def configurations(
         raise UnavailableError(
             "tls=on cannot be exported: its certificates belong to a lab", hint="--set tls=off"
         )
+    if spec.standby_cluster:
+        raise UnavailableError("a standby cluster cannot be exported", hint="export each site as a cluster")
     files = {}
     if spec.system == "patroni":
         files = {

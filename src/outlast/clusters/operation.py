@@ -94,6 +94,7 @@ async def add_node(
     """
     if not isinstance(cluster, Resizable):
         raise UnavailableError(f"{cluster.spec.system} cannot take in a node while it runs")
+    _require_one_site(cluster)
     for setting, owned in (("disks", cluster.spec.disks), ("clocks", cluster.spec.clocks)):
         if owned:
             raise UnavailableError(
@@ -132,6 +133,13 @@ async def add_node(
         return (await cluster.view()).node(wanted)
 
 
+def _require_one_site(cluster: Cluster) -> None:
+    if cluster.spec.standby_cluster:
+        raise UnavailableError(
+            "a lab with a standby cluster cannot gain or lose nodes", hint="change its file"
+        )
+
+
 def _check_free(name: str, port: int) -> None:
     """Raise ConfigError when a port is in use, before anything is made."""
     try:
@@ -142,6 +150,7 @@ def _check_free(name: str, port: int) -> None:
 
 async def remove_node(cluster: Cluster, name: str, progress: Progress) -> None:
     """Remove a standby from the cluster and the lab. Raises as Resizable.remove_node does."""
+    _require_one_site(cluster)
     if not isinstance(cluster, Resizable):
         raise UnavailableError(f"{cluster.spec.system} cannot let a node go while it runs")
     known(cluster, name)

@@ -173,7 +173,7 @@ def _dcs(value: object, info: ValidationInfo) -> tuple[object, ...]:
     if value is None:
         value = 1 if system == "patroni" else 0
     entries = _members(value, "etcd-node", DCS_MAX)
-    if system == "patroni" and len(entries) % 2 == 0:
+    if system == "patroni" and len(entries) % 2 == 0 and not info.data.get("standby_cluster"):
         raise ValueError(
             f"must be 1, 3, 5 or 7 members, so that a majority is more than half; got {len(entries)}"
         )
@@ -203,6 +203,9 @@ class ClusterSpec:
     nodes: Annotated[tuple[NodeSpec, ...], BeforeValidator(_nodes, json_schema_input_type=Members)] = Field(
         default=_NODES_DEFAULT,
         description="number of nodes, or a list of {name, address, role, port, priority, tags}",
+    )
+    standby_cluster: Name | None = Field(
+        default=None, description="the zone that is a Patroni standby cluster of the rest, with its own etcd"
     )
     dcs: Annotated[tuple[NodeSpec, ...], BeforeValidator(_dcs, json_schema_input_type=Members)] = Field(
         default=_DCS_DEFAULT,
@@ -314,6 +317,8 @@ class ClusterSpec:
         _check_names(located)
         _check_roles(self.nodes)
         check_zones(self.zones, self.links, [member.name for member in self.members()])
+        if self.standby_cluster and self.system != "patroni":
+            raise problem("only Patroni has standby clusters", "standby_cluster")
         if self.image and self.runtime != "docker":
             raise problem("only containers have an image", "image", hint="set runtime: docker")
         if self.bin and self.runtime == "docker":

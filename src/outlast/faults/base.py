@@ -75,6 +75,7 @@ class Mechanism(StrEnum):
     SQL = "sql"  # statements to a server
     FILE = "file"  # pages written behind a server's back
     CERTIFICATE = "certificate"  # replaced while a server runs
+    UPGRADE = "upgrade"  # other programs take over a cluster's data
     MANAGER = "manager"  # what an operator asks of the cluster's manager
 
 
@@ -141,6 +142,13 @@ def number(params: Mapping[str, JSON], name: str, least: float = 0.0) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float) or not least <= value < float("inf"):
         raise ConfigError(f"{name} must be a number from {least:g} on, got {value!r}")
     return float(value)
+
+
+def flag(params: Mapping[str, JSON], name: str) -> bool:
+    """Return a parameter that is true or false. Raises ConfigError for anything else."""
+    if not isinstance(value := params[name], bool):
+        raise ConfigError(f"{name} must be true or false, got {value!r}")
+    return value
 
 
 def of_target(injection: Injection, key: str, target: str) -> JSON:

@@ -16,7 +16,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param
+from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, flag
 from outlast.files import write_atomic
 from outlast.history.history import JSON
 from outlast.hosts.base import Host, Lab
@@ -32,10 +32,10 @@ HANDSHAKE_TIMEOUT_S: Final = 2.0
 
 
 class CertificateFault(Fault):
-    """verify_code: with which a client that trusts the lab's first authority refuses the server."""
+    """verify_codes: with one of which a client that trusts the lab's first authority refuses the server."""
 
     mechanism = Mechanism.CERTIFICATE
-    verify_code: int
+    verify_codes: tuple[int, ...]
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs a lab with certificates."""
@@ -71,7 +71,7 @@ class CertificateFault(Fault):
         for target in injection.targets:
             refusal = await _refusal(cluster.lab, cluster.lab.hosts[target])
             seen.append(f"{target}: {refusal.verify_message if refusal else 'its certificate is valid'}")
-            if refusal is None or refusal.verify_code != self.verify_code:
+            if refusal is None or refusal.verify_code not in self.verify_codes:
                 return Effect(False, seen[-1])
         return Effect(True, "; ".join(seen))
 
@@ -87,7 +87,7 @@ class CertExpired(CertificateFault):
 
     name = "cert_expired"
     about = "a server's certificate has expired: open sessions go on, and no new one can verify it"
-    verify_code = 10
+    verify_codes = (10,)
 
     def certificate(self, authority: Authority, host: Host) -> bytes:
         """Return one that ended yesterday."""
@@ -99,7 +99,7 @@ class CertWrongName(CertificateFault):
 
     name = "cert_wrong_name"
     about = "a server has a valid certificate for another host, which only verify-full refuses"
-    verify_code = 64
+    verify_codes = (64,)
 
     def certificate(self, authority: Authority, host: Host) -> bytes:
         """Return one for a name that nobody has (RFC 2606)."""
@@ -113,7 +113,7 @@ class CaRotated(CertificateFault):
     about = "servers get certificates of a new authority"
     params = (Param("trusted", True, "", "whether all hosts and clients are given the new authority first"),)
     on = "all"
-    verify_code = 20
+    verify_codes = (19, 20)  # an unknown issuer, with its certificate in the chain or without
 
     def certificate(self, authority: Authority, host: Host) -> bytes:
         """Return a sound one."""
@@ -123,8 +123,7 @@ class CaRotated(CertificateFault):
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Check the parameter, too."""
-        if not isinstance(params["trusted"], bool):
-            raise ConfigError(f"trusted must be true or false, got {params['trusted']!r}")
+        flag(params, "trusted")
         return await super().prepare(cluster, targets, params, rng)
 
     async def issuer(self, lab: Lab, injection: Injection) -> Authority:

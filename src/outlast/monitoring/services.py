@@ -35,10 +35,10 @@ class _HttpService:
     programs: tuple[str, ...] = ()
 
     def available(self, spec: ClusterSpec) -> str | None:
-        """Needs its programs, and a lab that allows plaintext."""
-        return (
-            "monitoring does not work with tls=on" if spec.tls else missing(*self.programs, image=spec.image)
-        )
+        """Needs its programs, and one cluster that allows plaintext."""
+        if spec.tls or spec.standby_cluster:
+            return f"monitoring does not work with {'tls=on' if spec.tls else 'a standby cluster'}"
+        return missing(*self.programs, image=spec.image)
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
         """Start the program when it does not run, and wait until it answers."""

@@ -48,6 +48,11 @@ class SuiteLabs:
             raise HostError("; ".join(cluster.machines.problems.values()))
         return cluster
 
+    def retire(self) -> None:
+        """Give the lab that is up to no further member."""
+        if self._held is not None:
+            self._held = ("", *self._held[1:])
+
     async def drop(self, *, replaced: bool = False) -> None:
         """Give the lab up. With --keep it stays, unless it is only replaced by one of another cluster."""
         if self._held is not None:

@@ -70,6 +70,7 @@ from outlast.systems.wait import wait_until_ready
 
 DEFAULT_SYSTEM: Final = "patroni"
 WHOLE_TIMEOUT_S: Final = 120.0
+_OWN_CLUSTER: Final = "it needs a cluster with settings of its own, not a lab that is up"
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +88,7 @@ class SuiteCheck:
 
     run: does it and returns findings; a ClusterError that it raises is a failure, told in the error's words. What it
     has broken it mends itself. confined: it touches only tables of its own, so it may run on an attached cluster.
+    settings: ``key=value``; with any it gets a cluster of its own, and need not mend it.
     """
 
     name: str
@@ -94,6 +96,7 @@ class SuiteCheck:
     run: Callable[[Stage], Awaitable[Sequence[Finding]]]
     needs: tuple[str, ...] = ()
     confined: bool = False
+    settings: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,6 +113,19 @@ class Suite:
     cases: tuple[Case, ...] = ()
     settings: tuple[str, ...] = ()
     watched: bool = False
+
+    def only(self, names: Sequence[str]) -> Suite:
+        """Return it with just these members. Raises ConfigError for one that it lacks."""
+        known = [*self.drills, *(check.name for check in self.checks), *(case.name for case in self.cases)]
+        for name in names:
+            if name not in known:
+                raise ConfigError(f"the suite {self.name} has no {name!r}", hint=did_you_mean(name, known))
+        return replace(
+            self,
+            drills=tuple(name for name in self.drills if name in names),
+            checks=tuple(check for check in self.checks if check.name in names),
+            cases=tuple(case for case in self.cases if case.name in names),
+        )
 
 
 def expect(name: str, holds: bool, summary: str, value: JSON = None, limit: JSON = None) -> Finding:
@@ -156,18 +172,24 @@ async def run_suite(
     members = [_member(name, suite, request) for name in suite.drills] + [
         _of_case(case, request) for case in suite.cases
     ]
-    _refuse_without_extras([spec for _ in suite.checks] + [member.spec for member in members], request)
+    specs = {
+        check: _cluster(request, replace(suite, settings=(*suite.settings, *check.settings)), None)
+        if check.settings
+        else spec
+        for check in suite.checks
+    }
+    _refuse_without_extras([*specs.values(), *(member.spec for member in members)], request)
     reports: list[MemberReport] = []
     ended = ""
     labs = SuiteLabs(suite.name, request)
 
-    async def of_check(check: SuiteCheck) -> MemberReport:
-        return await _check(check, spec, labs, request)
-
     async def of_member(member: _Member) -> MemberReport:
         return judged(await _drill(member, labs, request), member.expected)
 
-    turns = [_Turn(check.name, check.title, partial(of_check, check)) for check in suite.checks]
+    turns = [
+        _Turn(check.name, check.title, partial(_check, check, own, labs, request))
+        for check, own in specs.items()
+    ]
     turns += [_Turn(member.name, member.title, partial(of_member, member)) for member in members]
     try:
         for turn in turns:
@@ -269,7 +291,7 @@ def _of_case(case: Case, request: RunRequest) -> _Member:
     planned = plan_drill(drill, spec)
     sets = (*case.sets, *request.cluster_overrides, *request.drill_overrides)
     if request.lab is not None:
-        elsewhere = "it needs a cluster with settings of its own, not a lab that is up"
+        elsewhere = _OWN_CLUSTER
     elif request.system not in (None, case.system, spec.system):
         elsewhere = f"it is a weakness of {spec.system}"
     return _Member(case.name, case.title, planned, spec, case.system, sets, case.expected, elsewhere)
@@ -311,7 +333,10 @@ async def _drill(member: _Member, labs: SuiteLabs, request: RunRequest) -> Membe
         check_workloads(member.planned.drill, member.spec)
         async with watch.running():
             cluster = await labs.cluster(member.spec)
+            before = cluster.spec
             result = await run_drill(cluster, prepare_drill(member.planned, cluster), own)
+        if cluster.spec != before:  # upgraded, say
+            labs.retire()
         report: RunReport | CodeCheckReport = result.report()
     except UnavailableError as error:
         return skipped_report(name, member.title, error)
@@ -331,6 +356,8 @@ async def _check(check: SuiteCheck, spec: ClusterSpec, labs: SuiteLabs, request:
     begun = now_ns()
     watch = OwnWatch()
     try:
+        if check.settings and request.lab is not None:
+            raise UnavailableError(_OWN_CLUSTER)
         async with watch.running():
             cluster = await labs.cluster(spec)
             for need in check.needs:
@@ -354,6 +381,8 @@ async def _check(check: SuiteCheck, spec: ClusterSpec, labs: SuiteLabs, request:
     report = replace(report, lateness=figures(watch.lateness()))
     if report.verdict is not Verdict.PASS:
         await labs.drop()
+    elif check.settings:
+        labs.retire()
     return report
 
 

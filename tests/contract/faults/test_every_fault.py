@@ -54,6 +54,9 @@ MECHANISMS = {
 }
 """One fault of each mechanism; those of the archive have a lab of their own, in test_archive_faults.py."""
 
+ELSEWHERE = (Mechanism.CERTIFICATE, Mechanism.UPGRADE)
+"""These need other clusters: e2e/test_tls.py, drills/test_upgrades.py."""
+
 IN_CONTAINERS_TOO = ("process_kill", "host_power_off", "net_delay")
 """What ``make test`` tries of containers: a signal, their power, their packets."""
 
@@ -74,7 +77,7 @@ def each(shortly: Callable[[str, str], bool], only: str = "") -> pytest.MarkDeco
             )
             for runtime in RUNTIMES
             for one in faults()
-            if only in ("", one.name) and one.mechanism is not Mechanism.CERTIFICATE  # see e2e/test_tls.py
+            if only in ("", one.name) and one.mechanism not in ELSEWHERE
         ],
     )
 

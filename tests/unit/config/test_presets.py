@@ -27,6 +27,7 @@ def test_the_presets_are_those_of_the_design():
         "raftlog",
         "repmgr",
         "repmgr-witness",
+        "site-with-standby-cluster",
         "six-node",
         "streaming",
         "three-zones",

@@ -26,7 +26,9 @@ from outlast.hosts.certificates import HOST_PEM, POSTGRES_PEM, Authority
 from outlast.testing.simulated_cluster import BALLAST, SimulatedCluster, Steps
 
 STEPS_MAX = 500
-every_fault = pytest.mark.parametrize("fault", faults(), ids=lambda fault: fault.name)
+# An upgrade is not undone; drills/test_upgrades.py cuts a real one short.
+UNDONE = [fault for fault in faults() if fault.mechanism is not Mechanism.UPGRADE]
+every_fault = pytest.mark.parametrize("fault", UNDONE, ids=lambda fault: fault.name)
 Work = Callable[[Any], Coroutine[Any, Any, Any]]
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import contextlib
 import os
 import shutil
 import sysconfig
@@ -22,7 +23,7 @@ from outlast.hosts import certificates
 from outlast.hosts.base import Host, Lab, Program
 from outlast.systems import programs
 from outlast.systems.builds import own_program
-from outlast.systems.http import Secured, request
+from outlast.systems.http import Answer, Secured, request
 
 CLIENT_PORT: Final = 2379
 PEER_PORT: Final = 2380
@@ -215,43 +216,28 @@ async def get(lab: Lab, members: Sequence[NodeSpec], key: str, timeout_s: float 
 
     Raises ConnectionError when no member answers.
     """
-    wanted = {"key": base64.b64encode(key.encode()).decode()}
-    for member in members:
-        try:
-            answer = await request(
-                Secured(lab),
-                (member.address, CLIENT_PORT),
-                "POST",
-                "/v3/kv/range",
-                timeout_s=timeout_s,
-                body=wanted,
-            )
-        except OSError:
-            continue
-        if answer.status != 200:
-            continue
-        kvs = answer.field("kvs")
-        if isinstance(kvs, list) and kvs:
-            return base64.b64decode(str(kvs[0]["value"])).decode()
-        return None
-    raise ConnectionError("no member of etcd answers")
+    pairs = (await _ask_any(lab, members, "range", timeout_s, key=key)).field("kvs")
+    return base64.b64decode(str(pairs[0]["value"])).decode() if isinstance(pairs, list) and pairs else None
+
+
+async def put(lab: Lab, members: Sequence[NodeSpec], key: str, value: str, timeout_s: float = 2.0) -> None:
+    """Set a key. Raises ConnectionError when no member does it."""
+    await _ask_any(lab, members, "put", timeout_s, key=key, value=value)
 
 
 async def delete(lab: Lab, members: Sequence[NodeSpec], key: str, timeout_s: float = 2.0) -> None:
     """Delete a key, or do nothing when it is not set. Raises ConnectionError when no member does it."""
-    wanted = {"key": base64.b64encode(key.encode()).decode()}
+    await _ask_any(lab, members, "deleterange", timeout_s, key=key)
+
+
+async def _ask_any(
+    lab: Lab, members: Sequence[NodeSpec], verb: str, timeout_s: float, **fields: str
+) -> Answer:
+    body = {name: base64.b64encode(text.encode()).decode() for name, text in fields.items()}
     for member in members:
-        try:
-            answer = await request(
-                Secured(lab),
-                (member.address, CLIENT_PORT),
-                "POST",
-                "/v3/kv/deleterange",
-                timeout_s=timeout_s,
-                body=wanted,
-            )
-        except OSError:
-            continue
-        if answer.status == 200:
-            return
+        with contextlib.suppress(OSError):
+            at = member.address, CLIENT_PORT
+            answer = await request(Secured(lab), at, "POST", f"/v3/kv/{verb}", timeout_s=timeout_s, body=body)
+            if answer.status == 200:
+                return answer
     raise ConnectionError("no member of etcd answers")

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
+import shutil
 import time
 from collections.abc import Mapping
 from typing import Final
@@ -17,10 +18,12 @@ from typing import Final
 from outlast.config.cluster import NodeSpec, without_node
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host
+from outlast.pace import scaled
 from outlast.systems.base import Role
 from outlast.systems.etcd import member as etcd
 from outlast.systems.patroni import settings
 from outlast.systems.patroni.servers import MEMBER_FILE, PatroniServers
+from outlast.systems.patroni.sites import Site, site_of, sites
 from outlast.systems.postgres.views import slot_names
 from outlast.systems.wait import wait_for, wait_for_with_logs
 
@@ -62,7 +65,8 @@ class PatroniCluster(PatroniServers):
         """Have Patroni promote target, by default the standby that has replayed most."""
         view = await self.view()
         if target is None:
-            standbys = [node for node in view.nodes if node.role is Role.STANDBY and node.healthy]
+            here = [view.node(node.name) for node in self.site.nodes]
+            standbys = [node for node in here if node.role is Role.STANDBY and node.healthy]
             if not standbys:
                 raise ClusterError("there is no healthy standby to promote", hint="outlast status")
             target = max(standbys, key=lambda node: (node.sync in ("sync", "quorum"), node.lsn or 0)).name
@@ -156,8 +160,12 @@ class PatroniCluster(PatroniServers):
 
     async def configure(self, change: settings.Document) -> None:
         """Change Patroni's configuration in its store. Raises ClusterError when nobody takes it."""
+        for site in sites(self.spec):
+            await self._configure(site, change)
+
+    async def _configure(self, site: Site, change: settings.Document) -> None:
         said = "no Patroni answers"
-        for node in self.spec.nodes:
+        for node in site.nodes:
             try:
                 answer = await self.rest(node.name, "PATCH", "/config", change, timeout_s=ASK_TIMEOUT_S)
             except OSError:
@@ -216,6 +224,15 @@ class PatroniCluster(PatroniServers):
 
         await wait_for_with_logs(unmet, COPY_TIMEOUT_S, f"{node} to stream from a new copy", self, [node])
 
+    async def discard_data(self) -> None:
+        """Delete the data of all nodes, which are stopped, and what etcd knows of it. Raises ConnectionError."""
+        for name in ("initialize", "leader", "sync", "status", "history"):
+            await etcd.delete(self.lab, self.site.dcs, self.site.key(name), scaled(ASK_TIMEOUT_S))
+        for node in self.site.nodes:
+            await asyncio.to_thread(
+                shutil.rmtree, self.lab.hosts[node.name].folder / "data", ignore_errors=True
+            )
+
     async def add_node(self, node: NodeSpec) -> None:
         """Make a host for a node and have Patroni copy the primary to it. Raises ClusterError, HostError."""
         await self.join_host(node)
@@ -228,7 +245,7 @@ class PatroniCluster(PatroniServers):
             slot_name_from_member_name,  # here: most commands need nothing of Patroni's code
         )
 
-        spec = self.spec
+        spec, site = self.spec, site_of(self.spec, node)
         left = [other for other in spec.nodes if other.name != node]
         if self.lab.hosts.get(node) is not None:
             await self.require_standby(node, "removed", must_be_on=False)
@@ -241,7 +258,7 @@ class PatroniCluster(PatroniServers):
             await self.lab.remove_host(node)
         primary = await self.primary()
         self.spec = without_node(spec, node, primary or left[0].name)
-        await etcd.delete(self.lab, spec.dcs, f"/service/{spec.name}/members/{node}")
+        await etcd.delete(self.lab, site.dcs, site.key(f"members/{node}"))
         await self._forget_slot(slot_name_from_member_name(node))
 
     async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> Host:
@@ -279,7 +296,7 @@ class PatroniCluster(PatroniServers):
         """Say in our words why a standby may not lead, or who may."""
         if target is not None and (reason := (await self.obstacles()).get(target)):
             return f"{target} may not lead: {reason}"
-        if self.spec.sync == "off" or not (able := await self._sync_record()):
+        if self.spec.sync == "off" or not (able := await self.sync_record()):
             return None
         return f"with sync={self.spec.sync} only a standby that commits wait for may lead: {able}"
 
@@ -288,7 +305,7 @@ class PatroniCluster(PatroniServers):
 
         Patroni moves the primary to no other. https://patroni.readthedocs.io/en/latest/replication_modes.html
         """
-        if self.spec.sync == "off" or await self._sync_record():
+        if self.spec.sync == "off" or await self.sync_record():
             return ""
         return "none is recorded"
 
@@ -307,9 +324,9 @@ class PatroniCluster(PatroniServers):
 
     async def _tags(self, node: str) -> Mapping[str, object]:
         """Return a member's tags as etcd holds them: what the leader goes by when it looks for candidates."""
-        path = f"/service/{self.spec.name}/members/{node}"
+        site = site_of(self.spec, node)
         try:
-            record = json.loads(await etcd.get(self.lab, self.spec.dcs, path) or "{}")
+            record = json.loads(await etcd.get(self.lab, site.dcs, site.key(f"members/{node}")) or "{}")
         except (ConnectionError, ValueError) as error:
             raise ClusterError(f"etcd does not say who {node} is: {error}") from error
         tags = record.get("tags")

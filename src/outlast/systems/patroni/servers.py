@@ -17,7 +17,9 @@ from outlast.systems.builds import own_program, postgres_of
 from outlast.systems.credentials import Credentials
 from outlast.systems.etcd import member as etcd
 from outlast.systems.patroni import settings
+from outlast.systems.patroni.sites import Site, site_of, sites
 from outlast.systems.postgres import server, views
+from outlast.systems.postgres.backup import node_command
 from outlast.systems.postgres.operations import OperableServers
 from outlast.systems.postgres.seed import POSTGRES_UID
 from outlast.systems.postgres.server_group import LOOK_TIMEOUT_S, POSTGRES
@@ -47,6 +49,11 @@ class PatroniServers(OperableServers):
         super().__init__(lab, spec, credentials)
         self.model: OutageModel = settings.outage_model(spec)
 
+    @property
+    def site(self) -> Site:
+        """The site that takes writes."""
+        return sites(self.spec)[0]
+
     # looking
 
     async def view(self) -> ClusterView:
@@ -55,7 +62,7 @@ class PatroniServers(OperableServers):
             asyncio.gather(*(self._look(node) for node in self.spec.nodes)),
             asyncio.gather(*(etcd.is_healthy(self.lab, member) for member in self.spec.dcs)),
             self._leader_or_none(),
-            self._sync_record(),
+            self.sync_record(),
         )
         by_name = {node.name: look for node, look in zip(self.spec.nodes, looks, strict=True)}
         primary = self._believed_primary(by_name, leader)
@@ -79,11 +86,11 @@ class PatroniServers(OperableServers):
 
     async def dcs_leader(self) -> str | None:
         """Return the etcd member that leads."""
-        return await etcd.leader(self.lab, self.spec.dcs)
+        return await etcd.leader(self.lab, self.site.dcs)
 
     async def leader_record(self) -> str | None:
         """Return who holds the leader's key in etcd. Raises ConnectionError when etcd does not answer."""
-        return await etcd.get(self.lab, self.spec.dcs, f"/service/{self.spec.name}/leader")
+        return await etcd.get(self.lab, self.site.dcs, self.site.key("leader"))
 
     def health_check(self, role: Role) -> HealthCheck:
         """Return the health check of Patroni's REST API for a role."""
@@ -102,6 +109,8 @@ class PatroniServers(OperableServers):
     def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:
         """Return what Patroni, the server and its clients read on a node's host."""
         document = settings.member_document(self.spec, node, postgres_of(self.spec), self.credentials, host)
+        if self.spec.backup:
+            document = settings.merge(settings.backup_document(node_command(self.lab, host)), document)
         return {
             **super().node_files(node, host),
             # JSON is YAML too, and leaves no word to be read as something else: "on", "0600".
@@ -129,7 +138,7 @@ class PatroniServers(OperableServers):
 
     async def start_etcd(self, node: str) -> None:
         """Start etcd on a member's host."""
-        members = self.spec.dcs
+        members = site_of(self.spec, node).dcs
         pace = etcd.timing(len(members), self.spec.profile)
         program = etcd.etcd_of(self.spec)
         await etcd.start_member(self.lab.hosts[node], members, pace, program=program, env=etcd.SMALL_HEAP)
@@ -203,10 +212,10 @@ class PatroniServers(OperableServers):
         )
         return Look(shown, standbys, manager)
 
-    async def _sync_record(self) -> str:
+    async def sync_record(self) -> str:
         """Return the synchronous standbys as Patroni's store names them, "" while there are none."""
         try:
-            record = await etcd.get(self.lab, self.spec.dcs, f"/service/{self.spec.name}/sync")
+            record = await etcd.get(self.lab, self.site.dcs, self.site.key("sync"))
             return str(json.loads(record or "{}").get("sync_standby") or "")
         except (ConnectionError, ValueError):
             return ""

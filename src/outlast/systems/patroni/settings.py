@@ -16,6 +16,7 @@ from outlast.hosts.base import Host
 from outlast.systems.base import HealthCheck, OutageModel, Role
 from outlast.systems.credentials import Credentials
 from outlast.systems.etcd.member import CLIENT_PORT
+from outlast.systems.patroni.sites import site_of, sites
 from outlast.systems.postgres.install import PostgresInstall
 from outlast.systems.postgres.seed import SUPERUSER
 from outlast.systems.postgres.server import NODE_SETTING, SOCKET_DIR, quote
@@ -222,10 +223,11 @@ def member_document(
     host: Host,
 ) -> Document:
     """Return one node's patroni.yml."""
-    folder = host.folder
-    etcd_hosts = [f"{member.address}:{CLIENT_PORT}" for member in spec.dcs]
+    folder, site, first = host.folder, site_of(spec, node.name), sites(spec)[0]
+    upstream = {} if site == first else {"standby_cluster": first.as_upstream()}
+    etcd_hosts = [f"{member.address}:{CLIENT_PORT}" for member in site.dcs]
     document: Document = {
-        "scope": spec.name,
+        "scope": site.scope,
         "name": node.name,
         "log": {"level": "INFO"},
         "restapi": {
@@ -234,7 +236,7 @@ def member_document(
             "authentication": {"username": REST_USER, "password": credentials.password(REST_USER)},
         },
         "etcd3": {"hosts": etcd_hosts},
-        "bootstrap": {"dcs": dynamic_document(spec, BRING_UP_TIMING)},
+        "bootstrap": {"dcs": dynamic_document(spec, BRING_UP_TIMING) | upstream},
         "postgresql": {
             "listen": f"{listen_addresses(node)}:{POSTGRES_PORT}",
             "connect_address": f"{node.address}:{POSTGRES_PORT}",
@@ -255,6 +257,20 @@ def member_document(
     }
     own = {key: value for key, value in spec.patroni.items() if key not in DYNAMIC_KEYS}
     return merge(merge(document, _tls_document(folder) if spec.tls else {}), own)
+
+
+def backup_document(pgbackrest: str) -> Document:
+    """Return what has a node read the archive, and restore the last backup when it or its whole cluster has no data."""
+    recovery = {"restore_command": f"{pgbackrest.replace('%', '%%')} archive-get %f %p"}
+    restore = {"command": f"{pgbackrest} restore", "no_params": True}
+    return {
+        "bootstrap": {"method": "pgbackrest", "pgbackrest": {**restore, "recovery_conf": recovery}},
+        "postgresql": {
+            "recovery_conf": recovery,
+            "create_replica_methods": ["pgbackrest", "basebackup"],
+            "pgbackrest": restore,
+        },
+    }
 
 
 def _tls_document(folder: Path) -> Document:

@@ -25,6 +25,8 @@ from outlast.systems.builds import postgres_of
 from outlast.systems.etcd import member as etcd
 from outlast.systems.patroni import settings
 from outlast.systems.patroni.cluster import PatroniCluster
+from outlast.systems.patroni.sites import illegal_sites, sites
+from outlast.systems.patroni.standby_cluster import TwoSiteCluster
 from outlast.systems.postgres.bootstrap import make_data, not_streaming
 from outlast.systems.postgres.parameter_check import refused_parameters
 from outlast.systems.postgres.seed import SUPERUSER
@@ -76,6 +78,7 @@ class PatroniSystem:
             settings.illegal_timing(spec)
             or settings.refused_settings(spec)
             or settings.illegal_tags(spec)
+            or illegal_sites(spec)
             or refused_parameters(spec)
         )
 
@@ -90,7 +93,8 @@ class PatroniSystem:
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> PatroniCluster:
         """Return the cluster that runs in a lab that was deployed before."""
-        return PatroniCluster(lab, spec, credentials.load(lab.folder))
+        kind = TwoSiteCluster if spec.standby_cluster else PatroniCluster
+        return kind(lab, spec, credentials.load(lab.folder))
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Return what is published, by name: the port on the member's own host."""
@@ -106,33 +110,28 @@ class PatroniSystem:
         """Put the cluster on a fresh lab and return once Patroni leads a primary that takes writes."""
         install = postgres_of(spec)
         users = (SUPERUSER, REPLICATOR, settings.REST_USER, spec.user)
-        cluster = PatroniCluster(lab, spec, credentials.generate(lab.folder, users))
+        credentials.generate(lab.folder, users)
+        cluster = self.attach(lab, spec)
         progress("starting etcd and the servers")
-        servers = {}
         for node in spec.nodes:
-            servers[node.name] = PostgresServer(await cluster.make_host(node), install)
+            await cluster.make_host(node)
+        servers = {node.name: PostgresServer(lab.hosts[node.name], install) for node in cluster.site.nodes}
         await asyncio.gather(
             self._start_hosts(cluster),
             make_data(lab, spec, cluster.credentials, servers, self._timeouts.primary_s),
         )
         await asyncio.gather(self._start_servers(cluster, servers), self._wait_for_etcd(cluster))
         progress("Patroni takes over")
-        first = spec.primary()
-        await cluster.start_patroni(first.name)
-        await wait_for_with_logs(
-            lambda: self._answers(cluster, first.name, "/leader"),
-            self._timeouts.primary_s,
-            f"Patroni on {first.name} to lead",
-            cluster,
-            [first.name],
-        )
+        await self._start_leader(cluster, spec.primary().name)
         return cluster
 
     async def complete(self, cluster: PatroniCluster, progress: Progress) -> None:
         """Start Patroni on the other nodes, wait until all is whole, and set the profile's timing."""
         spec = cluster.spec
-        first = spec.primary()
-        others = [node.name for node in spec.nodes if node is not first]
+        first, *standby_leaders = leaders = [spec.primary(), *(site.nodes[0] for site in sites(spec)[1:])]
+        for leader in standby_leaders:  # Patroni adopts no running standby as one, so it clones the primary
+            await self._start_leader(cluster, leader.name)
+        others = [node.name for node in spec.nodes if node not in leaders]
         progress(f"{len(others)} standbys join")
         await asyncio.gather(*(cluster.start_patroni(name) for name in others))
         await asyncio.gather(*(self._until_replica(cluster, name) for name in others))
@@ -147,7 +146,18 @@ class PatroniSystem:
             others,
         )
         if wanted != settings.BRING_UP_TIMING:
-            await self._configure(cluster, first, wanted)
+            for leader in leaders:
+                await self._configure(cluster, leader, wanted)
+
+    async def _start_leader(self, cluster: PatroniCluster, node: str) -> None:
+        await cluster.start_patroni(node)
+        await wait_for_with_logs(
+            lambda: self._answers(cluster, node, "/leader"),
+            self._timeouts.primary_s,
+            f"Patroni on {node} to lead",
+            cluster,
+            [node],
+        )
 
     async def _start_hosts(self, cluster: PatroniCluster) -> None:
         """Start etcd; while it elects, have the lab import Patroni once for all nodes, then switch them on."""
@@ -170,8 +180,8 @@ class PatroniSystem:
         spec = cluster.spec
         primary = spec.primary()
         first = servers[primary.name]
-        others = [node for node in spec.nodes if node is not primary]
-        for node in spec.nodes:
+        others = [node for node in cluster.site.nodes if node is not primary]
+        for node in cluster.site.nodes:
             await servers[node.name].configure(own_parameters(spec, node), hba_lines(spec))
         await first.start(self._timeouts.primary_s)
         slots = {node.name: slot_name_from_member_name(node.name) for node in others}
@@ -195,7 +205,7 @@ class PatroniSystem:
 
     async def _wait_for_etcd(self, cluster: PatroniCluster) -> None:
         async def elected() -> str:
-            return "" if await etcd.leader(cluster.lab, cluster.spec.dcs) else "no member leads"
+            return "" if await cluster.dcs_leader() else "no member leads"
 
         await wait_for_with_logs(
             elected, self._timeouts.dcs_s, "etcd to elect", cluster, [cluster.spec.dcs[0].name]

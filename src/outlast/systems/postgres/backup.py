@@ -20,7 +20,7 @@ from typing import Any, Final, Literal
 
 from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
 from outlast.errors import ClusterError, UnavailableError
-from outlast.hosts.base import Completed, Lab, Program
+from outlast.hosts.base import Completed, Host, Lab, Program
 from outlast.systems.base import Cluster, HasPrimary
 from outlast.systems.builds import postgres_of, postgres_origin
 from outlast.systems.postgres.install import find, installed
@@ -94,7 +94,7 @@ def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
         raise UnavailableError(f"backup=on needs PostgreSQL, which {spec.system} has not")
     image = spec.image
     origin = postgres_origin(spec)
-    version = spec.version or (None if isinstance(origin, Path) else _newest(image))
+    version = spec.version or (None if isinstance(origin, Path) else _newest(image, tls=spec.tls))
     if (install := find(version, origin)).major not in _majors(image):
         raise UnavailableError(
             f"pgBackRest {'.'.join(map(str, _version(image)))} cannot read PostgreSQL {install.major}",
@@ -253,6 +253,11 @@ async def primary_server(cluster: Cluster) -> PostgresServer:
     return PostgresServer(cluster.lab.hosts[name], postgres_of(cluster.spec))
 
 
+def node_command(lab: Lab, host: Host) -> str:
+    """Return pgBackRest with its options for a node, as a manager's shell takes it; the verb is to follow."""
+    return shlex.join([*_words(lab), f"--pg1-path={host.folder / 'data'}"])
+
+
 def _words(lab: Lab) -> list[str]:
     image = next((host.image for host in lab.hosts.values()), None)
     return [program(PROGRAM, image), f"--config={config(lab.folder)}", f"--stanza={STANZA}"]
@@ -300,8 +305,12 @@ def _majors(image: str | None) -> list[int]:
     return [major for major, first in sorted(_FIRST_WITH.items(), reverse=True) if _version(image) >= first]
 
 
-def _newest(image: str | None) -> int:
-    there = [install.major for install in installed(image) if install.major in _majors(image)]
+def _newest(image: str | None, *, tls: bool) -> int:
+    there = [
+        install.major
+        for install in installed(image)
+        if install.major in _majors(image) and (not tls or install.has_tls)
+    ]
     if not there:
         raise UnavailableError(
             f"pgBackRest {'.'.join(map(str, _version(image)))} can read PostgreSQL "

@@ -189,6 +189,13 @@ class PostgresServer:
         """End the postmaster and all of its processes at once."""
         await self.host.signal(signal.SIGKILL, pids=await self.pids(), tree=True)
 
+    async def utility(self, program: str, *arguments: str, timeout_s: float) -> None:
+        """Run one of PostgreSQL's programs in the host's folder. Raises ClusterError with the end of its output."""
+        done = await self._run(program, *arguments, timeout_s=timeout_s)
+        if done.code != 0:
+            said = " ".join((done.stdout + done.stderr).split())[-600:]
+            raise ClusterError(f"{program} failed on {self.host.name}: {said}")
+
     async def _run(self, program: str, *arguments: str, timeout_s: float) -> Completed:
         return await self.host.run(
             Program(

@@ -1,0 +1,9 @@
+# Goal: every acknowledged write survives pg_upgrade, and the standbys follow the new version.
+# Method: under load all nodes are stopped, the primary's data is upgraded, and the standbys are cloned anew.
+title: Upgrade to the newest major version with pg_upgrade
+cluster: {preset: patroni, profile: fast, version: 16}
+workload: {append: {clients: 4, rate: 50/s}}
+timeline:
+  - {at: 3s, fault: major_upgrade, on: primary, heal: 1s, params: {roll_back: false}}
+duration: 45s
+checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 30}

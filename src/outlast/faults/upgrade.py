@@ -1,0 +1,162 @@
+"""An operator upgrades the cluster, timed and judged like a fault. See docs/upgrades.md."""
+
+from __future__ import annotations
+
+import random
+from abc import abstractmethod
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Final
+
+from outlast.clusters.lookup import write_spec
+from outlast.config import ClusterSpec
+from outlast.errors import HostError, UnavailableError
+from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, flag
+from outlast.faults.sql_fault import one_row
+from outlast.history.history import JSON
+from outlast.systems.base import Cluster
+from outlast.systems.builds import postgres_of
+from outlast.systems.patroni import upgrade
+from outlast.systems.patroni.cluster import PatroniCluster
+
+UNFINISHED: Final = "upgrading"
+"""In the lab's folder while nodes may be stopped for an upgrade."""
+
+
+class Upgrade(Fault):
+    """Leads from the builds that ``bin`` names, if any, to the installed programs."""
+
+    mechanism = Mechanism.UPGRADE
+    lasts = False
+
+    @abstractmethod
+    def refusal(self, spec: ClusterSpec) -> str | None:
+        """Return why a cluster has nothing to upgrade to, None when it has. Raises UnavailableError."""
+
+    @abstractmethod
+    def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
+        """Return the cluster as it is to be afterwards. Raises ConfigError."""
+
+    @abstractmethod
+    async def carry_out(self, cluster: PatroniCluster, primary: str, params: Mapping[str, JSON]) -> None:
+        """Upgrade; nodes may be left stopped. Raises ClusterError."""
+
+    def available(self, cluster: Cluster) -> str | None:
+        """Needs one Patroni cluster, and other programs."""
+        if not isinstance(cluster, PatroniCluster) or cluster.spec.standby_cluster:
+            return "only Patroni without a standby cluster can be upgraded"
+        try:
+            return self.refusal(cluster.spec)
+        except UnavailableError as error:
+            return error.message
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Note what the primary runs, and since when."""
+        wanted = postgres_of(self.outcome(cluster.spec, params)).version
+        view = await cluster.view()
+        if view.primary is None or not view.ready:
+            raise HostError(f"only a whole cluster is upgraded: {view.missing}")
+        programs, since = await _running(cluster, view.primary)
+        return Injection(self.name, (view.primary,), params, {"from": programs, "since": since, "to": wanted})
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Upgrade, and return once a primary takes writes."""
+        assert isinstance(cluster, PatroniCluster)
+        (cluster.lab.folder / UNFINISHED).touch()
+        await self.carry_out(cluster, injection.targets[0], injection.params)
+        await self.heal(cluster, injection)
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """The node that was primary has started anew, and says that it has the expected version."""
+        node, noted = injection.targets[0], injection.details
+        programs, since = await _running(cluster, node)
+        bit = since != noted["since"] and noted["to"] in programs.split()
+        return Effect(bit, f"{node} ran {noted['from']}, and since {since} runs {programs}")
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Start what an upgrade has stopped. One that is complete stays."""
+        assert isinstance(cluster, PatroniCluster)
+        if (cluster.lab.folder / UNFINISHED).exists():
+            await upgrade.resume(cluster, injection.targets[0])
+            (cluster.lab.folder / UNFINISHED).unlink()
+
+
+class MinorUpgrade(Upgrade):
+    """The old and the new version run side by side meanwhile."""
+
+    name = "minor_upgrade"
+    about = "an operator moves Patroni and PostgreSQL from the builds of --bin to the installed ones, node by node"
+
+    def refusal(self, spec: ClusterSpec) -> str | None:
+        """Needs a build to start from, and its major version installed."""
+        after = self.outcome(spec, {})
+        postgres_of(after)
+        return (
+            None
+            if after.bin != spec.bin
+            else "name the old version with --bin postgres=DIR or --bin patroni=PATH"
+        )
+
+    def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
+        """Keep the major version."""
+        return _installed(spec, postgres_of(spec).major, "postgres", "patroni")
+
+    async def carry_out(self, cluster: PatroniCluster, primary: str, params: Mapping[str, JSON]) -> None:
+        """Restart node by node."""
+        _commit(cluster, self.outcome(cluster.spec, params))
+        await upgrade.restart_in_turn(cluster, primary)
+
+
+class MajorUpgrade(Upgrade):
+    """pg_upgrade copies the data, so there is a way back until the new version takes writes."""
+
+    name = "major_upgrade"
+    about = "an operator stops the cluster, runs pg_upgrade to the newest PostgreSQL, and clones the standbys anew"
+    params = (Param("roll_back", False, "", "go back to the old data after pg_upgrade"),)
+
+    def refusal(self, spec: ClusterSpec) -> str | None:
+        """Needs a newer version."""
+        if spec.backup:
+            return "the archive would not take the new version's WAL: --set backup=off"
+        major = postgres_of(spec).major
+        newer = postgres_of(_installed(spec, None, "postgres")).major > major
+        return (
+            None
+            if newer
+            else f"no PostgreSQL is newer than {major}: start with an older one, --set version=…"
+        )
+
+    def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
+        """Take the newest version, unless it is rolled back."""
+        return spec if flag(params, "roll_back") else _installed(spec, None, "postgres")
+
+    async def carry_out(self, cluster: PatroniCluster, primary: str, params: Mapping[str, JSON]) -> None:
+        """Convert the primary's data, and only then decide."""
+        await upgrade.convert(cluster, primary, postgres_of(_installed(cluster.spec, None, "postgres")))
+        _commit(cluster, self.outcome(cluster.spec, params))
+
+
+def _installed(spec: ClusterSpec, version: int | None, *programs: str) -> ClusterSpec:
+    return replace(
+        spec, version=version, bin={name: spec.bin[name] for name in spec.bin if name not in programs}
+    )
+
+
+def _commit(cluster: Cluster, spec: ClusterSpec) -> None:
+    write_spec(cluster.lab.folder, spec)
+    cluster.spec = spec
+
+
+async def _running(cluster: Cluster, node: str) -> tuple[str, str]:
+    """Return the versions that a node's server and Patroni report, and when the server started."""
+    assert isinstance(cluster, PatroniCluster)
+    version, since = await one_row(cluster, node, "SELECT version(), pg_postmaster_start_time()::text")
+    answer = await cluster.manager(node)
+    manager = answer and answer.field("patroni")
+    patroni = manager["version"] if isinstance(manager, dict) else "?"
+    return f"PostgreSQL {version.split()[1]} under Patroni {patroni}", since
+
+
+FAULTS: Final[tuple[Fault, ...]] = (MinorUpgrade(), MajorUpgrade())

@@ -1,0 +1,11 @@
+"""Suite ``patroni``: what its manual promises, a fresh cluster for each promise. See docs/peers.md."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.suites.catalog.patroni import copies, leadership, slots, synchronous
+
+TITLE: Final = "Patroni keeps the promises of its manual"
+SETTINGS: Final = ("profile=fast",)
+CHECKS: Final = (*synchronous.CHECKS, *leadership.CHECKS, *slots.CHECKS, *copies.CHECKS)

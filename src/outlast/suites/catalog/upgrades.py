@@ -1,0 +1,19 @@
+"""Suite ``upgrades``: its drills, and the way back. See docs/upgrades.md."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.suites.expected import Case
+
+TITLE: Final = "PostgreSQL and Patroni are upgraded under load, and nothing is lost"
+
+CASES: Final = (
+    Case(
+        "major-upgrade-rolled-back",
+        "After pg_upgrade the cluster goes back to its old data",
+        "major-upgrade",
+        "patroni",
+        ("timeline.0.params.roll_back=true",),
+    ),
+)
