@@ -88,6 +88,13 @@ WEAKNESSES: Final[tuple[Weakness, ...]] = (
         ),
     ),
     Weakness(
+        "candidate-behind",
+        ("repmgr",),
+        Expected(
+            ("by_priority",), "repmgr promotes the standby with the most WAL; priority only breaks a tie"
+        ),
+    ),
+    Weakness(
         "sync-wait-cancelled",
         _SERVERS,
         Expected(

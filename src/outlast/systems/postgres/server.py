@@ -143,13 +143,15 @@ class PostgresServer:
             raise ClusterError(f"pg_rewind on {self.host.name} failed: {done.stderr.strip()}")
         return done.stderr.strip()
 
-    async def ask(self, address: str, sql: str, timeout_s: float, user: str = SUPERUSER) -> str:
+    async def ask(
+        self, address: str, sql: str, timeout_s: float, user: str = SUPERUSER, database: str = "postgres"
+    ) -> str:
         """Return what the server at address answers to sql, asked from this host over the lab's wires.
 
         Raises ClusterError when it does not answer.
         """
         done = await self._run("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-c", sql, "-d",
-                               conninfo(address, self.port, user, dbname="postgres"),
+                               conninfo(address, self.port, user, dbname=database),
                                timeout_s=timeout_s)  # fmt: skip
         if done.code != 0:
             raise ClusterError(f"{address} did not answer {self.host.name}: {done.stderr.strip()}")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import signal
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
@@ -13,7 +14,7 @@ from outlast.files import exclusive_lock
 from outlast.hosts.base import Program
 from outlast.systems.postgres.seed import POSTGRES_UID
 from outlast.systems.postgres.server import PostgresServer
-from outlast.systems.repmgr.settings import CONF, FENCED, HOME, conninfo
+from outlast.systems.repmgr.settings import CONF, DATABASE, ELECTION_S, FENCED, HOME, conninfo
 from outlast.systems.wait import wait_for
 
 DAEMON: Final = "repmgrd"
@@ -89,6 +90,7 @@ class RepmgrMember:
         """Make it a standby of the server at address primary: rewound where it must be, cloned where that fails."""
         await self.stop("immediate")  # a fast shutdown would report commits that still wait as done
         (self.server.data / "postmaster.pid").unlink(missing_ok=True)
+        await self._wait_until_registered(primary)
         # Before PostgreSQL 16, pg_rewind sees a promotion only after the next checkpoint.
         await self.server.ask(primary, "CHECKPOINT", START_TIMEOUT_S)
         try:
@@ -96,6 +98,17 @@ class RepmgrMember:
         except ClusterError:
             await self.clone(primary)
         self.fence_mark.unlink(missing_ok=True)
+
+    async def _wait_until_registered(self, primary: str) -> None:
+        """A promoted server takes writes before repmgr records that; until then a rejoin looks for the old one."""
+        query = "SELECT conninfo FROM repmgr.nodes WHERE type = 'primary' AND active"
+
+        async def unmet() -> str:
+            registered = await self.server.ask(primary, query, START_TIMEOUT_S, database=DATABASE)
+            return "" if registered == conninfo(primary) else "it is not"
+
+        with contextlib.suppress(ClusterError):  # promoted behind its back: then repmgr says so itself
+            await wait_for(unmet, ELECTION_S, f"{primary} to be the registered primary")
 
     async def clone(self, primary: str) -> None:
         """Replace its data by a copy of the server at address primary, start it and register it as a standby."""
