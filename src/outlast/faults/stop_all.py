@@ -8,8 +8,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.clusters.service_registry import process_ids, process_names
-from outlast.errors import ConfigError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, number, pids_of
+from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, flag, number, pids_of
 from outlast.faults.host_state import bring_back, end_in_order
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster, Killable
@@ -37,9 +36,7 @@ class StopAll(Fault):
     ) -> Injection:
         """Note all that runs on the targets, the members of the DCS last."""
         number(params, "stop_s", 1)
-        if not isinstance(params["dcs"], bool):
-            raise ConfigError("dcs must be true or false")
-        dcs = [member.name for member in cluster.spec.dcs] if params["dcs"] else []
+        dcs = [member.name for member in cluster.spec.dcs] if flag(params, "dcs") else []
         everyone = (*targets, *(name for name in dcs if name not in targets))
         pids: dict[str, JSON] = {name: list(await _all_pids(cluster, name)) for name in everyone}
         return Injection(self.name, everyone, params, {"pids": pids})

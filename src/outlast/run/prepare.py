@@ -110,6 +110,7 @@ def prepare_drill(planned: PlannedDrill, cluster: Cluster) -> PreparedDrill:
     drill = (
         limited(planned.drill, cluster.attached) if isinstance(cluster, AttachedCluster) else planned.drill
     )
+    check_workloads(drill, cluster.spec)
     route = drill.route or own_route(cluster)
     for name in drill.workload:
         _check_way(WORKLOADS[name], route, cluster)

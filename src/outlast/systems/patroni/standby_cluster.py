@@ -76,6 +76,7 @@ class TwoSiteCluster(PatroniCluster):
                 await super().start_node(other.name)
 
     async def _change_places(self, target: str, *, lossless: bool) -> str:
+        self.node(target)  # a mistyped name is refused before anything stops
         old, new, primary = self.site, self._other, await self.primary()
         if reason := (await self.obstacles()).get(target):
             raise ClusterError(f"{target} may not lead: {reason}", hint="outlast status")
