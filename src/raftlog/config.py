@@ -163,6 +163,14 @@ class GroupSettings(_Model):
     """How long offsets are kept after their group's last member has gone."""
 
 
+class TransactionSettings(_Model):
+    """Transactions. timeout_ms_max: the longest transaction.timeout.ms that a producer may ask for."""
+
+    timeout_ms_max: int = Field(default=900_000, ge=1)
+    id_retention_s: float = Field(default=7 * 86_400.0, gt=0)
+    """How long a transactional id is kept after its last transaction."""
+
+
 class SecuritySettings(_Model):
     """TLS on every port, and users. peer_name: a DNS name that the certificates of members have, and no others."""
 
@@ -191,6 +199,7 @@ class NodeConfig(_Model):
     object_store: ObjectStoreSettings = ObjectStoreSettings()
     kafka: KafkaSettings = KafkaSettings()
     groups: GroupSettings = GroupSettings()
+    transactions: TransactionSettings = TransactionSettings()
     security: SecuritySettings | None = None
     allow_plaintext: bool = False
     """Whether it may listen beyond loopback without security."""

@@ -42,7 +42,8 @@ def found(response: Any, name: str) -> list[Any]:
 
 
 def errors(response: Any) -> set[str]:
-    return {error.name.upper() for error in found(response, "error_code") if error}
+    codes = found(response, "error_code") + found(response, "partition_error_code")
+    return {error.name.upper() for error in codes if error}
 
 
 def connect(address: str, tls: ssl.SSLContext | None = None) -> socket.socket:

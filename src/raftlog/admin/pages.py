@@ -145,6 +145,12 @@ def metrics(node: Node, broker: KafkaBroker) -> str:
     page.counter("raftlog_produced_bytes_total", "Bytes taken from producers.", broker.traffic.produced_bytes)
     page.counter("raftlog_fetches_total", "Fetch requests.", broker.fetches.count)
     page.counter("raftlog_fetched_bytes_total", "Bytes sent to consumers.", broker.fetches.sent_bytes)
+    page.gauge(
+        "raftlog_transactional_ids", "Transactional ids that are kept.", len(node.machine.transactions.ids)
+    )
+    page.gauge(
+        "raftlog_open_transactions", "Transactions that are open.", len(node.machine.transactions.open())
+    )
     _clients(page, broker.backpressure)
     page.gauges(
         "raftlog_partition_end_offset",

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 from types import ModuleType
 from typing import Any, Final, NamedTuple
 
-from raftlog.kafka import group_requests, requests, topic_settings
+from raftlog.kafka import group_requests, requests, topic_settings, transaction_requests
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.errors import code
 from raftlog.kafka.schemas import NO_THROTTLE, make, packed, parse, schema
@@ -58,7 +58,7 @@ APIS: Final[dict[int, Api]] = {
     2: Api("list_offsets", (1, 5), requests.list_offsets),
     3: Api("metadata", (1, 9), requests.metadata),
     8: Api("offset_commit", (2, 7), group_requests.offset_commit),
-    9: Api("offset_fetch", (1, 5), group_requests.offset_fetch),
+    9: Api("offset_fetch", (1, 7), group_requests.offset_fetch),
     10: Api("find_coordinator", (0, 2), group_requests.find_coordinator),
     11: Api("join_group", (0, 5), group_requests.join_group),
     12: Api("heartbeat", (0, 3), group_requests.heartbeat),
@@ -71,8 +71,12 @@ APIS: Final[dict[int, Api]] = {
     19: Api("create_topics", (2, 4), requests.create_topics),
     20: Api("delete_topics", (1, 3), requests.delete_topics),
     21: Api("delete_records", (0, 1), requests.delete_records),
-    22: Api("init_producer_id", (0, 1), requests.init_producer_id),
+    22: Api("init_producer_id", (0, 4), transaction_requests.init_producer_id),
     23: Api("offset_for_leader_epoch", (2, 3), requests.offset_for_leader_epoch),
+    24: Api("add_partitions_to_txn", (0, 3), transaction_requests.add_partitions_to_txn),
+    25: Api("add_offsets_to_txn", (0, 3), transaction_requests.add_offsets_to_txn),
+    26: Api("end_txn", (0, 3), transaction_requests.end_txn),
+    28: Api("txn_offset_commit", (0, 3), transaction_requests.txn_offset_commit),
     32: Api("describe_configs", (1, 3), topic_settings.describe_configs),
     33: Api("alter_configs", (0, 1), topic_settings.alter_configs),
     36: Api("sasl_authenticate", (0, 1), None),

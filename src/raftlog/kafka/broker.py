@@ -13,11 +13,13 @@ from raftlog.kafka.backpressure import Backpressure
 from raftlog.kafka.errors import code
 from raftlog.kafka.fetches import FetchService
 from raftlog.kafka.group_service import GroupService
+from raftlog.kafka.transaction_service import TransactionService
 from raftlog.node.node import Node
 from raftlog.node.ready_loop import NOT_LEADER, UNKNOWN, Answer
 from raftlog.security.users import User
-from raftlog.store import commands, record_batch
+from raftlog.store import commands, record_batch, transactions
 from raftlog.store.commands import Outcome
+from raftlog.store.record_batch import CONTROL, TRANSACTIONAL
 
 Results = list[tuple[produce_fetch.PartitionData, int, int]]
 Produced = Callable[[Results, dict[int, str]], None]
@@ -45,6 +47,7 @@ class KafkaBroker:
         self.traffic = Traffic()
         self.backpressure = Backpressure(self.settings)
         self.groups = GroupService(node.ready_loop, node.config.groups)
+        self.transactions = TransactionService(node)
         self.fetches = FetchService(node)
         self._listener = "kafka"
         self._ready_loop = node.ready_loop
@@ -125,15 +128,17 @@ class KafkaBroker:
 
         if not asked:
             finish()
-        refused = self._refusal(produce.acks)
-        if produce.transactional:
-            refused = Outcome("TRANSACTIONAL_ID_AUTHORIZATION_FAILED")
+        refused, name = self._refusal(produce.acks), produce.transactional_id
+        if name is not None and (error := self.transactions.refusal(user, name)):
+            refused = Outcome(error)
         for position, data in enumerate(asked):
-            outcome = refused or self._check(user, data, position, reasons)
+            outcome = refused or self._check(
+                user, data, position, reasons, 0 if name is None else TRANSACTIONAL
+            )
             if outcome is not None:
                 answered(position, outcome)
                 continue
-            command = commands.append(data.topic, data.partition, data.records)
+            command = commands.append(*data) if name is None else transactions.append(name, *data)
             self._ready_loop.propose(command, lambda outcome, position=position: answered(position, outcome))  # type: ignore[misc]
         return finish
 
@@ -156,9 +161,17 @@ class KafkaBroker:
         return None
 
     def _check(
-        self, user: User, data: produce_fetch.PartitionData, position: int, reasons: dict[int, str]
+        self,
+        user: User,
+        data: produce_fetch.PartitionData,
+        position: int,
+        reasons: dict[int, str],
+        flags: int = 0,
     ) -> Outcome | None:
-        """Return why a batch is not taken, None when it is: once proposed, it is applied everywhere as it is."""
+        """Return why a batch is not taken, None when it is: once proposed, it is applied everywhere as it is.
+
+        flags: TRANSACTIONAL if its request names a transactional id.
+        """
         if not user.topics.allows("write", data.topic):
             return Outcome("TOPIC_AUTHORIZATION_FAILED")
         if self.machine.partition(data.topic, data.partition) is None:
@@ -170,6 +183,9 @@ class KafkaBroker:
         except ProtocolError as error:
             reasons[position] = str(error)
             return Outcome("CORRUPT_MESSAGE")
+        if head.flags & (TRANSACTIONAL | CONTROL) != flags:
+            reasons[position] = "a batch is transactional just if its request is, and never a control batch"
+            return Outcome("INVALID_RECORD")
         self.traffic.produced += head.records
         self.traffic.produced_bytes += len(data.records)
         return None

@@ -10,6 +10,12 @@ CODES: Final[dict[str, ErrorCode]] = {
     "": ErrorCode.none,
     **{name.upper(): value for name, value in ErrorCode.__members__.items()},
 }
+FOR_COORDINATORS: Final = {
+    "NOT_LEADER_OR_FOLLOWER": "NOT_COORDINATOR",
+    "REQUEST_TIMED_OUT": "COORDINATOR_NOT_AVAILABLE",
+    "THROTTLING_QUOTA_EXCEEDED": "COORDINATOR_NOT_AVAILABLE",
+}
+"""What clients expect to hear from the coordinator of a group or a transaction instead."""
 
 
 def code(name: str) -> ErrorCode:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -140,10 +140,10 @@ class FetchService:
         """Whether there are records or an error to answer with."""
         for wanted in pending.fetch.wanted:
             partition = self._machine.partition(wanted.topic, wanted.partition)
-            if (
-                partition is None
-                or wanted.offset != partition.end
-                or not pending.user.topics.allows("read", wanted.topic)
+            if partition is None or not pending.user.topics.allows("read", wanted.topic):
+                return True
+            if wanted.offset != partition.end and not (
+                pending.fetch.read_committed and partition.stable <= wanted.offset < partition.end
             ):
                 return True
         return not pending.fetch.wanted
@@ -165,17 +165,24 @@ class FetchService:
     def _answer(self, pending: PendingFetch, *, replica: int = NO_REPLICA, is_stale: bool = False) -> None:
         left = min(pending.fetch.bytes_max, _RESPONSE_BYTES_MAX) if replica == NO_REPLICA else 0
         refusal = "NOT_LEADER_OR_FOLLOWER" if is_stale or not self._may_serve else ""
-        answers = []
+        answers, read_committed = [], pending.fetch.read_committed
         for wanted in pending.fetch.wanted:
             error = refusal or self._error(pending, wanted)
             partition = self._machine.partition(wanted.topic, wanted.partition)
             if partition is None or error not in ("", "OFFSET_OUT_OF_RANGE"):
-                answers.append(Fetched(wanted, code(error), -1, -1, b""))
-            elif error:
-                answers.append(Fetched(wanted, code(error), partition.start, partition.end, b""))
+                answers.append(Fetched(wanted, code(error), -1, -1, -1, b""))
+                continue
+            start, end, stable = partition.start, partition.end, partition.stable
+            if error:
+                answers.append(Fetched(wanted, code(error), start, end, stable, b""))
+            elif left <= 0 or wanted.offset >= (stable if read_committed else end):
+                answers.append(Fetched(wanted, 0, start, end, stable, b"", replica))
             else:
-                records = partition.read(wanted.offset, min(wanted.bytes_max, left)) if left > 0 else b""
+                records = partition.read(wanted.offset, min(wanted.bytes_max, left))
+                aborted: Sequence[tuple[int, int]] = ()
+                if read_committed:
+                    records, aborted = partition.transactions.for_read_committed(records, stable)
                 left -= len(records)
                 self.sent_bytes += len(records)
-                answers.append(Fetched(wanted, 0, partition.start, partition.end, records, replica))
+                answers.append(Fetched(wanted, 0, start, end, stable, records, replica, aborted))
         pending.answer(answers)

@@ -12,7 +12,7 @@ from raftlog.config import split_address
 from raftlog.groups.events import Event, Heartbeat, Join, Leave, Reply, Sync
 from raftlog.groups.rebalance import Phase
 from raftlog.kafka.broker import KafkaBroker
-from raftlog.kafka.caller import CALLER, group_denied, topic_denied
+from raftlog.kafka.caller import CALLER, group_denied, topic_denied, transactional_id_denied
 from raftlog.kafka.errors import code
 from raftlog.kafka.schemas import NO_THROTTLE, make
 from raftlog.store import consumer_groups
@@ -21,16 +21,16 @@ from raftlog.store.consumer_groups import Committed, Member, may_commit
 _GROUP: Final = 0
 _METADATA_MAX: Final = 4096
 """Longest note that comes with an offset, as in Kafka by default."""
-_NAME_MAX: Final = 1_000
+NAME_MAX: Final = 1_000
+"""Of a group or a transactional id."""
 
 
 async def find_coordinator(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Say who coordinates a group: the leader, whichever group it is. Nobody coordinates transactions."""
+    """Say who coordinates a group or a transactional id: the leader, whichever it is."""
     address = broker.brokers().get(broker.leader)
     error, message = "", None
-    if getattr(request, "key_type", _GROUP) != _GROUP:
-        error, message = "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "raftlog has no transactions"
-    elif denied := group_denied("describe", request.key):
+    is_group = getattr(request, "key_type", _GROUP) == _GROUP
+    if denied := (group_denied if is_group else transactional_id_denied)("describe", request.key):
         error = denied
     elif not address:
         error, message = "COORDINATOR_NOT_AVAILABLE", "there is no leader at the moment"
@@ -74,7 +74,7 @@ async def join_group(broker: KafkaBroker, request: Any, types: ModuleType) -> An
         new_id=f"{instance or client.id}-{token_hex(16)}",
         comes_again=request.__version__ >= 4,
     )
-    if not 0 < len(request.group_id) <= _NAME_MAX:
+    if not 0 < len(request.group_id) <= NAME_MAX:
         reply = Reply("INVALID_GROUP_ID")
     elif not settings.session_timeout_ms_min <= session_ms <= settings.session_timeout_ms_max:
         reply = Reply("INVALID_SESSION_TIMEOUT")
@@ -146,8 +146,10 @@ async def leave_group(broker: KafkaBroker, request: Any, types: ModuleType) -> A
 # --- offsets ------------------------------------------------------------------------------------------------
 
 
-async def offset_commit(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Commit offsets; they are in the log before the answer."""
+def offsets_to_commit(
+    broker: KafkaBroker, request: Any
+) -> tuple[dict[tuple[str, int], Committed], dict[tuple[str, int], str]]:
+    """Return the offsets of a request that may be committed, and the errors of the others."""
     at_ms = int(time.time() * 1000)
     errors: dict[tuple[str, int], str] = {}
     offsets: dict[tuple[str, int], Committed] = {}
@@ -165,6 +167,12 @@ async def offset_commit(broker: KafkaBroker, request: Any, types: ModuleType) ->
                 offsets[key] = Committed(
                     partition.committed_offset, epoch, partition.committed_metadata, at_ms
                 )
+    return offsets, errors
+
+
+async def offset_commit(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
+    """Commit offsets; they are in the log before the answer."""
+    offsets, errors = offsets_to_commit(broker, request)
     generation = getattr(request, "generation_id_or_member_epoch", -1)
     instance = getattr(request, "group_instance_id", None)
     member = Heartbeat(request.member_id, instance, generation, commits=True) if generation >= 0 else None
@@ -191,26 +199,35 @@ async def offset_commit(broker: KafkaBroker, request: Any, types: ModuleType) ->
 
 
 async def offset_fetch(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Say what a group has committed, −1 where nothing is; linearizable."""
+    """Say what a group has committed, −1 where nothing is; linearizable.
+
+    With require_stable, a partition whose offset an open transaction may yet change is to be asked for again (KIP-447).
+    """
     error = group_denied("describe", request.group_id) or await broker.groups.fresh()
     group = broker.groups.stored(request.group_id)
     offsets = group.offsets if group is not None and not error else {}
-    offsets = {key: offset for key, offset in offsets.items() if not topic_denied("describe", key[0])}
+    must_be_stable = getattr(request, "require_stable", False)
+    unstable = (
+        broker.machine.transactions.unstable(request.group_id) if must_be_stable and not error else set()
+    )
     if request.topics is None:
-        wanted = sorted(offsets)
+        wanted = sorted(key for key in unstable.union(offsets) if not topic_denied("describe", key[0]))
     else:
         wanted = [(topic.name, number) for topic in request.topics for number in topic.partition_indexes]
     nothing = Committed(-1, -1, "", 0)
     topics: dict[str, list[Any]] = {}
     for topic, number in wanted:
-        committed = offsets.get((topic, number), nothing)
+        refused = error or topic_denied("describe", topic)
+        if not refused and (topic, number) in unstable:
+            refused = "UNSTABLE_OFFSET_COMMIT"
+        committed = nothing if refused else offsets.get((topic, number), nothing)
         partition = make(
             types.OffsetFetchResponsePartition,
             partition_index=number,
             committed_offset=committed.offset,
             committed_leader_epoch=committed.epoch,
             metadata=committed.metadata,
-            error_code=code(error or topic_denied("describe", topic)),
+            error_code=code(refused),
         )
         topics.setdefault(topic, []).append(partition)
     return make(

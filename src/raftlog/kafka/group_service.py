@@ -13,6 +13,7 @@ from raftlog.config import GroupSettings
 from raftlog.groups.coordinator import Coordinator
 from raftlog.groups.events import Answer, Event, Heartbeat, Reply
 from raftlog.groups.rebalance import Clock, Phase
+from raftlog.kafka.errors import FOR_COORDINATORS
 from raftlog.node.ready_loop import ReadyLoop
 from raftlog.store import consumer_groups
 from raftlog.store.commands import Outcome
@@ -20,12 +21,6 @@ from raftlog.store.consumer_groups import NO_GENERATION, Committed, Group
 
 _STALL_S: Final = 1.0
 _EXPIRY_S: Final = 10.0
-_FOR_GROUPS: Final = {
-    "NOT_LEADER_OR_FOLLOWER": "NOT_COORDINATOR",
-    "REQUEST_TIMED_OUT": "COORDINATOR_NOT_AVAILABLE",
-    "THROTTLING_QUOTA_EXCEEDED": "COORDINATOR_NOT_AVAILABLE",
-}
-"""What clients of groups expect to hear instead."""
 
 
 class GroupService:
@@ -142,7 +137,7 @@ class GroupService:
         done: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
         self._ready_loop.propose(command, lambda outcome: None if done.done() else done.set_result(outcome))
         error = (await done).error
-        return _FOR_GROUPS.get(error, error)
+        return FOR_COORDINATORS.get(error, error)
 
     async def fresh(self) -> str:
         """Wait until all that was committed before is applied here; return the error, "" when it is."""
@@ -151,7 +146,7 @@ class GroupService:
         done: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
         self._ready_loop.read(lambda outcome: None if done.done() else done.set_result(outcome))
         error = (await done).error
-        return _FOR_GROUPS.get(error, error)
+        return FOR_COORDINATORS.get(error, error)
 
     def stored(self, name: str) -> Group | None:
         """Return what the log says of a group."""

@@ -7,6 +7,7 @@ times what it costs here. Layouts: kafka.apache.org/protocol; Produce 3 to 8, Fe
 from __future__ import annotations
 
 import struct
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from raftlog.errors import ProtocolError
@@ -29,7 +30,7 @@ class PartitionData(NamedTuple):
 class Produce(NamedTuple):
     """A Produce request."""
 
-    transactional: bool
+    transactional_id: bytes | None
     acks: int
     timeout_ms: int
     data: list[PartitionData]
@@ -107,9 +108,8 @@ def write_produce_of_one(version: int, asked: PartitionData, error: int, offset:
 def read_produce(data: bytes, at: int) -> Produce:
     """Return the Produce request in data from at on."""
     reader = RequestReader(data, at)
-    transactional = reader.number(_I16)
-    if transactional >= 0:
-        reader.take(transactional)
+    length = reader.number(_I16)
+    transactional_id = reader.take(length) if length >= 0 else None
     acks = reader.number(_I16)
     timeout_ms = reader.number(_I32)
     batches: list[PartitionData] = []
@@ -118,7 +118,7 @@ def read_produce(data: bytes, at: int) -> Produce:
         for _ in range(reader.count()):
             partition = reader.number(_I32)
             batches.append(PartitionData(topic, partition, reader.take(max(0, reader.number(_I32)))))
-    return Produce(transactional >= 0, acks, timeout_ms, batches)
+    return Produce(transactional_id, acks, timeout_ms, batches)
 
 
 def write_produce(
@@ -162,6 +162,7 @@ class Fetch(NamedTuple):
     bytes_max: int
     wanted: list[PartitionFetch]
     rack: str = ""
+    read_committed: bool = False
 
 
 _FETCH_HEAD: Final = struct.Struct(">iiiib")
@@ -171,7 +172,7 @@ def read_fetch(version: int, data: bytes, at: int) -> Fetch:
     """Return the Fetch request in data from at on."""
     reader = RequestReader(data, at)
     try:
-        _, wait_ms, bytes_min, bytes_max, _ = _FETCH_HEAD.unpack_from(data, at)
+        _, wait_ms, bytes_min, bytes_max, isolation = _FETCH_HEAD.unpack_from(data, at)
     except struct.error as error:
         raise ProtocolError("a request is truncated") from error
     reader.at += _FETCH_HEAD.size + (8 if version >= 7 else 0)
@@ -187,22 +188,29 @@ def read_fetch(version: int, data: bytes, at: int) -> Fetch:
                 reader.number(_I64)
             wanted.append(PartitionFetch(topic, partition, offset, reader.number(_I32)))
     if version < 11:
-        return Fetch(wait_ms, bytes_min, bytes_max, wanted)
+        return Fetch(wait_ms, bytes_min, bytes_max, wanted, "", bool(isolation))
     for _ in range(reader.count()):  # partitions to drop from a session; there are no sessions
         reader.text()
         reader.take(4 * reader.count())
-    return Fetch(wait_ms, bytes_min, bytes_max, wanted, reader.text().decode(errors="replace"))
+    return Fetch(
+        wait_ms, bytes_min, bytes_max, wanted, reader.text().decode(errors="replace"), bool(isolation)
+    )
 
 
 class Fetched(NamedTuple):
-    """What one partition answers. end: the next offset to be written. replica: where to fetch instead."""
+    """What one partition answers. end: the next offset to be written. replica: where to fetch instead.
+
+    stable: the last stable offset. aborted: the producer and first offset of each aborted transaction in records.
+    """
 
     asked: PartitionFetch
     error: int
     start: int
     end: int
+    stable: int
     records: bytes
     replica: int = NO_REPLICA
+    aborted: Sequence[tuple[int, int]] = ()
 
 
 def write_fetch(version: int, fetched: list[Fetched]) -> bytes:
@@ -211,15 +219,17 @@ def write_fetch(version: int, fetched: list[Fetched]) -> bytes:
     if version >= 7:
         parts.append(struct.pack(">hi", 0, 0))  # no error, no session
     parts.append(_I32.pack(len(fetched)))
-    for asked, error, start, end, records, replica in fetched:
+    for asked, error, start, end, stable, records, replica, aborted in fetched:
         parts.append(
             _I16.pack(len(asked.topic))
             + asked.topic
-            + struct.pack(">iihqq", 1, asked.partition, error, end, end)
+            + struct.pack(">iihqq", 1, asked.partition, error, end, stable)
         )
         if version >= 5:
             parts.append(_I64.pack(start))
-        parts.append(_I32.pack(-1))  # no aborted transactions
+        parts.append(_I32.pack(len(aborted)))
+        for transaction in aborted:
+            parts.append(struct.pack(">qq", *transaction))
         if version >= 11:
             parts.append(_I32.pack(replica))
         parts.append(_I32.pack(len(records)))

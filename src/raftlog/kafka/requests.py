@@ -1,9 +1,8 @@
-"""Requests about topics, their offsets and their producers, one function each."""
+"""Requests about topics and their offsets, one function each."""
 
 from __future__ import annotations
 
 import asyncio
-import secrets
 from types import ModuleType
 from typing import Any, Final
 
@@ -105,6 +104,7 @@ def _describe_topic(broker: KafkaBroker, name: bytes, may_create: bool, types: M
 async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Say where partitions begin and end, or where a time begins; linearizable (thesis §6.4)."""
     fresh = await broker.read(5.0) if broker.leads else Outcome("NOT_LEADER_OR_FOLLOWER")
+    read_committed = bool(getattr(request, "isolation_level", 0))
     topics = []
     for topic in request.topics:
         answers = []
@@ -114,7 +114,9 @@ async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> 
             if not error and partition is None:
                 error = "UNKNOWN_TOPIC_OR_PARTITION"
             elif not error and partition is not None:
-                offset, timestamp = await _offset_at(partition, _milliseconds(asked.timestamp))
+                offset, timestamp = await _offset_at(
+                    partition, _milliseconds(asked.timestamp), read_committed
+                )
             answers.append(
                 make(
                     types.ListOffsetsPartitionResponse,
@@ -170,20 +172,22 @@ def _milliseconds(value: Any) -> int:
     return int(value) if isinstance(value, int) else int(value.timestamp() * 1000)
 
 
-async def _offset_at(partition: Partition, asked: int) -> tuple[int, int]:
+async def _offset_at(partition: Partition, asked: int, read_committed: bool) -> tuple[int, int]:
     """Return an offset and its timestamp, (−1, −1) for a time after the last record. The disk is read in a thread."""
+    end = partition.stable if read_committed else partition.end
     if asked == LATEST:
-        return partition.end, -1
+        return end, -1
     if asked == EARLIEST:
         return partition.start, -1
     near = partition.around(asked)
     try:
-        return (-1, -1) if near is None else await asyncio.to_thread(first_at, near, asked)
+        found = (-1, -1) if near is None else await asyncio.to_thread(first_at, near, asked)
     except FileNotFoundError:  # deleted meanwhile
         return partition.start, -1
+    return found if found[0] < end else (-1, -1)
 
 
-# --- topics and producers -----------------------------------------------------------------------------------
+# --- topics -------------------------------------------------------------------------------------------------
 
 
 async def create_topics(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
@@ -276,16 +280,3 @@ async def delete_records(broker: KafkaBroker, request: Any, types: ModuleType) -
             results.append(result)
         topics.append(make(types.DeleteRecordsTopicResult, name=topic.name, partitions=tuple(results)))
     return make(types.DeleteRecordsResponse, throttle_time=NO_THROTTLE, topics=tuple(topics))
-
-
-async def init_producer_id(_broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Give an idempotent producer an id that nobody else has: 62 random bits need no agreement. No
-    transactions."""
-    refused = request.transactional_id is not None
-    return make(
-        types.InitProducerIdResponse,
-        throttle_time=NO_THROTTLE,
-        error_code=code("TRANSACTIONAL_ID_AUTHORIZATION_FAILED" if refused else ""),
-        producer_id=-1 if refused else secrets.randbits(62),
-        producer_epoch=-1 if refused else 0,
-    )

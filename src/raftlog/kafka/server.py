@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import secrets
 import struct
 import time
 from collections import deque
@@ -27,6 +28,7 @@ from raftlog.node.ready_loop import UNKNOWN
 from raftlog.security.listener import Listener, listen
 from raftlog.security.users import ANONYMOUS, UNAUTHENTICATED
 from raftlog.store.commands import Outcome
+from raftlog.store.transactions import Origin
 
 log = logging.getLogger("raftlog")
 
@@ -97,6 +99,7 @@ class ClientConnection(asyncio.Protocol):
         self._fetch: PendingResponse | None = None
         self._arrives_until = 0.0
         self.host = ""
+        self._origin = Origin(secrets.randbits(62), server.broker.node.ready_loop.applied)
         self.unread = self.arriving = 0
         self._credentials = server.broker.node.credentials
         self.user = UNAUTHENTICATED if self._credentials else ANONYMOUS
@@ -289,7 +292,7 @@ class ClientConnection(asyncio.Protocol):
         self, api: apis.Api, version: int, head: bytes, request: bytes, at: int, slot: PendingResponse
     ) -> None:
         client = request[_HEADER.size : at].decode(errors="replace")
-        CALLER.set(Caller(client, self.host, self.user))
+        CALLER.set(Caller(client, self.host, self.user, self._origin))
         try:
             body = await apis.answer(self._broker, api, version, request, at)
         except ProtocolError as error:
@@ -391,6 +394,7 @@ class KafkaServer:
         for connection in list(self.connections):
             connection.sweep(now)
         self.broker.groups.tick()
+        self.broker.transactions.tick()
         self._timer = asyncio.get_running_loop().call_later(_SWEEP_S, self._sweep)
 
     async def close(self) -> None:

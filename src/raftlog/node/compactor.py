@@ -3,7 +3,9 @@
     SEAL ─▶ read the new records' keys ─▶ for each run of files, oldest first: STAGE … STAGE, SWAP ─▶ COMPACTED
 
 A pass may end after any step: a record goes only if a later one has its key, and a tombstone only if an earlier,
-complete pass has removed what it deletes. Why through the log: docs/adr/raftlog-compacts-through-the-log.md.
+complete pass has removed what it deletes. A pass stops at the first open transaction. Before that it removes aborted
+batches and markers and makes committed batches plain ones, oldest first, so no batch outlives the marker that decided
+it. Why through the log: docs/adr/raftlog-compacts-through-the-log.md.
 Source: Kafka documentation, "Log Compaction".
 """
 
@@ -23,6 +25,7 @@ from raftlog.store import commands, record_batch
 from raftlog.store.batch_records import BatchRecord, is_packed, records_of, unpacked, with_only
 from raftlog.store.commands import CompactionStep, Outcome
 from raftlog.store.partition import Compacted, Piece
+from raftlog.store.record_batch import CONTROL, TRANSACTIONAL
 from raftlog.store.state_machine import StateMachine
 from raftlog.store.topic import SEGMENT_BYTES, Topic
 
@@ -74,7 +77,7 @@ class CompactionPass:
         pieces = [piece for piece in self._partition.pieces() if piece.base < sealed]
         end = await self._read_keys(pieces, sealed)
         for run in _runs([piece for piece in pieces if piece.base < end], self._topic.setting(SEGMENT_BYTES)):
-            await self._rewrite(run)
+            await self._rewrite(run, end)
         now_ms = self._now_ms()
         if not self._kept_tombstone:
             done = Compacted(end, now_ms)
@@ -88,26 +91,32 @@ class CompactionPass:
 
     async def _read_keys(self, pieces: list[Piece], sealed: int) -> int:
         """Note the last offset of each key among the new records; return the offset up to which that was done."""
+        decided = self._partition.transactions.decided_end(sealed)
         for position, piece in enumerate(pieces, 1):
             if (pieces[position].base if position < len(pieces) else sealed) <= self._before.end:
                 continue
             async for batch in self._batches(piece):
                 base = record_batch.parse(batch).base_offset
-                if len(self._last) >= KEYS_MAX:
+                if len(self._last) >= KEYS_MAX or base >= decided:
                     return base
                 if base >= self._before.end:
-                    for record in await self._records(batch) or ():
+                    for record in await self._records(self._settled(batch)) or ():
                         if record.key is not None:
                             self._last[_digest(record.key)] = record.offset
                         await self._take_turns()
         return sealed
 
-    async def _rewrite(self, run: list[Piece]) -> None:
-        """Replace consecutive files by one with the records that stay."""
+    async def _rewrite(self, run: list[Piece], end: int) -> None:
+        """Replace consecutive files by one with the records that stay; transactions stay whole from end on."""
         chunks, changed, trailer = [bytearray()], len(run) > 1, b""
         for piece in run:
             async for batch in self._batches(piece):
-                cleaned = await self._clean(batch)
+                head = record_batch.parse(batch)
+                if head.base_offset < end or not head.flags & TRANSACTIONAL:
+                    cleaned = await self._clean(self._settled(batch))
+                else:
+                    cleaned = batch
+                    chunks[-1] += trailer  # it takes consumers to where they wait for an open transaction
                 changed |= cleaned is not batch
                 trailer = b"" if record_batch.parse(cleaned).records else cleaned
                 if not trailer:
@@ -120,6 +129,15 @@ class CompactionPass:
             for chunk in chunks:
                 generation = await self._step(CompactionStep.STAGE, [run[0].base, generation], bytes(chunk))
             await self._step(CompactionStep.SWAP, [generation, run])
+
+    def _settled(self, batch: bytes) -> bytes:
+        """Return a batch of an ended transaction as a plain one, which is empty unless its records were committed."""
+        head = record_batch.parse(batch)
+        if not head.flags & TRANSACTIONAL:
+            return batch
+        if head.flags & CONTROL or self._partition.transactions.aborted_at(head) is not None:
+            batch = with_only(batch, ())
+        return record_batch.with_flags(batch, record_batch.parse(batch).flags & ~(TRANSACTIONAL | CONTROL))
 
     async def _clean(self, batch: bytes) -> bytes:
         records = await self._records(batch)

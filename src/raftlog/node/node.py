@@ -107,6 +107,7 @@ class Node:
             "names_stores": True,
             "deletes": True,
             "compacts": True,
+            "transacts": True,
             "rack": config.rack,
             "follower_fetch": config.kafka.follower_fetch,
         }

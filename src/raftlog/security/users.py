@@ -55,14 +55,15 @@ class User:
     password: PasswordHash
     topics: Acl
     groups: Acl
+    transactional_ids: Acl
     cluster: Acl
 
 
 _EVERYTHING: Final = Acl.of({"*": ["all"]})
 _NOTHING: Final = Acl.of({})
-ANONYMOUS: Final = User("", PasswordHash(b""), _EVERYTHING, _EVERYTHING, _EVERYTHING)
+ANONYMOUS: Final = User("", PasswordHash(b""), _EVERYTHING, _EVERYTHING, _EVERYTHING, _EVERYTHING)
 """Every client of a node that runs without security."""
-UNAUTHENTICATED: Final = User("", PasswordHash(b""), _NOTHING, _NOTHING, _NOTHING)
+UNAUTHENTICATED: Final = User("", PasswordHash(b""), _NOTHING, _NOTHING, _NOTHING, _NOTHING)
 """A client that has yet to log in."""
 
 
@@ -72,6 +73,7 @@ class _UserTable(BaseModel):
     password_hash: str
     topics: dict[str, list[_Granted]] = {}
     groups: dict[str, list[Literal["read", "delete", "describe", "all"]]] = {}
+    transactional_ids: dict[str, list[Literal["write", "describe", "all"]]] = {}
     cluster: list[Literal["read", "write", "alter", "describe", "all"]] = []
 
     @field_validator("password_hash")
@@ -80,7 +82,7 @@ class _UserTable(BaseModel):
         PasswordHash.parse(text)
         return text
 
-    @field_validator("topics", "groups")
+    @field_validator("topics", "groups", "transactional_ids")
     @classmethod
     def _names_or_prefixes(cls, rules: dict[str, list[str]]) -> dict[str, list[str]]:
         for name in rules:
@@ -100,14 +102,16 @@ class Users:
         ).root.items():
             if not _NAME.fullmatch(name):
                 raise ConfigError(f"{path}: {name!r}: a user's name is 1 to 100 letters, digits and . _ - @")
-            acls = Acl.of(table.topics), Acl.of(table.groups), Acl.of({"*": table.cluster})
-            self.by_name[name] = User(name, PasswordHash.parse(table.password_hash), *acls)
+            acls = Acl.of(table.topics), Acl.of(table.groups), Acl.of(table.transactional_ids)
+            self.by_name[name] = User(
+                name, PasswordHash.parse(table.password_hash), *acls, Acl.of({"*": table.cluster})
+            )
         # Known only to those who can read the file, and the same on every member.
         self._secret = min((user.password.data for user in self.by_name.values()), default=b"")
 
     def claimed(self, name: str) -> User:
         """Return the user of a name, or a decoy: an unknown name must fail just as a wrong password does."""
-        decoy = User("", PasswordHash.decoy(name, self._secret), _NOTHING, _NOTHING, _NOTHING)
+        decoy = User("", PasswordHash.decoy(name, self._secret), _NOTHING, _NOTHING, _NOTHING, _NOTHING)
         return self.by_name.get(name, decoy)
 
     def is_current(self, user: User) -> bool:

@@ -17,7 +17,7 @@ import zstandard
 from aiokafka.record.util import calc_crc32c
 
 from raftlog.errors import ProtocolError
-from raftlog.store.record_batch import HEAD_BYTES, parse
+from raftlog.store.record_batch import CONTROL, HEAD_BYTES, parse
 
 UNPACKED_MAX: Final = 64 << 20
 """No more of a batch is unpacked: a few bytes may stand for gigabytes."""
@@ -31,7 +31,7 @@ _LENGTH_AT, _CRC_AT, _CHECKED_AT, _FLAGS_AT, _FIRST_TIME_AT, _MAX_TIME_AT, _COUN
     35,
     57,
 )
-_CODEC, _APPEND_TIME, _CONTROL = 0x07, 0x08, 0x20
+_CODEC, _APPEND_TIME = 0x07, 0x08
 _NONE, _GZIP, _SNAPPY, _LZ4, _ZSTD = range(5)
 _XERIAL, _XERIAL_HEAD_BYTES = b"\x82SNAPPY\0", 16
 """Java's clients send snappy as blocks behind this header; librdkafka sends one bare block."""
@@ -88,7 +88,7 @@ def _from_snappy(data: bytes) -> bytes:
 def records_of(batch: bytes, data: bytes) -> Iterator[BatchRecord]:
     """Yield a batch's records. data: what unpacked() returned. Raises ProtocolError at the first invalid one."""
     head, flags = parse(batch), batch[_FLAGS_AT]
-    if flags & _CONTROL or head.records > _RECORDS_MAX:
+    if flags & CONTROL or head.records > _RECORDS_MAX:
         raise ProtocolError("a batch holds control records, or too many")
     (first_ms,) = struct.unpack_from(">q", batch, _FIRST_TIME_AT)
     start, previous = 0, -1

@@ -27,6 +27,8 @@ class CommandCode(IntEnum):
     DELETE_RECORDS = 9
     EXPIRE_RECORDS = 10
     COMPACT = 11
+    TRANSACTION = 12
+    TRANSACTIONAL_APPEND = 13
 
 
 class CompactionStep(IntEnum):

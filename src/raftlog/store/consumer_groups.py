@@ -86,7 +86,7 @@ def replace_member(name: str, generation: int, old: str, member: Member) -> byte
 
 def commit(name: str, generation: int, member: str, offsets: dict[tuple[str, int], Committed]) -> bytes:
     """Commit offsets as a member of a generation, or as nobody with NO_GENERATION."""
-    return _command("commit", name, generation, member, _offsets_state(offsets))
+    return _command("commit", name, generation, member, offsets_state(offsets))
 
 
 def delete(name: str) -> bytes:
@@ -108,7 +108,7 @@ def expire(at_ms: int, retention_ms: int) -> bytes:
 
 
 class ConsumerGroups:
-    """All groups, by name. Changed by apply() alone."""
+    """All groups, by name. Changed only by applying entries."""
 
     def __init__(self, state: dict[str, Any] | None = None) -> None:
         self.groups: dict[str, Group] = {name: _group(raw) for name, raw in (state or {}).items()}
@@ -128,7 +128,7 @@ class ConsumerGroups:
         if kind == "begin":
             return self._begin(name, _group(parts[1]))
         if kind == "commit":
-            return self._commit(name, int(parts[1]), str(parts[2]), _offsets(parts[3]))
+            return self._commit(name, int(parts[1]), str(parts[2]), offsets_from(parts[3]))
         group = self.groups.get(name)
         if group is None:
             return Outcome("GROUP_ID_NOT_FOUND")
@@ -153,7 +153,7 @@ class ConsumerGroups:
 
     def _begin(self, name: str, new: Group) -> Outcome:
         old = self.groups.get(name)
-        if old is None and len(self.groups) >= GROUPS_MAX:
+        if not self.has_room_for(name):
             return Outcome("POLICY_VIOLATION")
         if old is not None:
             if new.generation != old.generation + 1:
@@ -165,16 +165,21 @@ class ConsumerGroups:
     def _commit(
         self, name: str, generation: int, member: str, offsets: dict[tuple[str, int], Committed]
     ) -> Outcome:
-        group = self.groups.get(name)
-        refused = may_commit(group, generation, member)
+        refused = may_commit(self.groups.get(name), generation, member)
         if refused:
             return Outcome(refused)
-        if group is None:
-            if len(self.groups) >= GROUPS_MAX:
-                return Outcome("POLICY_VIOLATION")
-            group = self.groups[name] = Group()
-        group.offsets.update(offsets)
+        if not self.has_room_for(name):
+            return Outcome("POLICY_VIOLATION")
+        self.store(name, offsets)
         return Outcome("", 1)
+
+    def has_room_for(self, name: str) -> bool:
+        """Whether a group exists or may be made."""
+        return name in self.groups or len(self.groups) < GROUPS_MAX
+
+    def store(self, name: str, offsets: dict[tuple[str, int], Committed]) -> None:
+        """Keep offsets whose commit was accepted."""
+        self.groups.setdefault(name, Group()).offsets.update(offsets)
 
     def _delete(self, name: str, group: Group) -> Outcome:
         if group.members:
@@ -273,11 +278,13 @@ def _member(raw: list[Any]) -> Member:
     return Member(name, instance, client, host, session_ms, rebalance_ms, spoken, _bytes(assignment))
 
 
-def _offsets_state(offsets: dict[tuple[str, int], Committed]) -> list[list[Any]]:
+def offsets_state(offsets: dict[tuple[str, int], Committed]) -> list[list[Any]]:
+    """Return offsets as JSON values."""
     return [[topic, partition, *committed] for (topic, partition), committed in offsets.items()]
 
 
-def _offsets(raw: list[list[Any]]) -> dict[tuple[str, int], Committed]:
+def offsets_from(raw: list[list[Any]]) -> dict[tuple[str, int], Committed]:
+    """Return the offsets that offsets_state() was given."""
     return {(topic, partition): Committed(*committed) for topic, partition, *committed in raw}
 
 
@@ -290,7 +297,7 @@ def _group_state(group: Group) -> list[Any]:
         group.assigned,
         [_member_state(member) for member in group.members.values()],
         group.empty_since_ms,
-        _offsets_state(group.offsets),
+        offsets_state(group.offsets),
     ]
 
 
@@ -298,5 +305,5 @@ def _group(raw: list[Any]) -> Group:
     generation, protocol_type, protocol, leader, assigned, members, empty_since_ms, offsets = raw
     known = {member.id: member for member in map(_member, members)}
     return Group(
-        generation, protocol_type, protocol, leader, assigned, known, empty_since_ms, _offsets(offsets)
+        generation, protocol_type, protocol, leader, assigned, known, empty_since_ms, offsets_from(offsets)
     )

@@ -20,6 +20,7 @@ from raftlog.errors import CorruptError
 from raftlog.store import record_batch
 from raftlog.store.open_files import OpenFiles
 from raftlog.store.time_search import Stretch
+from raftlog.store.transaction_index import TransactionIndex
 from raftlog.wal.wal import storage_error
 
 FILE_BYTES: Final = 32 << 20
@@ -115,6 +116,7 @@ class Partition:
         self.start = 0
         self.end = 0
         self.compacted = Compacted()
+        self.transactions = TransactionIndex()
         self._sealed = 0
         """The files before this offset take no more batches."""
         self._staged: list[_File] = []
@@ -182,10 +184,12 @@ class Partition:
 
     def state(self) -> dict[str, Any]:
         """Return what restore() needs, as JSON values. Versions without compaction can read it until that is used."""
-        state = {
+        state: dict[str, Any] = {
             "start": self.start,
             "pieces": [piece if piece.generation else piece[:3] for piece in self.pieces()],
         }
+        if self.transactions.open:
+            state["open"] = list(self.transactions.open.items())
         staged = [file.piece for file in self._staged]
         return (
             {**state, "sealed": self._sealed, "staged": staged, "compacted": self.compacted}
@@ -199,6 +203,7 @@ class Partition:
         """Delete the records before offset, which is at most end; return the files that hold no others."""
         self.flush()
         self.start = max(self.start, offset)
+        self.transactions.forget_before(self.start)
         count = bisect_right(self._files, self.start, key=lambda file: file.base) - (self.start < self.end)
         dropped, self._files = self._files[:count], self._files[count:]
         return self._let_go(dropped) + (self.unstage() if dropped else [])
@@ -250,7 +255,7 @@ class Partition:
             self._staged = [self._open(Piece(base, 0, 0, generation))]
         if not self._staged or (file := self._staged[0]).generation != generation:
             return False
-        self._index_chunk(file, batches, file.length)
+        _index_chunk(file, batches, file.length, None)
         self._write(file, batches)
         return True
 
@@ -274,6 +279,11 @@ class Partition:
 
     # --- reading ------------------------------------------------------------------------------------------
 
+    @property
+    def stable(self) -> int:
+        """The last stable offset: where consumers of committed records must wait."""
+        return max(self.start, self.transactions.decided_end(self.end))
+
     def read(self, offset: int, bytes_max: int) -> bytes:
         """Return batches from the one that holds offset on: whole ones within bytes_max, at least one.
 
@@ -283,7 +293,7 @@ class Partition:
         # Compaction may end a file with an empty batch, and kafkajs never moves past an answer without records.
         while len(data) == record_batch.HEAD_BYTES:
             head = record_batch.parse(data)
-            if (offset := head.base_offset + head.last_delta + 1) >= self.end:
+            if (offset := head.base_offset + head.last_delta + 1) in (self.stable, self.end):
                 break
             data = self._read_file(offset, bytes_max)
         return data
@@ -343,15 +353,15 @@ class Partition:
         for path in self.folder.glob("*.log"):
             if path.name not in wanted:
                 path.unlink(missing_ok=True)  # the collector of garbage may be at it too
-        self._files, self._staged = (
-            list(map(self._restore_file, pieces)),
-            list(map(self._restore_file, staged)),
-        )
+        self.transactions = TransactionIndex()
+        self._files = [self._restore_file(piece, self.transactions) for piece in pieces]
+        self._staged = [self._restore_file(piece, None) for piece in staged]
+        self.transactions.open = dict(state.get("open", ()))  # their first records may be deleted
         self.start, self._sealed = state.get("start", 0), state.get("sealed", 0)
         self.end = self._files[-1].end if self._files else self.start
         self.compacted = Compacted(*state.get("compacted", ()))
 
-    def _restore_file(self, piece: Piece) -> _File:
+    def _restore_file(self, piece: Piece, transactions: TransactionIndex | None) -> _File:
         file = self._open(piece)
         try:
             descriptor = self._open_files.descriptor(file.path)
@@ -364,7 +374,7 @@ class Partition:
             if not chunk:
                 break
             file.crc = crc32(chunk, file.crc)
-            left = self._index_chunk(file, left + chunk, file.length - len(left))
+            left = _index_chunk(file, left + chunk, file.length - len(left), transactions)
             file.length += len(chunk)
         if file.crc != piece.crc or left:
             raise CorruptError(
@@ -372,18 +382,6 @@ class Partition:
                 hint="replace the node: empty its data folder, start it with join = true, replace-node",
             )
         return file
-
-    def _index_chunk(self, file: _File, data: bytes, place: int) -> bytes:
-        """Index the whole batches in data, which begins at place; return what is left of a cut one."""
-        at = 0
-        while len(data) - at >= record_batch.HEAD_BYTES:
-            head = record_batch.parse(data, at)
-            if len(data) - at < head.size:
-                break
-            file.index(head.base_offset, place + at, head.max_timestamp, head.leader_epoch)
-            file.end = head.base_offset + head.last_delta + 1
-            at += head.size
-        return data[at:]
 
     def _open(self, piece: Piece) -> _File:
         path = self.folder / piece.name
@@ -401,6 +399,21 @@ class Partition:
         self._let_go(self._files)
         self.unstage()
         self._files, self._buffer, self._buffered = [], [], 0
+
+
+def _index_chunk(file: _File, data: bytes, place: int, transactions: TransactionIndex | None) -> bytes:
+    """Index the whole batches in data, which begins at place; return what is left of a cut one."""
+    at = 0
+    while len(data) - at >= record_batch.HEAD_BYTES:
+        head = record_batch.parse(data, at)
+        if len(data) - at < head.size:
+            break
+        file.index(head.base_offset, place + at, head.max_timestamp, head.leader_epoch)
+        if head.flags & record_batch.TRANSACTIONAL and transactions is not None:
+            transactions.note(head, head.base_offset, data, at)
+        file.end = head.base_offset + head.last_delta + 1
+        at += head.size
+    return data[at:]
 
 
 def _whole(data: bytes, first: int, bytes_max: int) -> bytes:

@@ -15,6 +15,8 @@ from raftlog.errors import ProtocolError
 
 HEAD: Final = struct.Struct(">qiibIhiqqqhii")
 HEAD_BYTES: Final = HEAD.size
+TRANSACTIONAL: Final = 0x10
+CONTROL: Final = 0x20
 _LENGTH: Final = struct.Struct(">i")
 _PLACE: Final = struct.Struct(">qii")
 _CHECKED_FROM: Final = 21
@@ -34,6 +36,7 @@ class RecordBatch(NamedTuple):
     epoch: int
     sequence: int
     leader_epoch: int
+    flags: int
 
     @property
     def size(self) -> int:
@@ -45,14 +48,14 @@ def parse(data: bytes | memoryview, at: int = 0) -> RecordBatch:
     """Return the header of the batch at `at`. Raises ProtocolError when it is not one."""
     if len(data) - at < HEAD_BYTES:
         raise ProtocolError("a record batch is truncated")
-    base, length, term, magic, _, _, last, _, newest, producer, epoch, sequence, count = HEAD.unpack_from(
+    base, length, term, magic, _, flags, last, _, newest, producer, epoch, sequence, count = HEAD.unpack_from(
         data, at
     )
     if magic != _MAGIC:
         raise ProtocolError(f"record batches of magic {magic} are not supported; only {_MAGIC}")
     if length < HEAD_BYTES - 12 or not 0 <= count <= last + 1:  # compaction leaves empty batches
         raise ProtocolError("a record batch's header is inconsistent")
-    return RecordBatch(base, length, count, last, newest, producer, epoch, sequence, term)
+    return RecordBatch(base, length, count, last, newest, producer, epoch, sequence, term, flags)
 
 
 def check(data: bytes) -> RecordBatch:
@@ -66,6 +69,12 @@ def check(data: bytes) -> RecordBatch:
     if calc_crc32c(data[_CHECKED_FROM:]) != crc:
         raise ProtocolError("a record batch has the wrong checksum")
     return batch
+
+
+def with_flags(batch: bytes, flags: int) -> bytes:
+    """Return the batch with other attributes, and the checksum that it has then."""
+    checked = flags.to_bytes(2, "big", signed=True) + batch[_CHECKED_FROM + 2 :]
+    return b"".join((batch[: _CHECKED_FROM - 4], calc_crc32c(checked).to_bytes(4, "big"), checked))
 
 
 def place(data: memoryview, offset: int, epoch: int) -> tuple[bytes, memoryview]:

@@ -1,4 +1,4 @@
-"""The state machine: topics with their partitions, consumer groups, a few registers. Pure but for partitions' files.
+"""The state machine: topics with their partitions, groups, transactions, registers. Pure but for partitions' files.
 
 Every node applies the same entries in the same order, so every offset, id and outcome is the same everywhere;
 nothing here may depend on time, chance or this node.
@@ -26,6 +26,7 @@ from raftlog.store.partition import Compacted, Partition, Piece
 from raftlog.store.producers import Producers
 from raftlog.store.record_batch import parse, what_appending_needs
 from raftlog.store.topic import SEGMENT_BYTES, Topic
+from raftlog.store.transactions import Transactions
 
 TOPICS_MAX: Final = 1_000
 PARTITIONS_MAX: Final = 256
@@ -45,6 +46,7 @@ class StateMachine:
         self.topics: dict[bytes, Topic] = {}
         self.registers: dict[bytes, bytes] = {}
         self.consumers = ConsumerGroups()
+        self.transactions = Transactions(self.topics, self.consumers)
         self.addresses: dict[int, dict[str, Any]] = {}
         """Where nodes that were added later are found, by id; what add-node was given."""
         self.garbage: list[Path] = []
@@ -68,6 +70,10 @@ class StateMachine:
                 return self._write(code, *commands.read_kv(data))
             if code == CommandCode.GROUP:
                 return self.consumers.apply(data)
+            if code == CommandCode.TRANSACTIONAL_APPEND:
+                return self.transactions.append(entry, self._append)
+            if code == CommandCode.TRANSACTION:
+                return self.transactions.apply(entry)
             if code == CommandCode.COMPACT:
                 return self._compact(entry)
             return self._administer(CommandCode(code), *commands.read_topic(data))
@@ -119,6 +125,7 @@ class StateMachine:
             for partition in self.topics.pop(name).partitions:
                 partition.close()
             self.consumers.topic_deleted(name.decode("ascii"))
+            self.transactions.topic_deleted(name.decode("ascii"))
             self.garbage.append(topic.folder)
             self._serial += 1
         return Outcome()
@@ -146,6 +153,7 @@ class StateMachine:
             self.garbage += replaced + partition.unstage()
             return Outcome() if replaced else overtaken
         partition.compacted = Compacted(*argument)
+        partition.transactions.forget_before(partition.compacted.end)
         return Outcome()
 
     def _delete_records(self, partition: Partition | None, offset: int) -> Outcome:
@@ -251,6 +259,7 @@ class StateMachine:
             "serial": self._serial,
             "registers": {_text(key): _text(value) for key, value in self.registers.items()},
             "groups": self.consumers.state(),
+            "transactions": self.transactions.state(),
             "addresses": {str(node): address for node, address in self.addresses.items()},
         }
 
@@ -274,6 +283,7 @@ class StateMachine:
                     shutil.rmtree(folder, ignore_errors=True)
         self.registers = {_bytes(key): _bytes(value) for key, value in state["registers"].items()}
         self.consumers = ConsumerGroups(state.get("groups"))
+        self.transactions = Transactions(self.topics, self.consumers, state.get("transactions"))
         self.addresses = {int(node): address for node, address in state["addresses"].items()}
 
     def take_unsynced(self) -> list[Path]:

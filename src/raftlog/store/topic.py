@@ -73,7 +73,8 @@ class Topic:
         """Whether enough of a partition is new, something new has waited too long, or tombstones have expired."""
         if not self.has_policy("compact"):
             return False
-        dirty = partition.dirty_ratio()
+        is_held_up = partition.transactions.decided_end(partition.end) <= partition.compacted.end
+        dirty = 0.0 if is_held_up else partition.dirty_ratio()
         is_overdue = dirty > 0 and now_ms - partition.compacted.at_ms >= self.setting(MAX_COMPACTION_LAG_MS)
         return dirty >= DIRTY_RATIO or is_overdue or self.expired_tombstones_end(partition, now_ms) > 0
 

@@ -77,11 +77,11 @@ class Client:
             self._producer = None
         return set(values)
 
-    def member(self) -> Path:
+    def member(self, what: str = "consume") -> Path:
         """Start a member of the group; return the file that it writes what it reads to."""
         path = self._folder / f"{self.name}-{next(self._numbers)}"
         with path.open("wb") as out, path.with_suffix(".err").open("wb") as errors:
-            command = self._command("consume", self.topic)
+            command = self._command(what, self.topic)
             self._members.append(subprocess.Popen(command, stdout=out, stderr=errors, env=self._environment))
         return path
 
@@ -91,13 +91,19 @@ class Client:
         member.terminate()
         member.wait(scaled(30))
 
-    def transact(self) -> str:
-        """Try a transaction; return what the client prints."""
+    def transact(self) -> None:
+        """Abort a transaction and commit the next, each with a message and an offset; kcat can only commit."""
         command = self._command("transact", self.topic)
         found = subprocess.run(
-            command, input=b"x\n", env=self._environment, capture_output=True, check=False, timeout=scaled(60)
+            command,
+            input=b"committed\n",
+            env=self._environment,
+            capture_output=True,
+            check=False,
+            timeout=scaled(60),
         )
-        return found.stderr.decode() if found.returncode else ""
+        if found.returncode:
+            raise subprocess.SubprocessError(found.stderr.decode())
 
     def kill(self) -> None:
         """End all of its programs for good."""
@@ -141,8 +147,12 @@ def second_half(client: Client, pair: tuple[Path, Path]) -> None:
     wait_for(f"a new member of {client.name} to read", lambda: set(read(last)) >= sent, PATIENCE_S)
     if sorted(read(last)) == sorted(sent):
         client.done["go on at the group's offsets"] = "yes"
-    if "ransactional" in client.transact():
-        client.done["transactions"] = "refused in words"
+    client.leave()
+    client.transact()
+    careful = client.member("read-committed")
+    wait_for(f"{client.name} to read a transaction", lambda: "committed" in read(careful), PATIENCE_S)
+    if "aborted" not in read(careful):
+        client.done["transactions"] = "yes"
 
 
 def attempt(client: Client, part: Callable[[Client, Any], None], pairs: Any) -> None:
@@ -189,14 +199,16 @@ def clients(cluster: LocalCluster, kafkajs: str) -> Iterator[dict[str, Client]]:
         runner = "node" if file.endswith(".js") else sys.executable
         head = [runner, str(HERE / file)]
         return lambda what, topic: [
-            *head, what, cluster.bootstrap, topic, *([f"group-{topic}"] if what == "consume" else []),
+            *head, what, cluster.bootstrap, topic, *([] if what == "produce" else [f"group-{topic}"]),
         ]  # fmt: skip
 
     def kcat(what: str, topic: str) -> list[str]:
+        consume = ["-G", f"group-{topic}", "-u", "-q", "-X", "auto.offset.reset=earliest", topic]
         how = {
             "produce": ["-P", "-t", topic],
-            "consume": ["-G", f"group-{topic}", "-u", "-q", "-X", "auto.offset.reset=earliest", topic],
-            "transact": ["-P", "-t", topic, "-X", "transactional.id=t"],
+            "consume": consume,
+            "read-committed": consume,
+            "transact": ["-P", "-t", topic, "-X", f"transactional.id={topic}"],
         }
         return ["kcat", "-b", cluster.bootstrap, *how[what]]
 

@@ -33,6 +33,7 @@ def test_config_in_the_document_is_read_and_names_every_key(tmp_path: Path) -> N
         type(config.object_store),
         type(config.kafka),
         type(config.groups),
+        type(config.transactions),
         type(config.timing),
     ):
         for key in model.model_fields:

@@ -54,34 +54,58 @@ peer_ca_file = "../ca.pem"
 peer_name = "{PEER}"
 users_file = "../users.toml"
 """
-OPERATIONS = {"topic": get_args(Operation), "group": ("read", "delete", "describe")}
+OPERATIONS = {
+    "topic": get_args(Operation),
+    "group": ("read", "delete", "describe"),
+    "transactional_id": ("write", "describe"),
+}
 ALL_TOPICS, ALL_GROUPS = 'topics = {"*" = ["all"]}\n', 'groups = {"*" = ["all"]}\n'
+ALL_IDS = 'transactional_ids = {"*" = ["all"]}\n'
 USERS = {
-    "root": f'{ALL_TOPICS}{ALL_GROUPS}cluster = ["all"]',
-    "app": 'topics = {"app-*" = ["create", "read", "write"]}\ngroups = {"app-*" = ["read"]}',
+    "root": f'{ALL_TOPICS}{ALL_GROUPS}{ALL_IDS}cluster = ["all"]',
+    "app": 'topics = {"app-*" = ["create", "read", "write"]}\ngroups = {"app-*" = ["read"]}\n'
+    'transactional_ids = {"app-*" = ["write"]}',
     "monitor": 'cluster = ["describe"]',
     "leaver": "",
-    **{f"topic-{one}": f'{ALL_GROUPS}topics = {{acl = ["{one}"]}}' for one in OPERATIONS["topic"]},
-    **{f"group-{one}": f'{ALL_TOPICS}groups = {{acl = ["{one}"]}}' for one in OPERATIONS["group"]},
-    "topic-none": f'{ALL_GROUPS}topics = {{acl = [], ac = ["all"], "acl-*" = ["all"]}}',
-    "group-none": ALL_TOPICS,
+    **{f"topic-{one}": f'{ALL_GROUPS}{ALL_IDS}topics = {{acl = ["{one}"]}}' for one in OPERATIONS["topic"]},
+    **{f"group-{one}": f'{ALL_TOPICS}{ALL_IDS}groups = {{acl = ["{one}"]}}' for one in OPERATIONS["group"]},
+    **{
+        f"transactional_id-{one}": f'{ALL_TOPICS}{ALL_GROUPS}transactional_ids = {{acl = ["{one}"]}}'
+        for one in OPERATIONS["transactional_id"]
+    },
+    "transactional_id-none": ALL_TOPICS + ALL_GROUPS,
+    "topic-none": f'{ALL_GROUPS}{ALL_IDS}topics = {{acl = [], ac = ["all"], "acl-*" = ["all"]}}',
+    "group-none": ALL_TOPICS + ALL_IDS,
 }
 NEEDS = {
-    ("topic", "write"): "produce",
-    ("topic", "read"): "fetch offset_commit offset_delete",
+    ("topic", "write"): "produce add_partitions_to_txn",
+    ("topic", "read"): "fetch offset_commit offset_delete txn_offset_commit",
     ("topic", "describe"): "metadata list_offsets offset_for_leader_epoch describe_configs offset_fetch",
     ("topic", "create"): "create_topics",
     ("topic", "alter"): "create_partitions alter_configs incremental_alter_configs",
     ("topic", "delete"): "delete_topics delete_records",
-    ("group", "read"): "join_group sync_group heartbeat leave_group offset_commit",
+    (
+        "group",
+        "read",
+    ): "join_group sync_group heartbeat leave_group offset_commit add_offsets_to_txn txn_offset_commit",
     ("group", "describe"): "find_coordinator describe_groups offset_fetch",
     ("group", "delete"): "delete_groups offset_delete",
+    (
+        "transactional_id",
+        "write",
+    ): "init_producer_id produce add_partitions_to_txn add_offsets_to_txn txn_offset_commit end_txn",
+    ("transactional_id", "describe"): "find_coordinator",
 }
 
 
-def about(name: str) -> dict[str, Any]:
-    """Return what makes any request one about the topic and the group of a name."""
+def about(name: str, api: str = "", kind: str = "") -> dict[str, Any]:
+    """Return what makes a request one about the topic, the group and, where it needs one, the transactional id of a
+    name. kind: what of these the test is about."""
+    is_transactional = kind == "transactional_id" or "txn" in api
     return {
+        **dict.fromkeys(("transactional_id", "v3_and_below_transactional_id") * is_transactional, name),
+        **({"partitions": (0,)} if api == "add_partitions_to_txn" else {}),
+        "key_type": int(is_transactional),
         **dict.fromkeys(("name", "topic", "resource_name", "group_id", "key"), name),
         **dict.fromkeys(("topic_names", "groups", "groups_names"), (name,)),
         **dict.fromkeys(("session_timeout", "timeout"), timedelta(minutes=1)),
@@ -240,7 +264,7 @@ def test_half_a_login_is_none(cluster: LocalCluster) -> None:
 
 
 def test_every_request_needs_its_operation_and_no_other_will_do(cluster: LocalCluster) -> None:
-    free = {"api_versions", "sasl_handshake", "sasl_authenticate", "init_producer_id", "list_groups"}
+    free = {"api_versions", "sasl_handshake", "sasl_authenticate", "list_groups"}
     assert set(" ".join(NEEDS.values()).split()) | free == set(KEYS), "a new request needs an ACL"
     address = cluster.leader().kafka
     with logged_in(cluster, "root") as root:
@@ -251,7 +275,7 @@ def test_every_request_needs_its_operation_and_no_other_will_do(cluster: LocalCl
                 allowed = granted == needed or (needed == "describe" and granted != "none")
                 with logged_in(cluster, f"{kind}-{granted}", address) as connection:
                     for api in apis.split():
-                        got = errors(ask(connection, api, **about("acl")))
+                        got = errors(ask(connection, api, **about("acl", api, kind)))
                         assert (f"{kind.upper()}_AUTHORIZATION_FAILED" not in got) == allowed, (
                             api,
                             granted,
@@ -266,7 +290,7 @@ def test_every_version_that_is_advertised_is_answered(cluster: LocalCluster) -> 
             for version in range(api.versions[0], api.versions[1] + 1):
                 if (api.name != "produce" or version >= 3) and not api.name.startswith("sasl"):
                     assert "UNSUPPORTED_VERSION" not in errors(
-                        ask(root, api.name, version, **about("versions"))
+                        ask(root, api.name, version, **about("versions", api.name))
                     )
 
 
@@ -280,9 +304,12 @@ def test_what_is_denied_is_neither_done_nor_shown(cluster: LocalCluster) -> None
             assert "secret" in str(ask(root, api, topics=None, group_id="app-shared"))
             assert "secret" not in str(ask(app, api, topics=None, group_id="app-shared"))
         before = leader.status()["last_index"]
-        for api in " ".join(NEEDS.values()).split():
-            there, absent = (ask(app, api, **about(name), count=2) for name in ("secret", "absent"))
-            assert str(there).replace("secret", "absent") == str(absent)
+        for (kind, _), apis in NEEDS.items():
+            for api in apis.split():
+                there, absent = (
+                    ask(app, api, **about(name, api, kind), count=2) for name in ("secret", "absent")
+                )
+                assert str(there).replace("secret", "absent") == str(absent)
         app.sendall(request("produce", **about("secret") | {"acks": 0}))
         assert errors(ask(app, "produce", 7, **about("secret"))) == {"TOPIC_AUTHORIZATION_FAILED"}
         assert leader.status()["last_index"] == before

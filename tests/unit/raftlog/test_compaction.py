@@ -2,21 +2,15 @@
 
 from __future__ import annotations
 
-import asyncio
-import json
 import random
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 from aiokafka.record.default_records import DefaultRecordBatch, DefaultRecordBatchBuilder
+from replicated_machines import ReplicatedMachines
 
-from raftlog.core.types import Entry
 from raftlog.node import compactor
 from raftlog.store import commands, record_batch
-from raftlog.store.commands import Outcome
-from raftlog.store.partition import Partition
-from raftlog.store.state_machine import StateMachine
 from raftlog.store.topic import POLICIES
 
 Pair = tuple[bytes | None, bytes | None]
@@ -32,44 +26,14 @@ def batch(pairs: list[Pair], codec: int = 0) -> bytes:
     return bytes(builder.build())
 
 
-class Log:
-    """A leader, and a follower that can crash, which apply the same entries."""
+class Log(ReplicatedMachines):
+    """With one compacted partition."""
 
     def __init__(self, folder: Path) -> None:
-        self.leader, self.follower = StateMachine(folder / "leader"), StateMachine(folder / "follower")
-        self.entries: list[Entry] = []
-        self.take_snapshot()
-        self.apply(CREATE)
-
-    @property
-    def partition(self) -> Partition:
-        return self.follower.topics[b"t"].partitions[0]
-
-    def apply(self, data: bytes) -> Outcome:
-        self.entries.append(entry := Entry(1, len(self.entries) + 1, data))
-        outcome = self.leader.apply(entry)
-        assert outcome == self.follower.apply(entry)
-        return outcome
+        super().__init__(folder, CREATE)
 
     def append(self, data: bytes) -> None:
         assert not self.apply(commands.append(b"t", 0, data)).error
-
-    def take_snapshot(self) -> None:
-        self._snapshot = json.dumps(self.follower.state()), len(self.entries)
-        while self.follower.garbage:
-            self.follower.garbage.pop().unlink()
-
-    def crash(self) -> None:
-        self.follower.restore(json.loads(self._snapshot[0]))
-        for entry in self.entries[self._snapshot[1] :]:
-            self.follower.apply(entry)
-        assert self.follower.state() == self.leader.state()
-
-    def compact(self, now_ms: int, goes_on: Callable[[], bool] = lambda: True) -> None:
-        async def commit(command: bytes) -> Outcome:
-            return self.apply(command) if goes_on() else Outcome("NOT_LEADER_OR_FOLLOWER")
-
-        asyncio.run(compactor.compact_all(self.leader, commit, lambda: now_ms))
 
     def read(self, offset: int = 0) -> dict[int, Pair]:
         """Return the records by offset, as a client's decoder sees them."""

@@ -1,19 +1,20 @@
-"""aiokafka with its default settings: produce|consume|transact BOOTSTRAP TOPIC [GROUP]."""
+"""aiokafka with its default settings: produce|consume|transact|read-committed BOOTSTRAP TOPIC [GROUP]."""
 
 import asyncio
 import signal
 import sys
+from collections.abc import Callable, Coroutine
+from functools import partial
 
-from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
-from aiokafka.errors import KafkaError
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 
 
-async def consume(bootstrap: str, topic: str, group: str) -> None:
+async def consume(bootstrap: str, topic: str, group: str, **settings: str) -> None:
     """Print what comes until SIGTERM."""
     stop = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
     async with AIOKafkaConsumer(
-        topic, bootstrap_servers=bootstrap, group_id=group, auto_offset_reset="earliest"
+        topic, bootstrap_servers=bootstrap, group_id=group, auto_offset_reset="earliest", **settings
     ) as consumer:
         while not stop.is_set():
             for messages in (await consumer.getmany(timeout_ms=200)).values():
@@ -29,16 +30,23 @@ async def produce(bootstrap: str, topic: str) -> None:
             await producer.send(topic, line.strip().encode())
 
 
-async def transact(bootstrap: str, _topic: str) -> None:
-    """Begin to be transactional."""
-    producer = AIOKafkaProducer(bootstrap_servers=bootstrap, transactional_id="t")
-    try:
-        await producer.start()
-    finally:
-        await producer.stop()
+async def transact(bootstrap: str, topic: str, group: str) -> None:
+    """Abort a transaction and commit the next."""
+    async with AIOKafkaProducer(bootstrap_servers=bootstrap, transactional_id=topic) as producer:
+        for value, end in (
+            (b"aborted", producer.abort_transaction),
+            (b"committed", producer.commit_transaction),
+        ):
+            await producer.begin_transaction()
+            await producer.send_and_wait(topic, value, partition=0)
+            await producer.send_offsets_to_transaction({TopicPartition(topic, 0): 1}, f"of-{group}")
+            await end()
 
 
-try:
-    asyncio.run({"consume": consume, "produce": produce, "transact": transact}[sys.argv[1]](*sys.argv[2:]))
-except KafkaError as problem:
-    sys.exit(str(problem))
+PROGRAMS: dict[str, Callable[..., Coroutine[None, None, None]]] = {
+    "consume": consume,
+    "read-committed": partial(consume, isolation_level="read_committed"),
+    "produce": produce,
+    "transact": transact,
+}
+asyncio.run(PROGRAMS[sys.argv[1]](*sys.argv[2:]))

@@ -1,13 +1,13 @@
-"""confluent-kafka with its default settings: produce|consume|transact BOOTSTRAP TOPIC [GROUP]."""
+"""confluent-kafka with its default settings: produce|consume|transact|read-committed BOOTSTRAP TOPIC [GROUP]."""
 
 import signal
 import sys
 
-from confluent_kafka import Consumer, KafkaException, Producer
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 what, bootstrap, topic, *group = sys.argv[1:]
 where = {"bootstrap.servers": bootstrap}
-if what == "consume":
+if what in ("consume", "read-committed"):
     stopped: list[int] = []
     signal.signal(signal.SIGTERM, lambda number, _: stopped.append(number))
     consumer = Consumer({**where, "group.id": group[0], "auto.offset.reset": "earliest"})
@@ -24,8 +24,12 @@ elif what == "produce":
         producer.poll(0)
     sys.exit(producer.flush(60))
 else:
-    producer = Producer({**where, "transactional.id": "t"})
-    try:
-        producer.init_transactions(20)
-    except KafkaException as error:
-        sys.exit(str(error))
+    producer = Producer({**where, "transactional.id": topic})
+    producer.init_transactions()
+    metadata = Consumer({**where, "group.id": f"of-{group[0]}"}).consumer_group_metadata()
+    for value, end in (("aborted", producer.abort_transaction), ("committed", producer.commit_transaction)):
+        producer.begin_transaction()
+        producer.produce(topic, value, partition=0)
+        producer.flush()
+        producer.send_offsets_to_transaction([TopicPartition(topic, 0, 1)], metadata)
+        end()

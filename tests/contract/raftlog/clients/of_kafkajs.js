@@ -1,11 +1,11 @@
-// kafkajs with its default settings: produce|consume|transact BOOTSTRAP TOPIC [GROUP]
+// kafkajs with its default settings: produce|consume|transact|read-committed BOOTSTRAP TOPIC [GROUP]
 const { Kafka, logLevel } = require("kafkajs");
 
 const [what, bootstrap, topic, group] = process.argv.slice(2);
 const kafka = new Kafka({ brokers: bootstrap.split(","), logLevel: logLevel.ERROR });
 
 async function main() {
-  if (what === "consume") {
+  if (what === "consume" || what === "read-committed") {
     const consumer = kafka.consumer({ groupId: group });
     process.once("SIGTERM", () => consumer.disconnect());
     await consumer.connect();
@@ -19,9 +19,16 @@ async function main() {
     }
     await producer.disconnect();
   } else {
-    const producer = kafka.producer({ transactionalId: "t", maxInFlightRequests: 1, idempotent: true });
+    const producer = kafka.producer({ transactionalId: topic, maxInFlightRequests: 1, idempotent: true });
     await producer.connect();
-    await producer.transaction().finally(() => producer.disconnect());
+    for (const [value, end] of [["aborted", "abort"], ["committed", "commit"]]) {
+      const transaction = await producer.transaction();
+      await transaction.send({ topic, messages: [{ value, partition: 0 }] });
+      const topics = [{ topic, partitions: [{ partition: 0, offset: "1" }] }];
+      await transaction.sendOffsets({ consumerGroupId: `of-${group}`, topics });
+      await transaction[end]();
+    }
+    await producer.disconnect();
   }
 }
 

@@ -1,0 +1,56 @@
+"""Transactions on this node: their commands go to the log while it leads, and its clock times them out.
+
+It remembers nothing, so a new leader has nothing to load: store/transactions.py decides.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from typing import Final
+
+from raftlog.kafka.errors import FOR_COORDINATORS
+from raftlog.node.node import Node
+from raftlog.security.users import User
+from raftlog.store import transactions
+from raftlog.store.commands import Outcome
+
+log = logging.getLogger("raftlog")
+
+_EXPIRY_S: Final = 0.5
+
+
+class TransactionService:
+    """Coordinates all transactions while this node leads."""
+
+    def __init__(self, node: Node) -> None:
+        self.settings = node.config.transactions
+        self._node = node
+        self._next_expiry = 0.0
+
+    def refusal(self, user: User, name: bytes) -> str:
+        """Return why a user cannot use a transactional id now, "" when they can."""
+        if not user.transactional_ids.allows("write", name):
+            return "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
+        if outdated := self._node.peers.outdated("transacts"):
+            log.warning(
+                "a transaction was refused: node %d runs a version without them: upgrade it", outdated[0]
+            )
+            return "UNSUPPORTED_VERSION"
+        return ""
+
+    async def write(self, command: bytes) -> Outcome:
+        """Put a command into the log; return its outcome, with errors as clients expect them of a coordinator."""
+        error, value = await self._node.ask(lambda answer: self._node.ready_loop.propose(command, answer))
+        return Outcome(FOR_COORDINATORS.get(error, error), value)
+
+    def tick(self) -> None:
+        """Abort what has timed out; called several times a second."""
+        node = self._node
+        if node.leads() and time.monotonic() >= self._next_expiry:
+            self._next_expiry = time.monotonic() + _EXPIRY_S
+            at_ms, retention_ms = int(time.time() * 1000), int(self.settings.id_retention_s * 1000)
+            if node.machine.transactions.expired(at_ms, retention_ms) and not node.peers.outdated(
+                "transacts"
+            ):
+                node.ready_loop.propose(transactions.expire(at_ms, retention_ms), lambda _outcome: None)

@@ -1,0 +1,348 @@
+"""What the log says of transactions: who holds each transactional id, and what its open transaction includes.
+
+    init ─▶ add partitions, add a group ─▶ append, commit offsets ─▶ end, or time out ─▶ add partitions …
+
+Everything is checked when its entry is applied, and one entry ends a transaction in all its partitions and groups, so
+there is no state between open and ended. Why, and what else differs from Kafka: docs/adr/raftlog-transactions.md.
+Source: Kafka KIP-98, KIP-360 (epochs), KIP-447 (offsets), KIP-890 (verification).
+"""
+
+from __future__ import annotations
+
+import json
+import struct
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final, NamedTuple
+
+from raftlog.core.types import Entry
+from raftlog.store import commands, record_batch
+from raftlog.store.commands import CommandCode, Outcome
+from raftlog.store.consumer_groups import (
+    Committed,
+    ConsumerGroups,
+    may_commit,
+    offsets_from,
+    offsets_state,
+)
+from raftlog.store.topic import SEGMENT_BYTES, Topic
+from raftlog.store.transaction_index import marker
+
+IDS_MAX: Final = 10_000
+INCLUDED_MAX: Final = 100_000
+"""Partitions, groups and offsets of all open transactions together."""
+EPOCH_MAX: Final = 0x7FFF
+_EXPIRED_MAX: Final = 100
+"""By one entry."""
+STALE_CONNECTION: Final = Outcome("STALE_CONNECTION")
+"""The request to end a transaction came by a connection on which it may have been meant for an earlier one."""
+
+Place = tuple[str, int]
+"""A topic and a partition."""
+
+
+class ProducerEpoch(NamedTuple):
+    """A producer id with one of its epochs."""
+
+    producer: int
+    epoch: int
+
+
+class Origin(NamedTuple):
+    """A client's connection. token: a random number. applied: the node's applied index when it was opened."""
+
+    token: int
+    applied: int
+
+
+@dataclass(slots=True)
+class OpenTransaction:
+    """index, at_ms: of the entry that began it. token: of the connection that last added to it. offsets: by group."""
+
+    index: int
+    at_ms: int
+    token: int = 0
+    partitions: set[Place] = field(default_factory=set)
+    offsets: dict[str, dict[Place, Committed]] = field(default_factory=dict)
+
+    @property
+    def size(self) -> int:
+        """How much of INCLUDED_MAX it takes."""
+        return len(self.partitions) + sum(1 + len(offsets) for offsets in self.offsets.values())
+
+
+@dataclass(slots=True)
+class TransactionalId:
+    """holder: who may use it. previous: what the holder was before it asked for a new epoch, in case it asks again.
+
+    committed: how the holder's last transaction ended, in case it asks again.
+    """
+
+    holder: ProducerEpoch
+    previous: ProducerEpoch | None
+    timeout_ms: int
+    used_ms: int
+    committed: bool = False
+    open: OpenTransaction | None = None
+
+
+# --- commands -----------------------------------------------------------------------------------------------
+
+_APPEND: Final = struct.Struct(">BH")
+
+
+def _command(*parts: object) -> bytes:
+    return bytes([CommandCode.TRANSACTION]) + json.dumps(parts, separators=(",", ":")).encode()
+
+
+def init(name: str, known: ProducerEpoch | None, at_ms: int, timeout_ms: int, unused_id: int) -> bytes:
+    """Take an id over, or with `known` get its next epoch. Read the outcome with holder_of()."""
+    return _command("init", name, known, at_ms, timeout_ms, unused_id)
+
+
+def holder_of(outcome: Outcome) -> ProducerEpoch:
+    """Return what init() has given out."""
+    return ProducerEpoch(*divmod(outcome.value, EPOCH_MAX + 1))
+
+
+def add(
+    name: str, who: ProducerEpoch, at_ms: int, origin: Origin, places: Iterable[Place], groups: Iterable[str]
+) -> bytes:
+    """Include partitions and groups in the open transaction; begin one if there is none."""
+    return _command("add", name, who, at_ms, origin.token, list(places), list(groups))
+
+
+def commit_offsets(
+    name: str, who: ProducerEpoch, group: str, generation: int, member: str, offsets: dict[Place, Committed]
+) -> bytes:
+    """Have the open transaction commit offsets, as a member of a generation or as nobody with NO_GENERATION."""
+    return _command("offsets", name, who, group, generation, member, offsets_state(offsets))
+
+
+def end(name: str, who: ProducerEpoch, at_ms: int, origin: Origin, *, commit: bool) -> bytes:
+    """Commit or abort the open transaction."""
+    return _command("end", name, who, at_ms, origin, commit)
+
+
+def expire(at_ms: int, retention_ms: int) -> bytes:
+    """Abort transactions that have timed out, and remove ids that nobody has used for retention_ms."""
+    return _command("expire", at_ms, retention_ms)
+
+
+def append(name: bytes, topic: bytes, partition: int, batch: bytes) -> bytes:
+    """Append a batch as a part of the open transaction."""
+    head = _APPEND.pack(CommandCode.TRANSACTIONAL_APPEND, len(name)) + name
+    return head + commands.append(topic, partition, batch)
+
+
+# --- state --------------------------------------------------------------------------------------------------
+
+
+class Transactions:
+    """All transactional ids, by name. topics, consumers: the state machine's, to which transactions write."""
+
+    def __init__(
+        self, topics: Mapping[bytes, Topic], consumers: ConsumerGroups, state: dict[str, Any] | None = None
+    ) -> None:
+        self._topics, self._consumers = topics, consumers
+        self.ids = {name: _id_from(raw) for name, raw in (state or {}).items()}
+        self._included = sum(one.size for one in self.open())
+
+    def state(self) -> dict[str, Any]:
+        """Return everything as JSON values, for a snapshot."""
+        return {name: _id_state(held) for name, held in self.ids.items()}
+
+    def open(self) -> list[OpenTransaction]:
+        """Return the open transactions. O(ids)."""
+        return [held.open for held in self.ids.values() if held.open is not None]
+
+    def unstable(self, group: str) -> set[Place]:
+        """Return the partitions for which an open transaction holds an offset of a group. O(ids)."""
+        return {place for one in self.open() for place in one.offsets.get(group, ())}
+
+    def expired(self, at_ms: int, retention_ms: int) -> list[str]:
+        """Return the ids whose transaction has timed out, or that have had none for retention_ms. O(ids)."""
+        return sorted(
+            name
+            for name, held in self.ids.items()
+            if at_ms >= (held.open.at_ms + held.timeout_ms if held.open else held.used_ms + retention_ms)
+        )
+
+    def apply(self, entry: Entry) -> Outcome:
+        """Do what a command says. Raises ValueError, KeyError or TypeError for one that makes no sense."""
+        kind, *parts = json.loads(entry.data[1:])
+        if kind == "expire":
+            return self._expire(entry.term, *parts)
+        name, who, *parts = parts
+        if kind == "init":
+            return self._init(entry.term, name, who and ProducerEpoch(*who), *parts)
+        held = self.ids.get(name)
+        if refused := _refusal(held, ProducerEpoch(*who)):
+            return Outcome(refused)
+        assert held is not None
+        if kind == "add":
+            return self._add(held, entry.index, *parts)
+        if kind == "offsets":
+            return self._commit_offsets(held, *parts)
+        if kind == "end":
+            return self._end_as_asked(held, entry.term, *parts)
+        raise ValueError(f"unknown transaction command {kind}")
+
+    def append(self, entry: Entry, plain: Callable[[bytes, int], Outcome]) -> Outcome:
+        """Append a batch if its transaction is open and includes its partition. plain: applies commands.append()."""
+        at = _APPEND.size + _APPEND.unpack_from(entry.data)[1]
+        held, command = self.ids.get(entry.data[_APPEND.size : at].decode()), entry.data[at:]
+        topic, number, batch = commands.read_append(command)
+        head = record_batch.parse(batch)
+        if refused := _refusal(held, ProducerEpoch(head.producer, head.epoch)):
+            return Outcome(refused)
+        if held is None or held.open is None or (topic.decode(), number) not in held.open.partitions:
+            return Outcome("INVALID_TXN_STATE")
+        partition = self._topics[topic].partitions[number]
+        offset, outcome = partition.end, plain(command, entry.term)
+        if partition.end > offset:  # else it was refused, or had been sent before
+            partition.transactions.note(head, offset, batch)
+        return outcome
+
+    def topic_deleted(self, topic: str) -> None:
+        """Take a topic that is gone out of the open transactions."""
+        for one in self.open():
+            self._included -= one.size
+            one.partitions = {place for place in one.partitions if place[0] != topic}
+            for group, offsets in one.offsets.items():
+                one.offsets[group] = {place: offset for place, offset in offsets.items() if place[0] != topic}
+            self._included += one.size
+
+    def _init(
+        self, term: int, name: str, known: ProducerEpoch | None, at_ms: int, timeout_ms: int, unused_id: int
+    ) -> Outcome:
+        held, holder = self.ids.get(name), ProducerEpoch(unused_id, 0)
+        if held is None:
+            if len(self.ids) >= IDS_MAX:
+                return Outcome("POLICY_VIOLATION")
+        elif known is not None and known != held.holder:
+            return _given(held.holder) if known == held.previous else Outcome("INVALID_PRODUCER_EPOCH")
+        else:
+            self._end(held, term, at_ms, commit=False)
+            if held.holder.epoch + 1 < EPOCH_MAX:  # the last one is kept for a time-out
+                holder = held.holder._replace(epoch=held.holder.epoch + 1)
+        self.ids[name] = TransactionalId(holder, known, timeout_ms, at_ms)
+        return _given(holder)
+
+    def _add(
+        self, held: TransactionalId, index: int, at_ms: int, token: int, raw: list[Any], groups: list[str]
+    ) -> Outcome:
+        one = held.open or OpenTransaction(index, at_ms)
+        places = {(topic, number) for topic, number in raw} - one.partitions
+        new_groups = [group for group in groups if group not in one.offsets]
+        if refused := self._include(places, len(new_groups)):
+            return Outcome(refused)
+        one.partitions |= places
+        one.offsets |= {group: {} for group in new_groups}
+        held.open, one.token = one, token
+        return Outcome()
+
+    def _commit_offsets(
+        self, held: TransactionalId, group: str, generation: int, member: str, raw: list[Any]
+    ) -> Outcome:
+        if held.open is None or group not in held.open.offsets:
+            return Outcome("INVALID_TXN_STATE")
+        # Before KIP-447 producers name no member. None expects to hear of a rebalance: its generation is enough.
+        refused = may_commit(self._consumers.groups.get(group), generation, member) if generation >= 0 else ""
+        if refused not in ("", "REBALANCE_IN_PROGRESS"):
+            return Outcome(refused)
+        if not self._consumers.has_room_for(group):
+            return Outcome("POLICY_VIOLATION")
+        offsets, pending = offsets_from(raw), held.open.offsets[group]
+        if refused := self._include(offsets.keys() - pending.keys()):
+            return Outcome(refused)
+        pending.update(offsets)
+        return Outcome()
+
+    def _include(self, places: set[Place], groups: int = 0) -> str:
+        """Count new parts of a transaction; return why they are refused instead, if they are."""
+        for name, number in places:
+            topic = self._topics.get(name.encode())
+            if topic is None or not 0 <= number < len(topic.partitions):
+                return "UNKNOWN_TOPIC_OR_PARTITION"
+        if self._included + len(places) + groups > INCLUDED_MAX:
+            return "POLICY_VIOLATION"
+        self._included += len(places) + groups
+        return ""
+
+    def _end_as_asked(
+        self, held: TransactionalId, term: int, at_ms: int, raw: list[int], commit: bool
+    ) -> Outcome:
+        if held.open is None:
+            return Outcome("" if commit == held.committed else "INVALID_TXN_STATE")
+        # EndTxn does not say which transaction it means (KAFKA-17754). One that was delayed, and then sent again, is on
+        # a connection that is older than this transaction and has added nothing to it.
+        origin = Origin(*raw)
+        if origin.token != held.open.token and origin.applied < held.open.index:
+            return STALE_CONNECTION
+        self._end(held, term, at_ms, commit=commit)
+        return Outcome()
+
+    def _end(self, held: TransactionalId, term: int, at_ms: int, *, commit: bool) -> None:
+        """Write a marker to each partition that has records of the open transaction, and commit its offsets or not."""
+        if held.open is None:
+            return
+        batch = memoryview(marker(*held.holder, at_ms, commit=commit))
+        head = record_batch.parse(batch)
+        for name, number in held.open.partitions:
+            topic = self._topics[name.encode()]
+            partition = topic.partitions[number]
+            if head.producer in partition.transactions.open:
+                offset = partition.append(batch, 0, at_ms, term, topic.settings.get(SEGMENT_BYTES))
+                partition.transactions.note(head, offset, batch)
+                partition.flush()
+        for group, offsets in held.open.offsets.items():
+            if commit and offsets:
+                self._consumers.store(group, offsets)
+        self._included -= held.open.size
+        held.open, held.committed, held.used_ms = None, commit, at_ms
+
+    def _expire(self, term: int, at_ms: int, retention_ms: int) -> Outcome:
+        for name in self.expired(at_ms, retention_ms)[:_EXPIRED_MAX]:
+            held = self.ids[name]
+            if held.open is None:
+                del self.ids[name]
+            else:  # without a new epoch its producer would go on, and commit the rest as a transaction of its own
+                self._end(held, term, at_ms, commit=False)
+                held.holder, held.previous = held.holder._replace(epoch=held.holder.epoch + 1), None
+        return Outcome()
+
+
+def _refusal(held: TransactionalId | None, who: ProducerEpoch) -> str:
+    if held is None or who.producer != held.holder.producer:
+        return "INVALID_PRODUCER_ID_MAPPING"
+    return "" if who.epoch == held.holder.epoch < EPOCH_MAX else "INVALID_PRODUCER_EPOCH"
+
+
+def _given(holder: ProducerEpoch) -> Outcome:
+    return Outcome("", holder.producer * (EPOCH_MAX + 1) + holder.epoch)
+
+
+# --- as JSON ------------------------------------------------------------------------------------------------
+
+
+def _id_state(held: TransactionalId) -> list[Any]:
+    state: list[Any] = [held.holder, held.previous, held.timeout_ms, held.used_ms, held.committed]
+    if (one := held.open) is not None:
+        offsets = {group: offsets_state(offsets) for group, offsets in one.offsets.items()}
+        state += [one.index, one.at_ms, one.token, sorted(one.partitions), offsets]
+    return state
+
+
+def _id_from(raw: list[Any]) -> TransactionalId:
+    holder, previous, timeout_ms, used_ms, committed, *rest = raw
+    held = TransactionalId(
+        ProducerEpoch(*holder), previous and ProducerEpoch(*previous), timeout_ms, used_ms, committed
+    )
+    if rest:
+        index, at_ms, token, places, offsets = rest
+        pending = {group: offsets_from(listed) for group, listed in offsets.items()}
+        held.open = OpenTransaction(
+            index, at_ms, token, {(topic, number) for topic, number in places}, pending
+        )
+    return held

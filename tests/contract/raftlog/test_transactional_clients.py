@@ -1,0 +1,211 @@
+"""librdkafka's transactions on real processes, and the requests that no sound client sends."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from collections.abc import Iterator
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
+from kafka_requests import ask, connect, errors, found
+from message_log import QUICK_SNAPSHOTS, Writer, make_topic
+from waiting import until
+
+from outlast.pace import scaled
+from outlast.workloads.kafka_wire import record_batch
+from raftlog.peer_protocol import FrameKind, frame
+from raftlog.store.transaction_index import marker
+from raftlog.testing.local_cluster import LocalCluster
+
+MINUTE = timedelta(minutes=1)
+
+
+@pytest.fixture(scope="module")
+def alone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+    with LocalCluster(tmp_path_factory.mktemp("transactions"), 1).start() as local:
+        local.leader()
+        yield local
+
+
+def settings(cluster: LocalCluster) -> dict[str, Any]:
+    return {"bootstrap.servers": cluster.bootstrap, "reconnect.backoff.max.ms": 200, "log_level": 0}
+
+
+def begun(
+    cluster: LocalCluster, topic: str, value: str, name: str = "", timeout_ms: int = 600_000
+) -> Producer:
+    """Return a new producer whose open transaction has a message."""
+    own = {"transactional.id": name or topic, "transaction.timeout.ms": timeout_ms}
+    producer = Producer(settings(cluster) | own)
+    producer.init_transactions(scaled(30))
+    producer.list_topics(topic, scaled(30))
+    producer.begin_transaction()
+    producer.produce(topic, value, partition=0)
+    assert producer.flush(scaled(30)) == 0
+    return producer
+
+
+def consumer_of(cluster: LocalCluster, group: str) -> Consumer:
+    own = {
+        "group.id": group,
+        "enable.auto.commit": False,
+        "enable.partition.eof": True,
+        "fetch.wait.max.ms": 20,
+    }
+    return Consumer(settings(cluster) | own)
+
+
+def visible(cluster: LocalCluster, topic: str) -> list[bytes | None]:
+    """Return what a read_committed consumer sees before it has to wait."""
+    with contextlib.closing(consumer_of(cluster, "reader")) as consumer:
+        consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
+        values = []
+        while (message := consumer.poll(scaled(30))) is not None and message.error() is None:
+            values.append(message.value())
+        assert message is not None, "the end was never reached"
+        return values
+
+
+def test_a_zombie_is_fenced_and_consumers_wait_for_what_is_open(alone: LocalCluster) -> None:
+    make_topic(alone, "fenced")
+    zombie = begun(alone, "fenced", "zombie")
+    begun(alone, "fenced", "other", name="other").commit_transaction(scaled(30))
+    assert visible(alone, "fenced") == []
+    with connect(alone.leader().kafka) as connection:
+        ends = [
+            ask(connection, "list_offsets", name="fenced", timestamp=-1, isolation_level=level)
+            for level in (0, 1)
+        ]
+    assert found(tuple(ends), "offset") == [3, 0]
+    begun(alone, "fenced", "successor").commit_transaction(scaled(30))
+    with pytest.raises(KafkaException, match="fenced"):
+        zombie.commit_transaction(scaled(30))
+    assert visible(alone, "fenced") == [b"other", b"successor"]
+
+
+def test_an_abandoned_transaction_times_out(alone: LocalCluster) -> None:
+    make_topic(alone, "late")
+    with connect(alone.leader().kafka) as connection:
+        assert errors(
+            ask(connection, "init_producer_id", transactional_id="late", transaction_timeout=60 * MINUTE)
+        ) == {"INVALID_TRANSACTION_TIMEOUT"}
+        who = started(connection, "late", timedelta(milliseconds=1))
+        add(connection, who, "late")
+        until(
+            lambda: b'raftlog_open_transactions{node_id="1"} 0' in alone.leader().ask("GET", "/metrics")[1],
+            "the abort",
+        )
+        assert errors(ask(connection, "end_txn", **who, committed=True)) == {"PRODUCER_FENCED"}
+
+
+def started(connection: Any, name: str, timeout: timedelta = MINUTE) -> dict[str, Any]:
+    given = ask(connection, "init_producer_id", transactional_id=name, transaction_timeout=timeout)
+    return {
+        "transactional_id": name,
+        "producer_id": given.producer_id,
+        "producer_epoch": given.producer_epoch,
+    }
+
+
+def add(connection: Any, who: dict[str, Any], topic: str) -> None:
+    own = {f"v3_and_below_{key}": value for key, value in who.items()}
+    assert not errors(ask(connection, "add_partitions_to_txn", **own, name=topic, partitions=(0,)))
+
+
+def test_a_delayed_commit_does_not_commit_the_next_transaction(alone: LocalCluster) -> None:
+    make_topic(alone, "delayed")
+    address = alone.leader().kafka
+    with connect(address) as abandoned:
+        who = started(abandoned, "delayed")
+        add(abandoned, who, "delayed")
+        with connect(address) as present:
+            assert not errors(ask(present, "end_txn", **who, committed=True))
+            add(present, who, "delayed")
+            with pytest.raises(ConnectionError):
+                ask(abandoned, "end_txn", **who, committed=True)
+            assert not errors(ask(present, "end_txn", **who, committed=False))
+
+
+def test_clients_can_forge_neither_markers_nor_transactions(alone: LocalCluster) -> None:
+    make_topic(alone, "forged")
+    with connect(alone.leader().kafka) as connection:
+        for name, records in (
+            (None, marker(1, 0, 1, commit=True)),
+            ("forger", marker(1, 0, 1, commit=True)),
+            ("forger", record_batch(b"x", 1)),
+        ):
+            answer = ask(
+                connection,
+                "produce",
+                transactional_id=name,
+                name="forged",
+                acks=-1,
+                timeout=MINUTE,
+                records=records,
+            )
+            assert errors(answer) == {"INVALID_RECORD"}
+
+
+def test_nothing_that_an_earlier_version_would_ignore_is_proposed(alone: LocalCluster) -> None:
+    node = alone.leader()
+    make_topic(alone, "kept")
+    hello = {"cluster": "local", "node": 9, "store": "s", "format": 1, "names_stores": True}
+    with connect(node.peer) as earlier, connect(node.kafka) as connection:
+        earlier.sendall(frame(FrameKind.HELLO, json.dumps(hello).encode()))
+        assert earlier.recv(1)
+        for api in ("init_producer_id", "end_txn", "delete_topics"):
+            answer = ask(
+                connection, api, transactional_id="t", transaction_timeout=MINUTE, topic_names=("kept",)
+            )
+            assert errors(answer) == {"UNSUPPORTED_VERSION"}
+    assert "node 9 runs a version without" in node.log()
+
+
+@pytest.mark.slow
+def test_an_open_transaction_survives_a_snapshot_a_restart_and_a_new_leader(tmp_path: Path) -> None:
+    with LocalCluster(
+        tmp_path, profile="default", settings=f"{QUICK_SNAPSHOTS}\nkeep_entries_max = 0"
+    ).start() as cluster:
+        make_topic(cluster)
+        make_topic(cluster, "filler")
+        away = cluster.followers()[0]
+        away.kill()
+        begun(cluster, "t", "aborted").abort_transaction(scaled(30))
+        producer = begun(cluster, "t", "before")
+        with contextlib.closing(consumer_of(cluster, "g")) as consumer:
+            producer.send_offsets_to_transaction(
+                [TopicPartition("t", 0, 7)], consumer.consumer_group_metadata()
+            )
+        Writer(cluster, "filler").write(300)
+        assert cluster.leader().ask("POST", "/snapshot")[0] == 200
+        away.start()
+        cluster.wait_equal()
+        assert "installed the snapshot" in away.log()
+        for node in cluster.nodes.values():
+            node.kill()
+        cluster.start()
+        until(
+            lambda: cluster.leader().ask("POST", f"/transfer/{away.id}") and cluster.leader() is away,
+            "it to lead",
+        )
+        assert visible(cluster, "t") == []
+        offset = {"group_id": "g", "name": "t", "partition_indexes": (0,)}
+        with connect(away.kafka) as connection:
+            assert errors(ask(connection, "offset_fetch", **offset, require_stable=True)) == {
+                "UNSTABLE_OFFSET_COMMIT"
+            }
+            assert found(ask(connection, "offset_fetch", **offset), "committed_offset") == [-1]
+        away.kill()
+        producer.produce("t", "after", partition=0)
+        producer.commit_transaction(scaled(60))
+        assert visible(cluster, "t") == [b"before", b"after"]
+        with connect(cluster.leader().kafka) as connection:
+            assert found(
+                ask(connection, "offset_fetch", **offset, require_stable=True), "committed_offset"
+            ) == [7]
+        away.start()
+        cluster.wait_equal()
