@@ -2,31 +2,23 @@
 
 from __future__ import annotations
 
-import asyncio
 import itertools
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
 import pytest
+from in_process_log import load_one_node
 
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.group_reads import GroupReads
 from outlast.clock import deadline_ns, now_ns
 from outlast.history.history import History
-from outlast.history.reading import read_ops
 from outlast.history.sketch import sketch
 from outlast.units import NS_PER_S
-from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_worker import ProtocolWorker
-from raftlog.config import parse
 from raftlog.groups.events import Heartbeat, Reply
 from raftlog.groups.rebalance import Rebalance
-from raftlog.kafka.broker import KafkaBroker
-from raftlog.kafka.server import KafkaServer
-from raftlog.node.node import Node
 from raftlog.store import consumer_groups
 from raftlog.store.consumer_groups import Committed, ConsumerGroups
-from raftlog.testing.local_cluster import free_ports
 
 
 def judge(text: str) -> Finding:
@@ -68,28 +60,11 @@ def test_group_that_read_nothing_proves_nothing() -> None:
 
 def load(folder: Path) -> Finding:
     """Run a group of three on a cluster of one node; return what the checker says."""
-    kafka, peer, admin = (f"127.0.0.1:{port}" for port in free_ports(3))
-    own = {"id": 1, "kafka": kafka, "peer": peer, "admin": admin}
-    settings = {"cluster": "c", "node_id": 1, "data_dir": folder / "data", "peers": [own], "profile": "tuned"}
-    config = WorkerConfig(
-        "load", str(folder / "ops"), kafka, 4, "log-group",
-        stop_ns=now_ns() + 4 * NS_PER_S, params={"members": 3, "partitions": 6}, transport="kafka", target="t",
-        pause_s=0.01,
-    )  # fmt: skip
-
-    async def run() -> None:
-        node = Node(parse({**settings, "groups": {"initial_delay_ms": 100}}, "test"))
-        await node.start()
-        server = KafkaServer(KafkaBroker(node))
-        await server.start()
-        try:
-            await asyncio.to_thread(ProtocolWorker(config).run)
-        finally:
-            await node.stop()
-            await server.close()
-
-    asyncio.run(run())
-    return GroupReads().check(History(read_ops(folder / "ops")), deadline_ns(10))
+    params, stop_ns = {"members": 3, "partitions": 6}, now_ns() + 4 * NS_PER_S
+    history = load_one_node(
+        folder, "log-group", lambda _: False, stop_ns=stop_ns, params=params, pause_s=0.01
+    )
+    return GroupReads().check(history, deadline_ns(10))
 
 
 def forget_members(monkeypatch: pytest.MonkeyPatch) -> None:

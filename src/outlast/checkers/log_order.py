@@ -47,7 +47,7 @@ class LogOrder:
         moved: list[Evidence] = []
         reordered: list[Evidence] = []
         counts = {"moved": 0, "reordered": 0}
-        partitions = _partitions(final, self.workload)
+        partitions = partitions_in(final, self.workload)
         for number, (values, offsets) in partitions.items():
             index = np.array([place.get(value, -1) for value in values.tolist()], dtype=np.int64)
             known, at = index[index >= 0], offsets[index >= 0]
@@ -61,7 +61,7 @@ class LogOrder:
                     f"and stands at {int(at[place_at])}"
                 )
                 moved.append(Evidence(message, (op,)))
-            late = _reordered(ops.invoke_ns[known], ops.complete_ns[known])
+            late = sent_too_late(ops.invoke_ns[known], ops.complete_ns[known])
             counts["reordered"] += len(late)
             for place_at in late[: EVIDENCE_MAX - len(reordered)].tolist():
                 op = int(known[place_at])
@@ -86,7 +86,7 @@ class LogOrder:
         )
 
 
-def _partitions(final: FinalRead, workload: str) -> dict[str, tuple[I64, I64]]:
+def partitions_in(final: FinalRead, workload: str) -> dict[str, tuple[I64, I64]]:
     """Return each partition's values and offsets in log order, by its number."""
     prefix = f"{workload}@"
     return {
@@ -96,7 +96,7 @@ def _partitions(final: FinalRead, workload: str) -> dict[str, tuple[I64, I64]]:
     }
 
 
-def _reordered(invoke_ns: I64, complete_ns: I64) -> I64:
+def sent_too_late(invoke_ns: I64, complete_ns: I64) -> I64:
     """Return the places in a log whose message was sent after a later one's acknowledgement had come."""
     if not len(invoke_ns):
         return np.array([], dtype=np.int64)

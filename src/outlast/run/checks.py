@@ -23,6 +23,7 @@ from outlast.checkers.fault_effects import FaultEffects
 from outlast.checkers.group_reads import GroupReads
 from outlast.checkers.linearizable.check import Linearizable
 from outlast.checkers.log_order import LogOrder
+from outlast.checkers.log_transactions import LogTransactions
 from outlast.checkers.long_fork import LongFork
 from outlast.checkers.lost_writes import LostWrites
 from outlast.checkers.outage import Outage
@@ -182,6 +183,7 @@ CHECKS: Final[tuple[CheckDefinition, ...]] = (
     CheckDefinition("change_stream", lambda _: ChangeStream(), Per.WORKLOAD, own_ops=True),
     CheckDefinition("log_order", lambda terms: LogOrder(terms.workload), Per.WORKLOAD),
     CheckDefinition("group_reads", lambda _: GroupReads(), Per.WORKLOAD),
+    CheckDefinition("log_transactions", lambda _: LogTransactions(), Per.WORKLOAD),
     CheckDefinition("list_append", lambda terms: ListAppend(terms.consistency), Per.WORKLOAD),
     CheckDefinition("rw_register", lambda terms: RwRegister(terms.consistency), Per.WORKLOAD),
     CheckDefinition("long_fork", lambda _: LongFork(), Per.WORKLOAD),

@@ -31,7 +31,7 @@ from outlast.workloads.kafka_security import kafka_security
 from outlast.workloads.protocol_registry import CLIENTS, client_for
 
 PROTOCOLS: Final = tuple(dict.fromkeys(kind for _, kind in CLIENTS))
-DEFAULT_PROTOCOL: Final = {"log": "kafka", "log-group": "kafka", "kv": "etcd"}
+DEFAULT_PROTOCOL: Final = {"log": "kafka", "log-group": "kafka", "log-transactions": "kafka", "kv": "etcd"}
 FIRST_ACK_TIMEOUT_S: Final = 20.0
 CONNECT_TIMEOUT_S: Final = 5.0
 STOP_MARGIN_S: Final = 10.0

@@ -13,6 +13,7 @@ from outlast.workloads.kv import KvWorkload
 from outlast.workloads.list_append import ListAppendWorkload
 from outlast.workloads.log import LogWorkload
 from outlast.workloads.log_group import LogGroupWorkload
+from outlast.workloads.log_transactions import LogTransactionsWorkload
 from outlast.workloads.long_fork import LongForkWorkload
 from outlast.workloads.patients import PatientsReadWorkload, PatientsWorkload
 from outlast.workloads.pgbench import PgbenchWorkload
@@ -41,6 +42,7 @@ WORKLOADS: dict[str, Workload] = {
         PatientsReadWorkload(),
         LogWorkload(),
         LogGroupWorkload(),
+        LogTransactionsWorkload(),
         KvWorkload(),
         SoakWriterWorkload(),
         ReadLoadWorkload(),

@@ -185,12 +185,12 @@ async def _create(config: WorkerConfig, metadata: wire.Metadata, partitions: int
 async def read_kafka_log(config: WorkerConfig) -> Contents:
     """Return everything that the topic holds, read from each partition's leader. Raises OSError."""
     partitions = max(1, config.params.get("partitions", 1))
-    by_partition = {number: await _consume(config, number) for number in range(partitions)}
+    by_partition = {number: await consume(config, number) for number in range(partitions)}
     return contents_of(by_partition, config.workload)
 
 
-async def _consume(config: WorkerConfig, partition: int) -> tuple[I64, I64]:
-    """Return a partition's values and offsets, up to where its leader said that it ends."""
+async def consume(config: WorkerConfig, partition: int, *, read_committed: bool = False) -> tuple[I64, I64]:
+    """Return a partition's values and offsets, up to where its leader said that it ends. Raises OSError."""
     topic = config.target
     broker = await Broker.open(config, await find_leader(config, partition))
     values: list[int] = []
@@ -206,11 +206,11 @@ async def _consume(config: WorkerConfig, partition: int) -> tuple[I64, I64]:
         place, end = bounds
         idle = 0
         while place < end:
-            body = wire.fetch_body(topic, partition, place, FETCH_BYTES, 250)
-            error, _, batches = wire.read_fetched(await broker.ask(wire.FETCH, body))
+            body = wire.fetch_body(topic, partition, place, FETCH_BYTES, 250, read_committed=read_committed)
+            error, (batches, aborted) = wire.read_fetched(await broker.ask(wire.FETCH, body))
             if error:
                 raise ConnectionError(f"{broker.name}: offset {place} of {topic}: {wire.error_name(error)}")
-            for offset, value in wire.records(batches):
+            for offset, value in wire.records(batches, aborted):
                 if offset >= place:
                     offsets.append(offset)
                     values.append(_number(value))

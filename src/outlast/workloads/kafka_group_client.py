@@ -22,6 +22,7 @@ from outlast.workloads.protocol_client import ProtocolClient, Reply, addresses_o
 SESSION_MS: Final = 10_000
 _BYTES: Final = 32 << 10
 _WAIT_MS: Final = 10
+_DENIED: Final = frozenset({30, 53})
 _NOTHING_KEPT: Final = frozenset({16, 22, 25, 27, 82})
 """Errors of a commit that certainly was not kept: of another coordinator, generation or member."""
 
@@ -33,12 +34,38 @@ def group_client(config: WorkerConfig, number: int) -> ProtocolClient:
     return KafkaLog(config, number)
 
 
+async def find_coordinator(config: WorkerConfig, name: str, *, transactional: bool = False) -> Broker:
+    """Connect to the coordinator of a group or a transactional id.
+
+    Raises PermissionError when it may not be used, ConnectionError with what each address said when none is named.
+    """
+    addresses, troubles = addresses_of(config.dsn), []
+    for address in addresses:
+        try:
+            async with asyncio.timeout(config.connect_timeout_s / len(addresses)):
+                broker = await Broker.open(config, address)
+                try:
+                    body = group_wire.coordinator_body(name, transactional=transactional)
+                    answer = await broker.ask(group_wire.FIND_COORDINATOR, body)
+                finally:
+                    broker.close()
+                error, place = group_wire.read_coordinator(answer)
+                if not error:
+                    return await Broker.open(config, place)
+        except (OSError, TimeoutError, ValueError) as trouble:
+            troubles.append(str(trouble) or "no answer")
+            continue
+        troubles.append(f"{broker.name}: {wire.error_name(error)}")
+        if error in _DENIED:
+            raise PermissionError(f"{name}: {troubles[-1]}")
+    raise ConnectionError(f"no broker names the coordinator of {name}: {'; '.join(dict.fromkeys(troubles))}")
+
+
 class KafkaMember:
     """Takes messages as one member of the load's group, which is named as its topic."""
 
     def __init__(self, config: WorkerConfig) -> None:
         self._config = config
-        self._addresses = addresses_of(config.dsn)
         self._partitions = max(1, config.params.get("partitions", 1))
         self._own = Membership(config.target, -1, "")
         self._places: dict[int, int] = {}
@@ -49,7 +76,7 @@ class KafkaMember:
         """Find the group's coordinator, join, and learn where the group is in one's own partitions."""
         topic = self._config.target
         await find_leader(self._config, 0, self._partitions)  # which makes the topic
-        self._coordinator = await self._find_coordinator()
+        self._coordinator = await find_coordinator(self._config, self._own.group)
         members = await self._join()
         given = {member: range(place, self._partitions, len(members)) for place, member in enumerate(members)}
         error, mine = group_wire.read_synced(
@@ -61,27 +88,6 @@ class KafkaMember:
             error, offsets = group_wire.read_offsets(await self._ask(group_wire.OFFSET_FETCH, body))
             self._heed(error)
             self._places = {partition: max(0, offset) for partition, offset in offsets.items()}
-
-    async def _find_coordinator(self) -> Broker:
-        troubles = []
-        for address in self._addresses:
-            try:
-                async with asyncio.timeout(self._config.connect_timeout_s / len(self._addresses)):
-                    broker = await Broker.open(self._config, address)
-                    try:
-                        body = group_wire.coordinator_body(self._own.group)
-                        answer = await broker.ask(group_wire.FIND_COORDINATOR, body)
-                    finally:
-                        broker.close()
-                    error, place = group_wire.read_coordinator(answer)
-                    if not error:
-                        return await Broker.open(self._config, place)
-                troubles.append(f"{broker.name}: {wire.error_name(error)}")
-            except (OSError, TimeoutError, ValueError) as trouble:
-                troubles.append(str(trouble) or "no answer")
-        raise ConnectionError(
-            f"no broker names the group's coordinator: {'; '.join(dict.fromkeys(troubles))}"
-        )
 
     async def _join(self) -> tuple[str, ...]:
         """Join and return everyone's ids, when it is for this member to assign partitions."""
@@ -143,7 +149,7 @@ class KafkaMember:
             broker = await Broker.open(self._config, await find_leader(self._config, partition))
             self._leaders[partition] = broker
         body = wire.fetch_body(topic, partition, start, _BYTES, _WAIT_MS)
-        error, _, batches = wire.read_fetched(await broker.ask(wire.FETCH, body))
+        error, (batches, _) = wire.read_fetched(await broker.ask(wire.FETCH, body))
         if error:
             raise ConnectionError(f"{broker.name}: {wire.error_name(error)}")
         values = [int(value) for offset, value in wire.records(batches) if offset >= start]

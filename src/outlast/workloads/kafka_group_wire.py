@@ -49,9 +49,9 @@ def _blob(data: bytes) -> bytes:
     return struct.pack(">i", len(data)) + data
 
 
-def coordinator_body(group: str) -> bytes:
-    """Ask who coordinates a group."""
-    return text(group) + b"\0"
+def coordinator_body(name: str, *, transactional: bool) -> bytes:
+    """Ask who coordinates a group, or a transactional id."""
+    return text(name) + bytes([transactional])
 
 
 def read_coordinator(data: bytes) -> tuple[int, tuple[str, int]]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, NamedTuple
 
 PRODUCE: Final = (0, 3)
 FETCH: Final = (1, 4)
@@ -44,18 +44,28 @@ ERRORS: Final = {
     27: "REBALANCE_IN_PROGRESS",
     29: "TOPIC_AUTHORIZATION_FAILED",
     30: "GROUP_AUTHORIZATION_FAILED",
+    35: "UNSUPPORTED_VERSION",
     36: "TOPIC_ALREADY_EXISTS",
     38: "INVALID_REPLICATION_FACTOR",
     41: "NOT_CONTROLLER",
     44: "POLICY_VIOLATION",
+    45: "OUT_OF_ORDER_SEQUENCE_NUMBER",
+    47: "INVALID_PRODUCER_EPOCH",
+    48: "INVALID_TXN_STATE",
+    49: "INVALID_PRODUCER_ID_MAPPING",
+    50: "INVALID_TRANSACTION_TIMEOUT",
+    51: "CONCURRENT_TRANSACTIONS",
+    53: "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
     79: "MEMBER_ID_REQUIRED",
     87: "INVALID_RECORD",
+    88: "UNSTABLE_OFFSET_COMMIT",
     89: "THROTTLING_QUOTA_EXCEEDED",
 }
 
 _BATCH: Final = struct.Struct(">qiibIhiqqqhii")
 _CRC_FROM: Final = 21
 _CODEC_MASK: Final = 0x07
+_TRANSACTIONAL: Final = 0x10
 _CONTROL: Final = 0x20
 
 
@@ -72,6 +82,13 @@ class Metadata:
     controller: int
     leaders: dict[int, int]
     error: int
+
+
+class FetchedBatches(NamedTuple):
+    """What a fetch has brought. aborted: the first offset and the producer of each aborted transaction in it."""
+
+    batches: bytes
+    aborted: Sequence[tuple[int, int]]
 
 
 class Reader:
@@ -108,6 +125,15 @@ class Reader:
     def text(self) -> str:
         """A string; a null one is empty."""
         return self._bytes(self.i16()).decode(errors="replace")
+
+    def unsigned(self) -> int:
+        """A varint without a sign."""
+        byte = self._take(">B")
+        return byte if byte < 0x80 else byte & 0x7F | self.unsigned() << 7
+
+    def compact_text(self) -> str:
+        """A string of a version with tagged fields; a null one is empty."""
+        return self._bytes(self.unsigned() - 1).decode(errors="replace")
 
     def blob(self) -> bytes:
         """Bytes; null ones are empty."""
@@ -188,10 +214,13 @@ def read_created(data: bytes) -> tuple[int, str]:
     return reader.i16(), reader.text()
 
 
-def produce_body(topic: str, partition: int, batch: bytes, timeout_ms: int) -> bytes:
+def produce_body(
+    topic: str, partition: int, batch: bytes, timeout_ms: int, transactional_id: str = ""
+) -> bytes:
     """Ask for one batch to be appended and stored by all in-sync replicas."""
     return (
-        struct.pack(">hhii", -1, -1, timeout_ms, 1)
+        (text(transactional_id) if transactional_id else struct.pack(">h", -1))
+        + struct.pack(">hii", -1, timeout_ms, 1)
         + text(topic)
         + struct.pack(">iii", 1, partition, len(batch))
         + batch
@@ -225,49 +254,60 @@ def read_offset(data: bytes) -> tuple[int, int]:
     return error, reader.i64()
 
 
-def fetch_body(topic: str, partition: int, offset: int, bytes_max: int, wait_ms: int) -> bytes:
+def fetch_body(
+    topic: str, partition: int, offset: int, bytes_max: int, wait_ms: int, *, read_committed: bool = False
+) -> bytes:
     """Ask for what stands at an offset and after it."""
     return (
-        struct.pack(">iiiibi", -1, wait_ms, 1, bytes_max, 0, 1)
+        struct.pack(">iiiibi", -1, wait_ms, 1, bytes_max, read_committed, 1)
         + text(topic)
         + struct.pack(">iiqi", 1, partition, offset, bytes_max)
     )
 
 
-def read_fetched(data: bytes) -> tuple[int, int, bytes]:
-    """Return (error, high watermark, batches) of the answer to fetch_body."""
+def read_fetched(data: bytes) -> tuple[int, FetchedBatches]:
+    """Return (error, what came) of the answer to fetch_body."""
     reader = Reader(data)
     reader.i32()
     if not reader.count():
-        return 0, -1, b""
+        return 0, FetchedBatches(b"", ())
     reader.text()
     reader.count()
     reader.i32()
-    error, watermark = reader.i16(), reader.i64()
+    error = reader.i16()
     reader.i64()
-    for _ in range(reader.count()):
-        reader.i64()
-        reader.i64()
-    return error, watermark, reader.blob()
+    reader.i64()
+    listed = [(reader.i64(), reader.i64()) for _ in range(reader.count())]
+    return error, FetchedBatches(reader.blob(), [(first, producer) for producer, first in listed])
 
 
 def record_batch(value: bytes, at_ms: int) -> bytes:
     """Return a batch of one record without a key."""
-    record = b"\0\0\0" + _varint(-1) + _varint(len(value)) + value + b"\0"
-    record = _varint(len(record)) + record
-    tail = struct.pack(">hiqqqhii", 0, 0, at_ms, at_ms, -1, -1, -1, 1) + record
+    return batch_of([value], at_ms, None)
+
+
+def batch_of(values: Sequence[bytes], at_ms: int, producer: tuple[int, int, int] | None) -> bytes:
+    """Return a batch of records without keys. producer: its id, epoch and sequence number, in a transaction."""
+    flags, count = _TRANSACTIONAL if producer else 0, len(values)
+    tail = struct.pack(">hiqqqhii", flags, count - 1, at_ms, at_ms, *(producer or (-1, -1, -1)), count)
+    for delta, value in enumerate(values):
+        record = b"\0\0" + _varint(delta) + _varint(-1) + _varint(len(value)) + value + b"\0"
+        tail += _varint(len(record)) + record
     head = struct.pack(">qiibI", 0, 9 + len(tail), -1, 2, crc32c(tail))
     return head + tail
 
 
-def records(batches: bytes) -> Iterator[tuple[int, bytes]]:
+def records(batches: bytes, aborted: Sequence[tuple[int, int]] = ()) -> Iterator[tuple[int, bytes]]:
     """Yield (offset, value) of every record of whole batches; a batch cut off at the end is passed over.
 
+    aborted: see FetchedBatches; those transactions' records are left out, each up to its producer's next marker.
     Raises ValueError for a compressed batch and for one that is not of magic 2.
     """
-    at = 0
+    at, ahead, aborting = 0, sorted(aborted, reverse=True), set[int]()
     while at + _BATCH.size <= len(batches):
-        base, length, _, magic, _, attributes, *_, count = _BATCH.unpack_from(batches, at)
+        base, length, _, magic, _, attributes, last_delta, _, _, producer, _, _, count = _BATCH.unpack_from(
+            batches, at
+        )
         end = at + 12 + length
         if end > len(batches):
             return
@@ -275,7 +315,11 @@ def records(batches: bytes) -> Iterator[tuple[int, bytes]]:
             raise ValueError(f"a record batch of magic {magic}")
         if attributes & _CODEC_MASK:
             raise ValueError("a compressed record batch, though none was sent compressed")
-        if not attributes & _CONTROL:
+        while ahead and ahead[-1][0] <= base + last_delta:
+            aborting.add(ahead.pop()[1])
+        if attributes & _CONTROL:
+            aborting.discard(producer)
+        elif not (attributes & _TRANSACTIONAL and producer in aborting):
             yield from _records_of(batches, at + _BATCH.size, base, count)
         at = end
 

@@ -10,6 +10,7 @@ from outlast.workloads.config import WorkerConfig
 from outlast.workloads.etcd_client import EtcdLog, EtcdRegisters, read_etcd_log
 from outlast.workloads.kafka_client import KafkaLog, read_kafka_log
 from outlast.workloads.kafka_group_client import group_client
+from outlast.workloads.kafka_transaction_client import KafkaTransactor, read_transactions
 from outlast.workloads.protocol_client import Contents, ProtocolClient
 from outlast.workloads.raftlog_client import RaftlogRegisters
 
@@ -17,6 +18,7 @@ CLIENTS: Final[Mapping[tuple[str, str], Callable[[WorkerConfig, int], ProtocolCl
     ("log", "kafka"): KafkaLog,
     ("log", "etcd"): EtcdLog,
     ("log-group", "kafka"): group_client,
+    ("log-transactions", "kafka"): KafkaTransactor,
     ("kv", "etcd"): EtcdRegisters,
     ("kv", "raftlog"): RaftlogRegisters,
 }
@@ -26,6 +28,7 @@ READERS: Final[Mapping[tuple[str, str], Callable[[WorkerConfig], Awaitable[Conte
     ("log", "kafka"): read_kafka_log,
     ("log", "etcd"): read_etcd_log,
     ("log-group", "kafka"): read_kafka_log,
+    ("log-transactions", "kafka"): read_transactions,
 }
 """How the final read is made; a load without one is judged by its ops alone."""
 

@@ -211,7 +211,10 @@ def test_kcat_logs_in_with_plain(cluster: LocalCluster, tmp_path: Path) -> None:
     assert b"(controller)" in subprocess.check_output(command, timeout=scaled(30))
 
 
-@pytest.mark.parametrize("workload", ["log", pytest.param("log-group", marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "workload",
+    ["log", *(pytest.param(name, marks=pytest.mark.slow) for name in ("log-group", "log-transactions"))],
+)
 def test_a_load_logs_in_and_stores_no_password(workload: str, cluster: LocalCluster, tmp_path: Path) -> None:
     done = outlast(
         "load", workload, "--bootstrap", cluster.leader().kafka, "--topic", f"app-{workload}", "--json",
