@@ -18,12 +18,13 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
 import uvloop
 
 from benchmarks.case import Case
 from benchmarks.raftlog_clients import EtcdLoad, Load, RaftlogLoad, run_load
+from benchmarks.raftlog_idle import idle_clients
+from benchmarks.raftlog_real_client import kafka_client, make_topic, raftlog_cluster, ten_million
 from outlast.errors import UnavailableError
 from outlast.systems.etcd.member import etcd_program
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, free_ports, wait_for
@@ -86,24 +87,6 @@ def _etcd_leader(clients: list[str]) -> str | None:
     return None
 
 
-@contextlib.contextmanager
-def raftlog_cluster(folder: Path, profile: str = "default", settings: str = "") -> Iterator[LocalCluster]:
-    """Run three raftlog nodes with the topic that the clients use."""
-    with LocalCluster(folder, profile=profile, settings=settings).start() as cluster:
-        make_topic(cluster, "bench")
-        yield cluster
-
-
-def make_topic(cluster: LocalCluster, name: str) -> None:
-    """Make a topic of one partition, through a real client."""
-    from confluent_kafka.admin import AdminClient, NewTopic
-
-    cluster.leader()
-    admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
-    admin.create_topics([NewTopic(name, 1)])[name].result(30)
-    cluster.wait_equal()
-
-
 def load(kind: type[Load], address: str, name: str, seconds: float) -> tuple[float, list[float]]:
     """Run one throughput case."""
     connections, in_flight = CASES[name]
@@ -114,10 +97,14 @@ def throughput(folder: Path, rounds: int = ROUNDS, seconds: float = SECONDS) -> 
     """Messages of 256 bytes a second, acknowledged by a majority's disks, raftlog and etcd in turn."""
     results: dict[str, list[tuple[float, float]]] = {name: [] for name in CASES}
     tails: dict[str, list[float]] = {name: [] for name in CASES}
+    per_sync: dict[str, list[float]] = {name: [] for name in CASES}
     with etcd_cluster(folder) as (etcd, version), raftlog_cluster(folder) as cluster:
         for _ in range(rounds):
             for name in CASES:
-                ours, latencies = load(RaftlogLoad, cluster.leader().kafka, name, seconds)
+                leader = cluster.leader()
+                syncs = _syncs(leader)
+                ours, latencies = load(RaftlogLoad, leader.kafka, name, seconds)
+                per_sync[name].append(len(latencies) / (_syncs(leader) - syncs))
                 theirs, _ = load(EtcdLoad, etcd, name, seconds)
                 results[name].append((ours, theirs))
                 tails[name].append(latencies[int(len(latencies) * 0.99)] * 1000)
@@ -126,92 +113,36 @@ def throughput(folder: Path, rounds: int = ROUNDS, seconds: float = SECONDS) -> 
         ours, theirs = (statistics.median(side) for side in zip(*pairs, strict=True))
         cases.append(Case(name, ours, "msg/s", theirs, f"etcd {version}"))
         cases.append(Case(f"{name}-p99", statistics.median(tails[name]), "ms"))
-    return cases
+        cases.append(Case(f"{name}-per-sync", statistics.median(per_sync[name]), "msg"))
+    return [*cases, Case("disk-syncs", _disk_syncs_per_s(folder / "probe"), "1/s")]
 
 
-def kafka_client(folder: Path, seconds: float = 4.0) -> list[Case]:
-    """What one real client (librdkafka) gets: messages of 256 bytes a second, produce p99, and fetch p50."""
-    with raftlog_cluster(folder) as cluster:
-        rate, p99 = _produce_with_client(cluster, seconds)
-        fetch = _fetch_latency(cluster)
-    return [
-        Case("kafka-client", rate, "msg/s"),
-        Case("kafka-client-produce-p99", p99, "ms"),
-        Case("kafka-client-fetch-p50", fetch, "ms"),
-    ]
+def _syncs(node: NodeProcess) -> float:
+    """Return how often a node has synced its log."""
+    lines = node.ask("GET", "/metrics")[1].decode().splitlines()
+    return sum(float(line.split()[-1]) for line in lines if line.startswith("raft_append_seconds_count"))
 
 
-def _produce_with_client(cluster: LocalCluster, seconds: float) -> tuple[float, float]:
-    """Produce at 22,000 a second, then as fast as it goes; return the latter rate and the former's p99 in
-    ms."""
-    from confluent_kafka import Producer
-
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "linger.ms": 2})
-    message = b"x" * 256
-
-    def run(rate: float | None) -> tuple[float, list[float]]:
-        latencies: list[float] = []
-        sent = 0
+def _disk_syncs_per_s(path: Path, syncs: int = 2000, size: int = 400) -> float:
+    """Return how many small writes a second one writer can make durable, in a file that has its blocks already."""
+    path.write_bytes(bytes(syncs * size))
+    with path.open("r+b", buffering=0) as file:
+        os.fsync(file)
         start = time.perf_counter()
-        while (now := time.perf_counter() - start) < seconds:
-            due = int(now * rate) - sent if rate else 500
-            for _ in range(due):
-                at = time.perf_counter()
-
-                def delivered(error: Any, _message: Any, at: float = at) -> None:
-                    if error is not None:
-                        raise RuntimeError(str(error))
-                    latencies.append(time.perf_counter() - at)
-
-                while True:
-                    try:
-                        producer.produce("bench", message, partition=0, on_delivery=delivered)
-                        break
-                    except BufferError:
-                        producer.poll(0.01)
-            sent += due
-            producer.poll(0.001 if rate else 0)
-        producer.flush(30)
-        return len(latencies) / (time.perf_counter() - start), sorted(latencies)
-
-    _, latencies = run(22_000)
-    rate, _ = run(None)
-    return rate, latencies[int(len(latencies) * 0.99)] * 1000
+        for _ in range(syncs):
+            file.write(b"x" * size)
+            os.fdatasync(file)
+        return syncs / (time.perf_counter() - start)
 
 
-def _fetch_latency(cluster: LocalCluster, rounds: int = 300) -> float:
-    """Return the median ms from a message's ack to its arrival at a consumer that waits for it, plus the
-    fetch itself."""
-    from confluent_kafka import Consumer, Producer, TopicPartition
-
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "linger.ms": 0})
-    consumer = Consumer(
-        {"bootstrap.servers": cluster.bootstrap, "group.id": "bench", "fetch.wait.max.ms": 500}
-    )
-    _, end = consumer.get_watermark_offsets(TopicPartition("bench", 0), timeout=10)
-    consumer.assign([TopicPartition("bench", 0, end)])
-    latencies = []
-    for number in range(rounds):
-        producer.produce("bench", b"%d" % number, partition=0)
-        producer.flush(10)
-        acked = time.perf_counter()
-        while True:
-            message = consumer.poll(5)
-            if message is not None and message.error() is None and message.value() == b"%d" % number:
-                break
-        latencies.append((time.perf_counter() - acked) * 1000)
-    consumer.close()
-    return statistics.median(latencies[20:])
-
-
-def election(folder: Path, rounds: int = 5) -> list[Case]:
-    """Seconds from SIGKILL of the leader to the next acked write, for both profiles; the worst of the
-    rounds."""
+def election(folder: Path, rounds: int = 50) -> list[Case]:
+    """Seconds from SIGKILL of the leader to the next acked write, for both profiles: worst and median."""
     cases = []
     for profile in ("default", "tuned"):
         with raftlog_cluster(folder / profile, profile) as cluster:
-            worst = max(_kill_leader(cluster) for _ in range(rounds))
-        cases.append(Case(f"election-{profile}", worst, "s"))
+            outages = [_kill_leader(cluster) for _ in range(rounds)]
+        cases.append(Case(f"election-{profile}", max(outages), "s"))
+        cases.append(Case(f"election-{profile}-p50", statistics.median(outages), "s"))
     with raftlog_cluster(folder / "behind", "tuned", "[snapshot]\nenabled = false") as cluster:
         behind = cluster.followers()[0]
         behind.send_signal(signal.SIGSTOP)
@@ -356,49 +287,20 @@ def _bootstrap(cluster: LocalCluster) -> float:
     return elapsed
 
 
-def memory(folder: Path, messages: int = 10_000_000) -> list[Case]:
-    """Growth of the leader's resident memory, in MiB, from a tenth of the messages to all of them."""
-    from confluent_kafka import Producer
-
-    with raftlog_cluster(folder) as cluster:
-        leader = cluster.leader()
-        producer = Producer({"bootstrap.servers": cluster.bootstrap, "linger.ms": 20, "acks": "all"})
-        first = 0.0
-        for number in range(messages):
-            while True:
-                try:
-                    producer.produce("bench", b"x" * 256, partition=0)
-                    break
-                except BufferError:
-                    producer.poll(0.05)
-            if number == messages // 10:
-                producer.flush(60)
-                first = _resident_mib(leader)
-        producer.flush(60)
-        return [Case("memory-growth", _resident_mib(leader) - first, "MiB")]
-
-
-def _resident_mib(node: NodeProcess) -> float:
-    assert node.process is not None
-    text = Path(f"/proc/{node.process.pid}/statm").read_text()
-    return int(text.split()[1]) * os.sysconf("SC_PAGE_SIZE") / (1 << 20)
-
-
 BENCHES: dict[str, Callable[[Path], list[Case]]] = {
     "throughput": throughput,
     "kafka-client": kafka_client,
     "election": election,
     "snapshots": snapshots,
-    "memory": memory,
+    "idle-clients": idle_clients,
+    "ten-million": ten_million,
 }
-"""memory takes many minutes and runs only when it is named."""
 
 
 def cases(names: list[str] | None = None, place: Path | None = None) -> list[Case]:
-    """Run the named benches, all but memory when none is named; return their cases. place: a folder on a real
-    disk."""
+    """Run the named benches, or all, which takes about eight minutes. place: a folder with 10 GB on a real disk."""
     measured: list[Case] = []
-    for name in names or [name for name in BENCHES if name != "memory"]:
+    for name in names or BENCHES:
         with tempfile.TemporaryDirectory(prefix="bench-", dir=place or Path.cwd()) as folder:
             measured += BENCHES[name](Path(folder))
     return measured

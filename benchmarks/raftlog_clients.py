@@ -69,7 +69,7 @@ class Load(asyncio.Protocol):
 
 
 class RaftlogLoad(Load):
-    """Produce version 7, acks all, one record of 256 bytes a batch."""
+    """Produce version 8, as librdkafka sends it: acks all, one record of 256 bytes a batch."""
 
     topic = b"bench"
 
@@ -82,7 +82,7 @@ class RaftlogLoad(Load):
         data = struct.pack(">iii", 1, 0, len(batch)) + batch
         body = struct.pack(">hhi", -1, -1, 30_000) + struct.pack(">i", 1) + topic + data
         self._tail = struct.pack(">h", 5) + b"bench" + body
-        self._head = struct.pack(">ihh", 8 + len(self._tail), 0, 7)
+        self._head = struct.pack(">ihh", 8 + len(self._tail), 0, 8)
         self._error_at = 8 + 4 + len(topic) + 4 + 4
 
     def request(self, number: int) -> bytes:

@@ -1,0 +1,183 @@
+"""The cases of ``bench raftlog`` that librdkafka drives: rates, latencies, and ten million messages."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import statistics
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from benchmarks.case import Case
+from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
+
+
+@contextlib.contextmanager
+def raftlog_cluster(folder: Path, profile: str = "default", settings: str = "") -> Iterator[LocalCluster]:
+    """Run three raftlog nodes with the topic that the clients use."""
+    with LocalCluster(folder, profile=profile, settings=settings).start() as cluster:
+        make_topic(cluster, "bench")
+        yield cluster
+
+
+def make_topic(cluster: LocalCluster, name: str, partitions: int = 1) -> None:
+    """Make a topic, through a real client."""
+    cluster.leader()
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+    admin.create_topics([NewTopic(name, partitions)])[name].result(30)
+    cluster.wait_equal()
+
+
+def kafka_client(folder: Path, seconds: float = 4.0) -> list[Case]:
+    """What one real client (librdkafka) gets: messages of 256 bytes a second, produce p99, and fetch p50."""
+    with raftlog_cluster(folder) as cluster:
+        rate, p99 = _produce_with_client(cluster, seconds)
+        fetch = _fetch_latency(cluster)
+        make_topic(cluster, "batched")
+        batched = _produce_batched(cluster, "batched", 1_000_000)
+        fetched = _fetch_all(cluster, "batched", 1_000_000)
+    return [
+        Case("kafka-client", rate, "msg/s"),
+        Case("kafka-client-produce-p99", p99, "ms"),
+        Case("kafka-client-fetch-p50", fetch, "ms"),
+        Case("kafka-client-batched", batched, "msg/s"),
+        Case("kafka-client-fetch", fetched, "msg/s"),
+    ]
+
+
+def _produce_with_client(cluster: LocalCluster, seconds: float) -> tuple[float, float]:
+    """Produce at 22,000 a second, then as fast as it goes; return the latter rate and the former's p99 in
+    ms."""
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "linger.ms": 2})
+    message = b"x" * 256
+
+    def run(rate: float | None) -> tuple[float, list[float]]:
+        latencies: list[float] = []
+        sent = 0
+        start = time.perf_counter()
+        while (now := time.perf_counter() - start) < seconds:
+            due = int(now * rate) - sent if rate else 500
+            for _ in range(due):
+                at = time.perf_counter()
+
+                def delivered(error: Any, _message: Any, at: float = at) -> None:
+                    if error is not None:
+                        raise RuntimeError(str(error))
+                    latencies.append(time.perf_counter() - at)
+
+                while True:
+                    try:
+                        producer.produce("bench", message, partition=0, on_delivery=delivered)
+                        break
+                    except BufferError:
+                        producer.poll(0.01)
+            sent += due
+            producer.poll(0.001 if rate else 0)
+        producer.flush(30)
+        return len(latencies) / (time.perf_counter() - start), sorted(latencies)
+
+    _, latencies = run(22_000)
+    rate, _ = run(None)
+    return rate, latencies[int(len(latencies) * 0.99)] * 1000
+
+
+def _fetch_latency(cluster: LocalCluster, rounds: int = 300) -> float:
+    """Return the median ms from a message's ack to its arrival at a consumer that waits for it, plus the
+    fetch itself."""
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "linger.ms": 0})
+    consumer = Consumer(
+        {"bootstrap.servers": cluster.bootstrap, "group.id": "bench", "fetch.wait.max.ms": 500}
+    )
+    _, end = consumer.get_watermark_offsets(TopicPartition("bench", 0), timeout=10)
+    consumer.assign([TopicPartition("bench", 0, end)])
+    latencies = []
+    for number in range(rounds):
+        producer.produce("bench", b"%d" % number, partition=0)
+        producer.flush(10)
+        acked = time.perf_counter()
+        while True:
+            message = consumer.poll(5)
+            if message is not None and message.error() is None and message.value() == b"%d" % number:
+                break
+        latencies.append((time.perf_counter() - acked) * 1000)
+    consumer.close()
+    return statistics.median(latencies[20:])
+
+
+def _produce_batched(cluster: LocalCluster, topic: str, messages: int) -> float:
+    """Produce in large batches, hearing only of failures; return messages a second."""
+    failures: list[object] = []
+    producer = Producer(
+        {
+            "bootstrap.servers": cluster.bootstrap,
+            "acks": "all",
+            "linger.ms": 20,
+            "delivery.report.only.error": True,
+            "on_delivery": lambda error, _message: failures.append(error),
+        }
+    )
+    producer.list_topics(topic, 10)
+    message = b"x" * 256
+    start = time.perf_counter()
+    for _ in range(messages):
+        while True:
+            try:
+                producer.produce(topic, message, partition=0)
+                break
+            except BufferError:
+                producer.poll(0.005)
+    if producer.flush(60) or failures:
+        raise RuntimeError(f"not all messages were acknowledged: {failures[:1]}")
+    return messages / (time.perf_counter() - start)
+
+
+def _fetch_all(cluster: LocalCluster, topic: str, messages: int) -> float:
+    """Read a topic from its start; return messages a second."""
+    # By default librdkafka pauses for a second whenever its own queue is full.
+    consumer = Consumer(
+        {"bootstrap.servers": cluster.bootstrap, "group.id": "bench", "fetch.queue.backoff.ms": 5}
+    )
+    consumer.assign([TopicPartition(topic, 0, 0)])
+    start, left = time.perf_counter(), messages
+    while left:
+        received = consumer.consume(min(left, 10_000), 10)
+        if not received or received[-1].error():
+            raise RuntimeError(f"{left} messages did not arrive")
+        left -= len(received)
+    elapsed = time.perf_counter() - start
+    consumer.close()
+    return messages / elapsed
+
+
+def ten_million(folder: Path, messages: int = 10_000_000) -> list[Case]:
+    """The leader's memory after all messages beside that after a tenth; from SIGKILL until a follower has all again."""
+    with raftlog_cluster(folder) as cluster:
+        _produce_batched(cluster, "bench", messages // 10)
+        leader = cluster.leader()
+        early_mib = resident_mib(leader)
+        _produce_batched(cluster, "bench", messages - messages // 10)
+        late_mib = resident_mib(leader)
+        cluster.wait_equal(60)
+        follower = cluster.followers()[0]
+        follower.ask("POST", "/snapshot", timeout_s=120)
+        follower.kill()
+        start = time.perf_counter()
+        follower.start()
+        wait_for("its recovery", lambda: follower.status()["partitions"][0]["end_offset"] >= messages, 60)
+        restart_s = time.perf_counter() - start
+    return [
+        Case("memory-10m", late_mib, "MiB", early_mib, "after a tenth of them"),
+        Case("restart-10m", restart_s, "s"),
+    ]
+
+
+def resident_mib(node: NodeProcess) -> float:
+    """Return a node's resident memory."""
+    assert node.process is not None
+    text = Path(f"/proc/{node.process.pid}/statm").read_text()
+    return int(text.split()[1]) * os.sysconf("SC_PAGE_SIZE") / (1 << 20)
