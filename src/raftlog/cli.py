@@ -153,6 +153,8 @@ def _serve(options: argparse.Namespace) -> int:
         limit = int(os.environ[FILE_BYTES_MAX])
         resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit))
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+    # kio imports Hypothesis wherever that is installed, which would take a fifth of a node's start.
+    sys.modules.setdefault("hypothesis", None)  # type: ignore[arg-type]
     try:
         import uvloop
     except ImportError:

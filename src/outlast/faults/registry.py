@@ -12,8 +12,9 @@ from outlast.errors import ConfigError, HarnessError
 from outlast.faults.base import Fault
 
 
-def _modules() -> list[str]:
-    return [module.name for module in iter_modules(package.__path__)]
+@cache
+def _modules() -> tuple[str, ...]:
+    return tuple(module.name for module in iter_modules(package.__path__))
 
 
 def _faults_of(module: str) -> tuple[Fault, ...]:
