@@ -63,6 +63,7 @@ proof: dev ## what takes longer: drills of known verdict, 100,000 histories a mo
 	@$(BIN)/pytest -q -m slow tests/contract tests/drills tests/e2e tests/sim
 	@$(BIN)/pytest -q tests/proof
 	@OUTLAST_ORACLE_HISTORIES=100000 $(BIN)/pytest -q -n 2 --timeout 0 tests/oracle
+	@OUTLAST_EXAMPLES=3000 $(BIN)/pytest -q -n 2 --timeout 0 tests/unit/config/test_loader_properties.py
 	@OUTLAST_KILLS=200 $(BIN)/pytest -q tests/e2e/test_nothing_left.py
 
 flakes: dev ## repeat a test and give its rate of failure: make flakes TEST=tests/…::test_name N=50

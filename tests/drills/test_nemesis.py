@@ -54,6 +54,7 @@ async def test_a_heal_that_fails_is_loud_passes_nothing_and_can_be_made_up_for(
     assert not (await real.effective(cluster, healed[0])).bit
 
 
+@pytest.mark.slow
 async def test_a_step_waits_for_its_target_during_a_failover(run: Any, cluster: Cluster) -> None:
     text = "\n".join(
         (

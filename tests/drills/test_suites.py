@@ -118,6 +118,7 @@ def test_drills_pass_and_their_controls_are_found(name: str) -> None:
     assert any(one.get("outcome") == "expected fail: found" for one in done.json["drills"])
 
 
+@pytest.mark.slow
 def test_one_check_of_patroni_runs_alone_on_a_cluster_of_its_own() -> None:
     done = outlast("suite", "patroni", "--only", "ignored-slots", "--json")
     assert [(member["drill"], member["verdict"]) for member in done.json["drills"]] == [

@@ -19,6 +19,7 @@ from outlast.faults.base import Fault, Injection
 from outlast.faults.registry import fault
 from outlast.history.reading import live_counts
 from outlast.history.store import load_run
+from outlast.pace import scaled
 from outlast.run.conclude import RunResult, judge_again
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.postgres.views import Connection
@@ -45,7 +46,7 @@ async def test_a_killed_server_loses_nothing_and_every_figure_is_measured(run: A
     assert 0.05 < document["outage_s"] < 20
     assert document["faults"][0]["effective"] is True
     assert document["faults"][0]["healed_s"] is not None
-    assert document["faults"][0]["at_s"] - document["faults"][0]["planned_s"] < 0.5
+    assert document["faults"][0]["at_s"] - document["faults"][0]["planned_s"] < scaled(0.5)
 
 
 async def test_a_load_that_cannot_start_is_no_failure_of_the_cluster(

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 import pytest
-from program import USERS, Done, outlast
+from program import USERS, Done, outlast, outlast_in_process
 from skips import needs
 
 pytestmark = needs("pgbackrest")
@@ -108,10 +108,12 @@ def test_restores_are_asked_removed_refused_and_broken_archives_seen(user: str) 
 
 
 def test_a_lab_without_an_archive_and_a_server_that_pgbackrest_cannot_read_are_refused() -> None:
-    refused(outlast("up", "patroni", *BACKUP, "--set", "version=18"), 64, "cannot read PostgreSQL 18")
-    refused(outlast("up", "etcd", *BACKUP), 64, "needs PostgreSQL")
-    refused(outlast("drill", "point-in-time", "--set", "backup=off"), 64, "backup=on")
-    assert outlast("ls", "labs", "--json").json == {"labs": []}
+    refused(
+        outlast_in_process("up", "patroni", *BACKUP, "--set", "version=18"), 64, "cannot read PostgreSQL 18"
+    )
+    refused(outlast_in_process("up", "etcd", *BACKUP), 64, "needs PostgreSQL")
+    refused(outlast_in_process("drill", "point-in-time", "--set", "backup=off"), 64, "backup=on")
+    assert outlast_in_process("ls", "labs", "--json").json == {"labs": []}
 
 
 @pytest.mark.slow

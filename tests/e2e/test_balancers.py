@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from program import Done, outlast
+from program import Done, outlast, outlast_in_process
 from skips import needs
 
 from outlast.pace import scaled
@@ -186,7 +186,7 @@ def test_what_cannot_be_is_refused_and_nothing_is_made(
     assert done.code == 64, done.err
     assert words in done.err
     assert "Traceback" not in done.err
-    assert outlast("ls", "labs", "--json").json == {"labs": []}
+    assert outlast_in_process("ls", "labs", "--json").json == {"labs": []}
 
 
 def test_a_call_without_a_configuration_says_what_it_needs() -> None:

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from program import outlast
+from program import outlast, outlast_in_process
 
 from outlast.history.store import load_run
 from outlast.systems.etcd.member import etcd_program
@@ -20,6 +20,7 @@ def script(path: Path, body: str) -> None:
     path.chmod(0o755)
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 def test_a_lab_runs_the_builds_that_are_named(tmp_path: Path) -> None:
     for name, argv in (("etcd", [etcd_program()]), ("patroni", [sys.executable, "-m", "patroni"])):
@@ -60,6 +61,6 @@ def test_a_version_need_not_be_a_release(version: str, tmp_path: Path) -> None:
     ],
 )
 def test_a_build_that_will_not_do_is_refused(words: str, reason: str) -> None:
-    done = outlast("up", *words.split())
+    done = outlast_in_process("up", *words.split())
     assert done.code == 64
     assert reason in done.err

@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from program import command, outlast
+from program import command, outlast, outlast_in_process
 from waiting import until
 
 from outlast.hosts.state import labs_folder, runs_folder
@@ -21,6 +21,7 @@ duration: 4s
 """
 
 
+@pytest.mark.slow
 def test_a_killed_campaign_leaves_nothing_and_goes_on(tmp_path: Path) -> None:
     drill = tmp_path / "quick.yaml"
     drill.write_text(QUICK)
@@ -58,7 +59,7 @@ def test_a_killed_campaign_leaves_nothing_and_goes_on(tmp_path: Path) -> None:
     ],
 )
 def test_bad_usage_is_refused_before_a_lab_is_made(words: list[str], message: str) -> None:
-    done = outlast("campaign", *words)
+    done = outlast_in_process("campaign", *words)
     assert (done.code, done.out) == (64, ""), done.err
     assert message in done.err
     assert "Traceback" not in done.err
@@ -104,6 +105,6 @@ def test_what_did_not_fail_is_not_shrunk(tmp_path: Path) -> None:
     run = RunDocument("x", "patroni", "fast", 7, "outlast drill x", "now", "pass")
     save_run(tmp_path / "x", History(sketch("")), run)
     for source, message in (("nonsense", "not a stored run"), (str(tmp_path / "x"), "did not fail")):
-        done = outlast("shrink", source)
+        done = outlast_in_process("shrink", source)
         assert (done.code, done.out) == (64, ""), done.err
         assert message in done.err and "Traceback" not in done.err

@@ -8,10 +8,15 @@ from xml.etree import ElementTree
 import pytest
 from program import USERS, outlast
 
-any_user = pytest.mark.parametrize("user", USERS)
+
+def any_user(usual: str) -> pytest.MarkDecorator:
+    """Parametrise a test over users: ``make test`` runs it as the usual one, ``make proof`` as the other."""
+    return pytest.mark.parametrize(
+        "user", [pytest.param(user, marks=[] if user == usual else pytest.mark.slow) for user in USERS]
+    )
 
 
-@any_user
+@any_user(USERS[-1])
 def test_a_cluster_comes_up_answers_and_goes_without_a_trace(user: str) -> None:
     up = outlast("up", "patroni", "--profile", "fast", "--json", user=user)
     assert up.code == 0, up.err
@@ -56,9 +61,7 @@ def test_a_cluster_comes_up_answers_and_goes_without_a_trace(user: str) -> None:
     assert outlast("down", "--all", "--json", user=user).json == {"labs": [], "residue": []}
 
 
-@pytest.mark.parametrize(
-    "user", [USERS[0], *(pytest.param(one, marks=pytest.mark.slow) for one in USERS[1:])]
-)
+@any_user(USERS[0])
 def test_a_drill_prints_its_verdict_and_can_be_reported_and_judged_again(user: str, tmp_path: Path) -> None:
     drill = tmp_path / "quick.yaml"
     drill.write_text(

@@ -59,6 +59,7 @@ def test_a_cluster_of_containers_works_is_broken_and_leaves_nothing() -> None:
     assert at_the_daemon() == before
 
 
+@pytest.mark.slow
 def test_a_balancer_cluster_is_published_by_docker_where_its_file_says() -> None:
     need_daemon()
     before = at_the_daemon()

@@ -118,6 +118,7 @@ SIX_NODES = (
 )
 
 
+@pytest.mark.slow
 def test_the_six_nodes_steps() -> None:
     with brought_up("six-node"):
         play(SIX_NODES)
@@ -342,6 +343,7 @@ MANAGER = (
 )
 
 
+@pytest.mark.slow
 @needs(*TOOLS)
 def test_the_cluster_managers_commands() -> None:
     try:

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from program import command, outlast
+from program import command, outlast, outlast_in_process
 from waiting import until
 
 from outlast.hosts.netns.lab import NetnsLab
@@ -90,7 +90,7 @@ def test_bad_usage_is_refused_before_anything_is_touched(lab: str) -> None:
         (("inject", "process_kill", "--on", "primary", "--set", "process"), "PARAM=VALUE"),
         (("load", "no_such_load"), "no_such_load"),
     ):
-        done = outlast(*words)
+        done = outlast_in_process(*words)
         assert done.code == 64, (done.out, done.err)
         assert message in done.err
         assert not list((labs_folder() / lab).glob("injections/*.json"))

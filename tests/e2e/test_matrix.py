@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from program import outlast
+from program import outlast, outlast_in_process
 
 QUICK = """
 name: quick
@@ -50,7 +50,7 @@ def test_a_matrix_sets_systems_side_by_side_and_says_why_one_is_left_out(tmp_pat
     ],
 )
 def test_bad_usage_is_refused_before_a_lab_is_made(words: list[str], message: str) -> None:
-    done = outlast("matrix", *words)
+    done = outlast_in_process("matrix", *words)
     assert (done.code, done.out) == (64, ""), done.err
     assert message in done.err
     assert "Traceback" not in done.err

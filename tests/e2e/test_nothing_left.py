@@ -2,7 +2,7 @@
 
 Each case starts the program, kills the tool or the lab's init with SIGKILL at a moment chosen from a seed, runs
 ``outlast down --all``, and searches the machine: processes and mounts that have to do with the state folder, and the
-folder itself. OUTLAST_KILLS sets how many cases (8 in CI; 200 in ``make proof``).
+folder itself. OUTLAST_KILLS sets how many cases (4 in CI; 200 in ``make proof``).
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from waiting import until
 from outlast.hosts.state import labs_folder, state_folder
 from outlast.pace import scaled
 
-KILLS = int(os.environ.get("OUTLAST_KILLS", "8"))
+KILLS = int(os.environ.get("OUTLAST_KILLS", "4"))
 LONGEST_S = {"up": 4.0, "drill": 11.0, "down": 0.9}
 DRILL = (
     "workload: {append: {clients: 2, rate: 100/s}}\n"

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Iterator
 
 import pytest
-from program import outlast
+from program import outlast, outlast_in_process
 from waiting import until
 
 from raftlog.testing.local_cluster import LocalCluster
@@ -68,12 +68,12 @@ def test_registers_behind_an_address_are_judged_as_linearizable(cluster: LocalCl
     ],
 )
 def test_what_cannot_be_loaded_is_said_in_a_line(words: tuple[str, ...], code: int, said: str) -> None:
-    done = outlast("load", *words)
+    done = outlast_in_process("load", *words)
     assert (done.code, "Traceback" in done.err) == (code, False), done.err
     assert said in done.err
 
 
 def test_a_server_of_another_protocol_is_no_kafka(cluster: LocalCluster) -> None:
-    done = outlast("load", "log", "--bootstrap", next(iter(cluster.nodes.values())).admin)
+    done = outlast_in_process("load", "log", "--bootstrap", next(iter(cluster.nodes.values())).admin)
     assert done.code == 1
     assert "cannot be reached" in done.err

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from program import outlast
+from program import outlast, outlast_in_process
 from skips import needs
 
 from outlast.hosts.state import labs_folder, runs_folder
@@ -35,4 +35,4 @@ def test_steps_pass_until_one_that_is_wrong(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("words", [["--keep"], ["--set", "sync=off"], ["switchover"], ["--tap", "--json"]])
 def test_options_that_would_be_ignored_are_refused(words: list[str]) -> None:
-    assert outlast("drill", str(EXAMPLE), *words).code == 64
+    assert outlast_in_process("drill", str(EXAMPLE), *words).code == 64

@@ -1,6 +1,6 @@
 """The checkers say of small random histories what brute force from the definitions says.
 
-OUTLAST_ORACLE_HISTORIES: how many of each model, 2,000 without it; ``make proof`` takes 100,000.
+OUTLAST_ORACLE_HISTORIES: how many of each model, 500 without it; ``make proof`` takes 100,000.
 OUTLAST_ORACLE_SEED: the first history's seed.
 """
 
@@ -28,7 +28,7 @@ from outlast.history.history import History
 from outlast.history.op import Ops, Outcome
 from outlast.history.txn import transactions
 
-HISTORIES = int(os.environ.get("OUTLAST_ORACLE_HISTORIES", "2000"))
+HISTORIES = int(os.environ.get("OUTLAST_ORACLE_HISTORIES", "500"))
 SEED = int(os.environ.get("OUTLAST_ORACLE_SEED", "0"))
 
 
@@ -60,7 +60,7 @@ def test_methods_for_hard_histories_agree_with_brute_force(
     monkeypatch.setattr(check, "_SLICE_STEPS", 2)  # so that the rival answers first
     monkeypatch.setattr(check, "_HARD_STEPS", 0)
     decided = set()
-    for seed in range(SEED, SEED + HISTORIES // 10):
+    for seed in range(SEED, SEED + max(200, HISTORIES // 10)):
         ops, calls = object_history(model, random.Random(seed), longer=True)
         if any(call.ok and (call.f == "read" or model != "set") for call in calls):
             got, summary = verdict(ops, model)

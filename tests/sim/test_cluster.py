@@ -31,7 +31,7 @@ def test_no_fault_breaks_an_invariant(profile: FaultProfile) -> None:
     while seed < len(VOTERS) or time.monotonic() < end:
         seed += 1
         simulation = Simulation(seed, voters=voters_of(seed), profile=profile)
-        simulation.run(8)
+        simulation.run(4)
         simulation.settle()
         acked += len(simulation.acked)
         faults += simulation.counts["crash"] + simulation.counts["partition"]

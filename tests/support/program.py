@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import subprocess
 import sys
+from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from outlast.cli.main import run
 from outlast.pace import scaled
 
 ORDINARY = ["unshare", "--user", "--map-user=1000", "--map-group=1000", "--"]
@@ -41,6 +44,13 @@ def outlast(*words: str, user: str | None = None, timeout_s: float = 120) -> Don
         command(*words, user=user), capture_output=True, text=True, timeout=scaled(timeout_s), check=False
     )
     return Done(done.returncode, done.stdout, done.stderr)
+
+
+def outlast_in_process(*words: str) -> Done:
+    """For commands that start nothing, such as refusals: it saves the second that a new Python spends on imports."""
+    with redirect_stdout(io.StringIO()) as out, redirect_stderr(io.StringIO()) as err:
+        code = run(list(words))
+    return Done(code, out.getvalue(), err.getvalue())
 
 
 def clean_clone(folder: Path) -> Path:

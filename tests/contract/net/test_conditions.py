@@ -41,6 +41,16 @@ FAULTS = [
     pytest.param(NetSlowClose(), {"delay_ms": 200}, id="slow-close"),
 ]
 every_fault = pytest.mark.parametrize(("fault", "params"), FAULTS)
+one_of_each_mechanism = pytest.mark.parametrize(
+    ("fault", "params"),
+    [
+        pytest.param(
+            *case.values, id=case.id, marks=[] if case.id in ("delay", "loss", "rate") else pytest.mark.slow
+        )
+        for case in FAULTS
+    ],
+)
+"""A queue, a rule and a token bucket; the others are left to ``make proof``."""
 
 
 async def looks_clear(cluster, source: str, destination: str) -> bool:
@@ -87,7 +97,7 @@ async def test_it_bites_on_the_targets_links_alone_and_is_gone_after_healing(
             assert await is_clear(cluster, *link)
 
 
-@every_fault
+@one_of_each_mechanism
 async def test_rules_that_the_kernel_never_got_are_told(make_cluster, monkeypatch, fault, params) -> None:
     async with make_cluster() as cluster:
         kept: list[Rule] = []
@@ -105,7 +115,7 @@ async def test_rules_that_the_kernel_never_got_are_told(make_cluster, monkeypatc
         assert effect.bit is False, effect.words
 
 
-@every_fault
+@one_of_each_mechanism
 async def test_a_host_that_comes_back_is_under_it_again(make_cluster, fault, params) -> None:
     async with make_cluster() as cluster:
         injection = await cluster.inject(fault, ONE, peers=TWO, **params)

@@ -102,6 +102,7 @@ def test_a_fault_is_on_screen_within_half_a_second_and_its_links_are_cut(
     page.wait_for_selector("#links:empty", state="attached", timeout=scaled(10_000))
 
 
+@pytest.mark.slow
 def test_a_drill_is_started_watched_and_stopped(open_page: OpenPage, served: Served) -> None:
     page = opened(open_page, served)
     page.get_by_role("button", name="Start a drill…").first.click()

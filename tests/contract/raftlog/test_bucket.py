@@ -74,7 +74,9 @@ def produce(cluster: LocalCluster, count: int) -> int:
     return acked.count(None)
 
 
-@pytest.mark.parametrize("codec", ["zstd", "gzip", "none"])
+@pytest.mark.parametrize(
+    "codec", ["zstd", *(pytest.param(codec, marks=pytest.mark.slow) for codec in ("gzip", "none"))]
+)
 def test_cold_node_is_restored_from_the_bucket(tmp_path: Path, endpoint: str, codec: str) -> None:
     bucket = f"bucket-{codec}"
     client = boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1")

@@ -197,19 +197,19 @@ GARBAGE = {
 }
 
 
-@pytest.mark.parametrize("name", GARBAGE)
-def test_garbage_costs_its_connection_and_nothing_else(cluster: LocalCluster, name: str) -> None:
+def test_garbage_costs_its_connection_and_nothing_else(cluster: LocalCluster) -> None:
     leader = cluster.leader()
-    for address in (leader.kafka, leader.peer, leader.admin):
-        host, _, port = address.rpartition(":")
-        with socket.create_connection((host, int(port)), timeout=scaled(5)) as connection:
-            connection.sendall(GARBAGE[name])
-            connection.settimeout(0.3)
-            with contextlib.suppress(TimeoutError, ConnectionError):
-                connection.recv(1 << 16)
-    assert leader.ask("PUT", "/kv/after", b"1")[0] == 200
-    assert cluster.leader() is leader
-    assert all(node.running for node in cluster.nodes.values())
+    for name, garbage in GARBAGE.items():
+        for address in (leader.kafka, leader.peer, leader.admin):
+            host, _, port = address.rpartition(":")
+            with socket.create_connection((host, int(port)), timeout=scaled(5)) as connection:
+                connection.sendall(garbage)
+                connection.settimeout(0.3)
+                with contextlib.suppress(TimeoutError, ConnectionError):
+                    connection.recv(1 << 16)
+        assert leader.ask("PUT", "/kv/after", b"1")[0] == 200, name
+        assert cluster.leader() is leader, name
+        assert all(node.running for node in cluster.nodes.values()), name
 
 
 def test_unknown_api_versions_are_answered_in_the_oldest_layout(cluster: LocalCluster) -> None:

@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from program import outlast
+from program import outlast_in_process
 from ruamel.yaml import YAML
 
 from outlast.clusters.compose.project import SECRET_FILE, SYSTEMS, compose_project, kept_passwords
@@ -62,11 +62,11 @@ def test_a_project_that_gets_monitoring_later_keeps_its_passwords_and_gets_what_
 
 
 def test_a_project_that_is_written_again_keeps_its_passwords(tmp_path: Path) -> None:
-    outlast("export", "compose", "patroni", "-o", str(tmp_path))
+    outlast_in_process("export", "compose", "patroni", "-o", str(tmp_path))
     secrets = tmp_path / SECRET_FILE
     assert stat.S_IMODE(secrets.stat().st_mode) == 0o600
     before = secrets.read_text()
-    outlast("export", "compose", "patroni", "-o", str(tmp_path), "--set", "sync=off")
+    outlast_in_process("export", "compose", "patroni", "-o", str(tmp_path), "--set", "sync=off")
     assert secrets.read_text() == before
     assert "synchronous_mode: false" in (tmp_path / "config/pg-node-1.patroni.yml").read_text()
 

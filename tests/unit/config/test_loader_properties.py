@@ -1,6 +1,6 @@
 """Whatever a file holds, the loaders return a spec or raise ConfigError.
 
-OUTLAST_EXAMPLES sets the number of examples of each property (default 300).
+OUTLAST_EXAMPLES sets the number of examples of each property (60; ``make proof`` takes 3,000).
 """
 
 import copy
@@ -21,7 +21,7 @@ from outlast.config.overrides import parse_override
 from outlast.errors import ConfigError
 
 examples = settings(
-    max_examples=int(os.environ.get("OUTLAST_EXAMPLES", "300")),
+    max_examples=int(os.environ.get("OUTLAST_EXAMPLES", "60")),
     deadline=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
