@@ -2,6 +2,8 @@
 
 Each client is a small program in ``clients/``, since a group's members are processes that come, go and are killed. All
 clients go through the same scenario at the same time, and the leader dies once for all of them.
+
+Kafka's Java client takes part if KAFKA_CLASSPATH names the jars kafka-clients and slf4j-api.
 """
 
 from __future__ import annotations
@@ -39,7 +41,8 @@ OPERATIONS = (
 )
 PATIENCE_S = 90.0
 """kafkajs can retry a dead coordinator for 45 s before it looks for another."""
-NAMES = ("confluent-kafka", "kcat", "kafka-python", "aiokafka", "kafkajs")
+CLASSPATH = os.environ.get("KAFKA_CLASSPATH", "")
+NAMES = ("confluent-kafka", "kcat", "kafka-python", "aiokafka", "kafkajs", *(["Java"] if CLASSPATH else []))
 
 
 class Client:
@@ -195,11 +198,14 @@ def clients(cluster: LocalCluster, kafkajs: str) -> Iterator[dict[str, Client]]:
     for topic in admin.create_topics(topics).values():
         topic.result(scaled(20))
 
-    def program(file: str) -> Callable[[str, str], list[str]]:
-        runner = "node" if file.endswith(".js") else sys.executable
-        head = [runner, str(HERE / file)]
+    if CLASSPATH:
+        subprocess.run(
+            ["javac", "-cp", CLASSPATH, "-d", folder, HERE / "OfJava.java"], check=True, timeout=scaled(60)
+        )
+
+    def program(*head: str | Path) -> Callable[[str, str], list[str]]:
         return lambda what, topic: [
-            *head, what, cluster.bootstrap, topic, *([] if what == "produce" else [f"group-{topic}"]),
+            *map(str, head), what, cluster.bootstrap, topic, *([] if what == "produce" else [f"group-{topic}"]),
         ]  # fmt: skip
 
     def kcat(what: str, topic: str) -> list[str]:
@@ -213,11 +219,12 @@ def clients(cluster: LocalCluster, kafkajs: str) -> Iterator[dict[str, Client]]:
         return ["kcat", "-b", cluster.bootstrap, *how[what]]
 
     commands = {
-        "confluent-kafka": program("of_confluent_kafka.py"),
+        "confluent-kafka": program(sys.executable, HERE / "of_confluent_kafka.py"),
         "kcat": kcat,
-        "kafka-python": program("of_kafka_python.py"),
-        "aiokafka": program("of_aiokafka.py"),
-        "kafkajs": program("of_kafkajs.js"),
+        "kafka-python": program(sys.executable, HERE / "of_kafka_python.py"),
+        "aiokafka": program(sys.executable, HERE / "of_aiokafka.py"),
+        "kafkajs": program("node", HERE / "of_kafkajs.js"),
+        "Java": program("java", "-XX:TieredStopAtLevel=1", "-cp", f"{CLASSPATH}:{folder}", "OfJava"),
     }
     there = [
         name for name in NAMES if (name != "kafkajs" or kafkajs) and (name != "kcat" or shutil.which("kcat"))
