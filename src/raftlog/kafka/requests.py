@@ -206,6 +206,8 @@ async def create_topics(broker: KafkaBroker, request: Any, types: ModuleType) ->
             reason = "INVALID_TOPIC_EXCEPTION" if not valid_topic(name) else ""
             if not broker.machine.has_room_for(wanted):
                 reason = "INVALID_PARTITIONS"
+            if name in broker.machine.topics:
+                reason = "TOPIC_ALREADY_EXISTS"
             if not reason and not getattr(request, "validate_only", False):
                 outcome = await broker.propose(commands.create_topic(name, wanted, settings), 10.0)
                 reason = outcome.error
@@ -225,7 +227,8 @@ async def create_partitions(broker: KafkaBroker, request: Any, types: ModuleType
     results = []
     for topic in request.topics:
         reason = "" if broker.leads else "NOT_CONTROLLER"
-        if not broker.machine.has_room_for(topic.count):
+        known = broker.machine.topics.get(topic.name.encode())
+        if not broker.machine.has_room_for(topic.count - (len(known.partitions) if known else 0)):
             reason = "INVALID_PARTITIONS"
         reason = topic_denied("alter", topic.name) or reason
         if not reason and not request.validate_only:

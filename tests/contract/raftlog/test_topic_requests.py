@@ -1,0 +1,40 @@
+"""Requests for topics and partitions that cannot be met are answered at once, and nothing is proposed."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from kafka_requests import ask, connect, errors
+
+from raftlog.store.state_machine import ALL_PARTITIONS_MAX, PARTITIONS_MAX
+from raftlog.testing.local_cluster import LocalCluster, wait_for
+
+
+def test_without_a_leader_a_client_is_told_to_ask_again(tmp_path: Path) -> None:
+    with LocalCluster(tmp_path).start(1) as cluster:
+        wait_for("the node", cluster.nodes[1].status)
+        with connect(cluster.nodes[1].kafka) as connection:
+            assert errors(ask(connection, "create_topics", name="t", configs=())) == {"NOT_CONTROLLER"}
+            assert errors(ask(connection, "find_coordinator", key="g")) == {"COORDINATOR_NOT_AVAILABLE"}
+
+
+@pytest.mark.slow
+def test_partitions_beyond_the_limit_are_refused_at_the_door(tmp_path: Path) -> None:
+    with LocalCluster(tmp_path, 1).start() as cluster, connect(cluster.leader().kafka) as connection:
+
+        def create(name: str, partitions: int, *, validate_only: bool = False) -> set[str]:
+            asked = {"name": name, "num_partitions": partitions, "validate_only": validate_only}
+            return errors(ask(connection, "create_topics", **asked, configs=()))
+
+        full, rest = divmod(ALL_PARTITIONS_MAX, PARTITIONS_MAX)
+        assert not any(create(f"t{number}", PARTITIONS_MAX) for number in range(full))
+        assert create("t0", 1, validate_only=True) == {"TOPIC_ALREADY_EXISTS"}
+        assert not create("last", rest - 1)
+        assert not errors(ask(connection, "create_partitions", name="last", count=rest))
+        before = cluster.leader().status()["last_index"]
+        assert create("more", 1) == {"INVALID_PARTITIONS"}
+        assert errors(ask(connection, "create_partitions", name="last", count=rest + 1)) == {
+            "INVALID_PARTITIONS"
+        }
+        assert cluster.leader().status()["last_index"] == before
