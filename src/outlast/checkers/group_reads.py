@@ -6,14 +6,15 @@ An acknowledged ``take`` says which messages a member read and committed. Source
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.anomalies import finding_of
+from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.values import nothing_to_judge, value_of
 from outlast.checkers.writes import EVIDENCE_MAX
 from outlast.history.history import History
@@ -57,26 +58,11 @@ class GroupReads:
         unsure = [take for take in taken if take is not None and ops.outcome[take.op] == int(Outcome.INFO)]
         if not sure:
             return Finding(self.name, Verdict.INVALID, "the group read nothing")
-        counts: Counter[str] = Counter()
-        evidence: list[Evidence] = []
-        for kind, message, involved in _violations(ops, sure, unsure):
-            counts[kind] += 1
-            if counts[kind] <= EVIDENCE_MAX // 2:
-                evidence.append(Evidence(f"{kind}: {message}", involved))
         messages = sum(len(take.values) for take in sure)
         members = len({take.process for take in sure})
         generations = len({take.generation for take in sure})
         sound = f"{messages} messages, each to one of {members} members, over {generations} generations"
-        listed = ", ".join(f"{count} {kind}" for kind, count in counts.items())
-        return Finding(
-            self.name,
-            Verdict.FAIL if counts else Verdict.PASS,
-            f"{listed}: {evidence[0].message}" if evidence else sound,
-            value=counts.total(),
-            limit=0,
-            anomalies=dict(counts),
-            evidence=tuple(evidence),
-        )
+        return finding_of(self.name, _violations(ops, sure, unsure), sound, EVIDENCE_MAX // 2)
 
 
 def _take(ops: Ops, index: int) -> _Take | None:

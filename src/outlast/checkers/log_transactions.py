@@ -16,7 +16,8 @@ from typing import ClassVar, Final, NamedTuple
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.anomalies import finding_of
+from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.log_order import partitions_in, sent_too_late
 from outlast.checkers.values import value_of
 from outlast.checkers.writes import no_final_read, nothing_acknowledged
@@ -83,33 +84,20 @@ class LogTransactions:
             for values, offsets in (read[str(number)] for number in range(len(read)))
         )
         senders = {one.number: one for one in each}
-        counts: Counter[str] = Counter()
-        evidence: list[Evidence] = []
-        for kind, message, involved in chain(
+        anomalies = chain(
             _sends(senders, logs),
             _order(ops, senders, logs),
             _polls(senders, logs),
             _copies(senders, logs, copies),
-        ):
-            counts[kind] += 1
-            if counts[kind] <= _SHOWN_EACH:
-                evidence.append(Evidence(f"{kind}: {message}", involved))
-        if not counts and not copies:
-            return Finding(self.name, Verdict.INVALID, "no transaction that consumed anything was committed")
+        )
         sound = (
             f"{outcomes[Outcome.OK]} transactions committed whole, {outcomes[Outcome.FAIL]} left no trace, "
             f"{outcomes[Outcome.INFO]} in doubt did one or the other; {len(copies)} messages transformed exactly once"
         )
-        listed = ", ".join(f"{count} {kind}" for kind, count in counts.items())
-        return Finding(
-            self.name,
-            Verdict.FAIL if counts else Verdict.PASS,
-            f"{listed}: {evidence[0].message}" if evidence else sound,
-            value=counts.total(),
-            limit=0,
-            anomalies=dict(counts),
-            evidence=tuple(evidence),
-        )
+        finding = finding_of(self.name, anomalies, sound, _SHOWN_EACH)
+        if finding.verdict is Verdict.PASS and not copies:
+            return Finding(self.name, Verdict.INVALID, "no transaction that consumed anything was committed")
+        return finding
 
 
 def _transaction(ops: Ops, index: int) -> _LogTransaction:

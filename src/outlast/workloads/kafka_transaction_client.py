@@ -139,7 +139,7 @@ class KafkaTransactor:
                     error, value = read(await broker.ask(kind, body))
             except PermissionError:
                 raise
-            except OSError as trouble:
+            except (OSError, ValueError) as trouble:
                 self._trouble = str(trouble)
                 self.close()
             else:
