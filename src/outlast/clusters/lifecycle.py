@@ -35,6 +35,7 @@ from outlast.systems.base import Cluster, Progress
 from outlast.systems.builds import build_folders
 from outlast.systems.postgres.backup import FOLDER as ARCHIVE
 from outlast.systems.postgres.backup import prepare_archive, with_archive
+from outlast.systems.postgres.wal_disk import volume_name
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +97,7 @@ def _lab_plan(spec: ClusterSpec, ports: Mapping[str, Mapping[int, int]]) -> LabP
         disks_for=nodes if spec.disks else (),
         clocks_for=nodes if spec.clocks else (),
         shared=(ARCHIVE,) if spec.backup else (),
+        volumes=[volume_name(node) for node in nodes if spec.wal_disks],
         ports=ports,
         image=spec.image,
         visible=build_folders(spec),

@@ -100,6 +100,8 @@ async def add_node(
             raise UnavailableError(
                 f"this lab's nodes have {setting} of their own ({setting}=on), which are only made with the lab"
             )
+    if cluster.spec.hostnames != "off":
+        raise UnavailableError("the other nodes would not find a new one by name", hint="--set hostnames=off")
     with one_operator(cluster):
         before = cluster.spec
         wanted = name or next_name(before)

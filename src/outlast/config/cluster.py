@@ -60,6 +60,7 @@ ServiceKind = Literal[
     "haproxy",
     "pgbouncer",
     "pgpool",
+    "dns",
 ]
 MONITORING_KINDS: tuple[ServiceKind, ...] = ("exporter", "prometheus", "alertmanager", "grafana")
 """Services that watch the cluster and are no part of it."""
@@ -237,6 +238,13 @@ class ClusterSpec:
         default=False,
         description="each node on a disk of its own, which can lose power or fill up; needs root",
     )
+    wal_disks: Switch = Field(
+        default=False, description="with disks=on, a second disk for each node's pg_wal"
+    )
+    hostnames: Annotated[Literal["off", "files", "dns"], OffAndOn] = Field(
+        default="off",
+        description="Patroni's members advertise names, found by DNS (dns) or first in /etc/hosts (files)",
+    )
     clocks: Switch = Field(
         default=False,
         description="each node's programs follow a wall clock of its own, which can jump and drift",
@@ -325,6 +333,10 @@ class ClusterSpec:
             raise problem(
                 "containers cannot run builds of this machine", "bin", hint="put them in an --image"
             )
+        if self.wal_disks and (not self.disks or self.system in WITHOUT_SERVERS or self.runtime != "netns"):
+            raise problem("needs disks=on, PostgreSQL servers and the runtime netns", "wal_disks")
+        if self.hostnames != "off" and (self.system, self.runtime) != ("patroni", "netns"):
+            raise problem("needs Patroni and the runtime netns", "hostnames")
         if self.system == ATTACHED:
             return  # where its nodes are is not for us to say
         check_addresses(self.subnet, located)

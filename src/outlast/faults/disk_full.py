@@ -9,13 +9,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from outlast.errors import HostError
+from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, number, pids_of
 from outlast.faults.disk_fault import DiskFault, disk_of
 from outlast.faults.host_state import bring_back
 from outlast.faults.sql_fault import SqlFault, one_row, rows
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster
+from outlast.systems.postgres.wal_disk import volume_name
 
 BALLAST: Final = ".ballast"
 SEGMENTS_MAX: Final = 64
@@ -28,31 +29,36 @@ _NEXT_SEGMENT: Final = "SELECT pg_logical_emit_message(false, 'outlast', 'x'), p
 
 
 class DiskFull(DiskFault):
-    """One file takes all the room. Data and pg_wal share the disk, so both are full."""
+    """One file takes all the room. Data and pg_wal share a disk, unless the cluster has ``wal_disks``."""
 
     name = "disk_full"
-    about = "the disk that holds data and WAL has no room left"
-    params: tuple[Param, ...] = (Param("left_bytes", 0, "bytes", "room that stays"),)
+    about = "the disk that holds a node's data, or its WAL, has no room left"
+    params: tuple[Param, ...] = (
+        Param("left_bytes", 0, "bytes", "room that stays"),
+        Param("disk", "data", "", "data, or wal: the one that holds pg_wal"),
+    )
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """A room that is a number."""
+        """Check the parameters."""
         number(params, "left_bytes")
+        if params["disk"] not in ("data", "wal"):
+            raise ConfigError(f"disk must be data or wal, got {params['disk']!r}")
         return await super().prepare(cluster, targets, params, rng)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Take the room."""
         left = int(number(injection.params, "left_bytes"))
         for target in injection.targets:
-            await asyncio.to_thread(_fill, cluster.lab.hosts[target].folder, left)
+            await asyncio.to_thread(_fill, _folder(cluster, injection, target), left)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Ask the file system."""
         left = int(number(injection.params, "left_bytes"))
         evidence = []
         for target in injection.targets:
-            free = _free(cluster.lab.hosts[target].folder)
+            free = free_bytes(_folder(cluster, injection, target))
             evidence.append(f"{target}: {free} bytes free")
             if free > left + 1024 * 1024:
                 return Effect(False, evidence[-1])
@@ -61,7 +67,7 @@ class DiskFull(DiskFault):
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Give the room back, so that a loss of power right after does not take it again; start what gave up."""
         for target in injection.targets:
-            (cluster.lab.hosts[target].folder / BALLAST).unlink(missing_ok=True)
+            (_folder(cluster, injection, target) / BALLAST).unlink(missing_ok=True)
             disk = disk_of(cluster, target)
             if not disk.is_stopped:
                 await disk.sync()
@@ -71,7 +77,7 @@ class DiskFull(DiskFault):
 class WalFull(DiskFull, SqlFault):
     """The room is taken, and then WAL is written until the server cannot make its next segment.
 
-    PostgreSQL then stops with a PANIC. Its log is on the same disk and cannot say so: the fault bit when the
+    PostgreSQL then stops with a PANIC. Its log may be on the same disk and unable to say so: the fault bit when the
     checkpointer that ran before has gone.
     """
 
@@ -95,7 +101,8 @@ class WalFull(DiskFull, SqlFault):
             if standby:
                 raise HostError(f"{target} is a standby and writes no WAL of its own")
             checkpointers[target] = [pid]
-        return Injection(self.name, targets, {**params, "left_bytes": 0}, {"checkpointers": checkpointers})
+        filled = {**params, "left_bytes": 0, "disk": "wal"}
+        return Injection(self.name, targets, filled, {"checkpointers": checkpointers})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Take the room, then use up the segments that are there already."""
@@ -121,7 +128,15 @@ class WalFull(DiskFull, SqlFault):
         return Effect(True, f"{full.words}; the server has gone down")
 
 
-def _free(folder: Path) -> int:
+def _folder(cluster: Cluster, injection: Injection, target: str) -> Path:
+    """Return the top folder of the disk that is to be filled."""
+    if injection.params.get("disk") == "wal" and cluster.spec.wal_disks:
+        return cluster.lab.folder / volume_name(target)
+    return cluster.lab.hosts[target].folder
+
+
+def free_bytes(folder: Path) -> int:
+    """Return the room left on the file system that holds a folder. Raises OSError."""
     status = os.statvfs(folder)
     return status.f_bavail * status.f_frsize
 
@@ -129,10 +144,10 @@ def _free(folder: Path) -> int:
 def _fill(folder: Path, left: int) -> None:
     """Grow the ballast until only left bytes are free: in halves, for the file system needs some of it itself."""
     with (folder / BALLAST).open("ab") as file:
-        step = max(_free(folder) - left, 0)
+        step = max(free_bytes(folder) - left, 0)
         while step >= 4096:
             try:
-                if _free(folder) - left >= step:
+                if free_bytes(folder) - left >= step:
                     os.posix_fallocate(file.fileno(), file.seek(0, 2), step)
                     continue
             except OSError:

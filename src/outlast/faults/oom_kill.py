@@ -39,7 +39,7 @@ class OomKill(Fault):
         "a statement outgrows a limit of memory: the kernel kills its backend, and the server starts again"
     )
     mechanism = Mechanism.CGROUP
-    params = (
+    params: tuple[Param, ...] = (
         Param(
             "limit_bytes", 256 * MIB, "bytes", "that the server's processes may take beyond what they have"
         ),
@@ -51,14 +51,22 @@ class OomKill(Fault):
             return f"{cluster.spec.system} has no PostgreSQL servers"
         return cluster.lab.lacks(Ability.MEMORY)
 
+    def limit_bytes(self, params: Mapping[str, JSON]) -> int:
+        """Return how much more the limited processes may take. Raises ConfigError."""
+        return limit_of(params)
+
+    async def limited(self, cluster: Cluster, target: str) -> list[int]:
+        """Return the pids that get the limit, and among which the kernel chooses."""
+        return await find(cluster, target, "postgres")
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Note who runs. Raises HostError where no server does."""
-        limit_of(params)
+        self.limit_bytes(params)
         pids: dict[str, JSON] = {}
         for target in targets:
-            pids[target] = list(await find(cluster, target, "postgres"))
+            pids[target] = list(await self.limited(cluster, target))
             if not pids[target]:
                 raise HostError(f"{target}: no server runs there")
         groups = [cluster.lab.hosts[target].memory for target in targets]
@@ -67,13 +75,13 @@ class OomKill(Fault):
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Limit the server's processes, then have one grow."""
-        limit = limit_of(injection.params)
+        limit = self.limit_bytes(injection.params)
         for target in injection.targets:
             group = cluster.lab.hosts[target].memory
             if group is None:
                 raise HostError(f"{target}: {cluster.lab.lacks(Ability.MEMORY)}")
             for _round in range(2):  # what was forked meanwhile by one that was outside
-                await group.limit(await find(cluster, target, "postgres"), limit)
+                await group.limit(await self.limited(cluster, target), limit)
             asked = min(limit + limit // 2 + LEAST_BYTES, ASKED_BYTES_MAX)
             try:
                 await rows(cluster, target, _GROW, (asked,), timeout_s=GROW_TIMEOUT_S)
@@ -110,6 +118,27 @@ class OomKill(Fault):
         await bring_back(cluster, injection.targets)
 
 
+class PostmasterOomKill(OomKill):
+    """Only the postmaster and its new children are limited, to less than a backend needs to start.
+
+    The kernel kills the largest of them, which is the postmaster: it counts the shared memory that it has touched.
+    """
+
+    name = "postmaster_oom_kill"
+    about = "the kernel's OOM killer takes the postmaster, and the server stays down until it is started"
+    params = ()
+
+    def limit_bytes(self, params: Mapping[str, JSON]) -> int:
+        """Return less than a new backend takes."""
+        return MIB // 2
+
+    async def limited(self, cluster: Cluster, target: str) -> list[int]:
+        """Return the postmaster's pid: no other process of the server is its parent."""
+        server = await super().limited(cluster, target)
+        running = await cluster.lab.hosts[target].processes()
+        return [process.pid for process in running if process.pid in server and process.parent not in server]
+
+
 def limit_of(params: Mapping[str, JSON]) -> int:
     """Return the limit. Raises ConfigError for one that no server lives with, or no statement reaches."""
     limit = number(params, "limit_bytes")
@@ -118,4 +147,4 @@ def limit_of(params: Mapping[str, JSON]) -> int:
     return int(limit)
 
 
-FAULTS: Final[tuple[Fault, ...]] = (OomKill(),)
+FAULTS: Final[tuple[Fault, ...]] = (OomKill(), PostmasterOomKill())

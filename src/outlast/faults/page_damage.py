@@ -13,11 +13,18 @@ from typing import Final
 
 from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, of_target
-from outlast.faults.sql_fault import SqlFault, one_row
+from outlast.faults.sql_fault import SqlFault, one_row, rows
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster
 
 PAGE_BYTES: Final = 8192
+HEADER_BYTES: Final = 24
+ROW_END_BYTES: Final = 8
+"""Rows fill a page from its end, so its last bytes are the last column of its first row."""
+_TABLE: Final = f"""
+SELECT relid::regclass::text, pg_relation_filepath(relid) FROM pg_stat_user_tables
+WHERE pg_relation_size(relid) > {PAGE_BYTES} ORDER BY pg_relation_size(relid) DESC, relname LIMIT 1
+"""
 _DATA: Final = "SELECT pg_relation_filepath('pg_catalog.pg_depend')"
 _WAL: Final = """
 SELECT 'pg_wal/' || name FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$' ORDER BY modification DESC, name DESC LIMIT 1
@@ -29,7 +36,12 @@ class PageDamage(SqlFault):
 
     mechanism = Mechanism.FILE
     params = (
-        Param("file", "data", "", "data: a page of a catalogue's table; wal: of the newest WAL segment"),
+        Param(
+            "file",
+            "data",
+            "",
+            "data: a page of a catalog; table: the first row of the largest table; wal: of the newest segment",
+        ),
     )
     on = "one-standby"
 
@@ -42,18 +54,23 @@ class PageDamage(SqlFault):
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Choose a page, read it, and decide what it becomes."""
-        if params["file"] not in ("data", "wal"):
-            raise ConfigError(f"file must be data or wal, got {params['file']!r}")
+        if params["file"] not in ("data", "table", "wal"):
+            raise ConfigError(f"file must be data, table or wal, got {params['file']!r}")
         chosen: dict[str, JSON] = {}
         for target in targets:
-            (name,) = await one_row(cluster, target, _DATA if params["file"] == "data" else _WAL)
+            is_table = params["file"] == "table"
+            if is_table:
+                name = await _settled_table(cluster, target)
+            else:
+                (name,) = await one_row(cluster, target, _DATA if params["file"] == "data" else _WAL)
             path = cluster.lab.hosts[target].folder / "data" / name
-            place, before = _some_page(path, rng)
+            place, before = _some_page(path, rng, first=is_table)
             damaged = bytearray(before)
             if self._torn:
                 damaged[PAGE_BYTES // 2 :] = bytes(PAGE_BYTES // 2)
             else:
-                bit = rng.randrange(24 * 8, PAGE_BYTES * 8)
+                start = PAGE_BYTES - ROW_END_BYTES if is_table else HEADER_BYTES
+                bit = rng.randrange(start * 8, PAGE_BYTES * 8)
                 damaged[bit // 8] ^= 1 << bit % 8
             chosen[target] = {"path": str(path), "at": place, "before": before.hex(), "after": damaged.hex()}
         return Injection(self.name, targets, params, {"pages": chosen})
@@ -82,12 +99,27 @@ class PageDamage(SqlFault):
                 _write(page, "before")
 
 
-def _some_page(path: Path, rng: random.Random) -> tuple[int, bytes]:
-    """Return the place and bytes of a page whose second half holds something."""
+async def _settled_table(cluster: Cluster, target: str) -> str:
+    """Return the file of the application's largest table, once the server has no reason to write its first page again.
+
+    That page is full, a read has set its hint bits, and a checkpoint has written it. Raises HostError.
+    """
+    database = cluster.spec.database
+    found = await rows(cluster, target, _TABLE, database=database)
+    if not found:
+        raise HostError(f"{target}: no table of {database} has filled its first page yet")
+    table, file = found[0]
+    await rows(cluster, target, f"SELECT FROM {table} WHERE ctid < '(1,0)'", database=database)
+    await rows(cluster, target, "CHECKPOINT")
+    return str(file)
+
+
+def _some_page(path: Path, rng: random.Random, *, first: bool) -> tuple[int, bytes]:
+    """Return the place and bytes of any page, or the first, whose second half holds something."""
     try:
         with path.open("rb") as file:
             pages = path.stat().st_size // PAGE_BYTES
-            for number in rng.sample(range(pages), pages):
+            for number in range(pages) if first else rng.sample(range(pages), pages):
                 file.seek(number * PAGE_BYTES)
                 page = file.read(PAGE_BYTES)
                 if any(page[PAGE_BYTES // 2 :]):

@@ -51,12 +51,12 @@ def unavailable() -> str | None:
 
 
 class LoopDisk:
-    """The disk of one host. See outlast.hosts.base.Disk."""
+    """The disk of one host. See outlast.hosts.base.Disk. place: where it is mounted, if not at the host's folder."""
 
-    def __init__(self, lab_folder: Path, host: str) -> None:
+    def __init__(self, lab_folder: Path, host: str, place: Path | None = None) -> None:
         self._lab_folder = lab_folder
         self._image = lab_folder / FOLDER / f"{host}.img"
-        self._place = lab_folder / "hosts" / host
+        self._place = place or lab_folder / "hosts" / host
         self._kept = self._image.with_suffix(".kept")
         self._throttle = throttle.Throttle(self._image.with_suffix(throttle.SUFFIX))
 
@@ -206,9 +206,11 @@ class LoopDisk:
         return device
 
 
-async def make_all(lab_folder: Path, hosts: Sequence[str]) -> None:
-    """Make a disk for each host. Raises HostError."""
-    await asyncio.gather(*(LoopDisk(lab_folder, host).make() for host in hosts))
+async def make_all(lab_folder: Path, hosts: Sequence[str], volumes: Sequence[str] = ()) -> None:
+    """Make a disk for each host, and for each volume: a folder below the lab's. Raises HostError."""
+    disks = [LoopDisk(lab_folder, host) for host in hosts]
+    disks += [LoopDisk(lab_folder, name, lab_folder / name) for name in volumes]
+    await asyncio.gather(*(disk.make() for disk in disks))
 
 
 async def share_mounts(folder: Path) -> None:

@@ -40,6 +40,8 @@ class LabPlan:
     disks_for: Sequence[str] = ()
     clocks_for: Sequence[str] = ()
     shared: Sequence[str] = ()
+    volumes: Sequence[str] = ()
+    """Folders like those of shared, each on a disk of its own."""
     visible: Sequence[str] = ()
     """Folders of the machine that hosts can read even where they have a place of their own, as below /tmp."""
     ports: Mapping[str, Mapping[int, int]] = field(default_factory=dict)

@@ -11,6 +11,7 @@ from outlast.routes.base import ROLES, Route, services_of
 from outlast.routes.haproxy import HaproxyRoute, HaproxyService
 from outlast.routes.haproxy import refusal as haproxy_refusal
 from outlast.routes.libpq import LibpqRoute
+from outlast.routes.name_service import DnsService
 from outlast.routes.pgbouncer import PgbouncerRoute, PgbouncerService
 from outlast.routes.pgbouncer import refusals as pgbouncer_refusals
 from outlast.systems.base import Cluster, HasRoutes, HasServers, Role, RouteView
@@ -23,9 +24,9 @@ ROUTES: Final[dict[str, Route]] = {
 """Routes that lead to any cluster of PostgreSQL servers."""
 
 SERVICES: Final[dict[str, Service]] = {
-    service.kind: service for service in (HaproxyService(), PgbouncerService())
+    service.kind: service for service in (HaproxyService(), PgbouncerService(), DnsService())
 }
-"""The services that they lead through, by kind."""
+"""The services that they lead through, and the name server, by kind."""
 
 
 def refused(spec: ClusterSpec) -> str | None:

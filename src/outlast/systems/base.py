@@ -32,6 +32,7 @@ class Role(StrEnum):
     DCS = "dcs"
     BALANCER = "balancer"
     EXPORTER = "exporter"
+    DNS = "dns"
     CLIENT = "client"
 
 

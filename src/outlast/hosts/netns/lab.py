@@ -59,10 +59,11 @@ class NetnsLab(AgentLab[NetnsHost]):
         clocks_for: Sequence[str] = (),
         shared: Sequence[str] = (),
         also_visible: Sequence[str] = (),
+        volumes: Sequence[str] = (),
     ) -> NetnsLab:
         """Make a lab in folder, which must not exist. disks_for, clocks_for: hosts that get a disk, a wall clock
         of their own. shared: folders below the lab's that every host may write to; any other is its own alone.
-        also_visible: see LabPlan.visible.
+        also_visible, volumes: see LabPlan.
 
         Until it is released, the lab ends when this process does, however that happens. Raises
         UnavailableError when the kernel refuses namespaces, HostError when the lab's init does not start.
@@ -79,12 +80,13 @@ class NetnsLab(AgentLab[NetnsHost]):
         }
         for name in shared:
             (folder / name).mkdir(mode=0o700)
-        below = tuple(str(folder / name) for name in (*(f"hosts/{host}" for host in disks_for), *shared))
+        own = (*(f"hosts/{host}" for host in disks_for), *shared, *volumes)
+        below = tuple(str(folder / name) for name in own)
         plan = LaunchPlan(lab.name, (str(folder), str(runs_folder()), *below), tuple(sorted(visible)))
         plan.save(folder)
         lab._record(lambda saved: None)
         try:
-            await disks.make_all(folder, disks_for)
+            await disks.make_all(folder, disks_for, volumes)
             for name in clocks_for:
                 HostClock.make(folder / "hosts" / name)
             await lab._launch()

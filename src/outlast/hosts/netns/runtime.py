@@ -21,7 +21,7 @@ class NetnsRuntime:
     async def create(self, folder: Path, plan: LabPlan) -> NetnsLab:
         """Make a lab. Raises UnavailableError when the kernel refuses namespaces."""
         return await NetnsLab.create(
-            folder, plan.subnet, plan.disks_for, plan.clocks_for, plan.shared, plan.visible
+            folder, plan.subnet, plan.disks_for, plan.clocks_for, plan.shared, plan.visible, plan.volumes
         )
 
     def open(self, folder: Path) -> NetnsLab:

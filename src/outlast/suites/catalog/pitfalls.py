@@ -26,17 +26,30 @@ CASES: Final = (
         "the old primary waits for its archiver and never shuts down",
     ),
     _control(
+        "damaged-page-read",
+        "checksums=off",
+        ("set_full", "replicas_equal"),
+        "the damaged row is returned as if it were good",
+    ),
+    _control(
         "dcs-slow",
         "patroni.failsafe_mode=false",
         _STALLED,
         "a primary that cannot renew its lease demotes itself",
     ),
+    _control("dns-down", "hostnames=dns", _STALLED, "no standby can look the primary up, so commits wait"),
     _control(
         "last-node-waits",
         "timeline.0.heal=end",
         _NO_FAILOVER,
         "the last node stays in report_lsn",
         "pg_auto_failover",
+    ),
+    _control(
+        "postmaster-oom",
+        "postgresql.parameters.synchronous_commit=off",
+        ("lost_writes",),
+        "commits that were only in the WAL buffers are gone, although the host stayed up",
     ),
     _control(
         "primary-and-candidate-lost",
@@ -70,5 +83,11 @@ CASES: Final = (
     ),
     _control(
         "sync-standby-flaps", "sync=on", _STALLED, "commits wait for the one synchronous standby each time"
+    ),
+    _control(
+        "wal-disk-fills",
+        "postgresql.parameters.max_slot_wal_keep_size=-1",
+        _STALLED,
+        "the slot retains WAL until the primary panics",
     ),
 )

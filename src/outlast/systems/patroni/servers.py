@@ -11,7 +11,7 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.hosts.base import Host, Lab, Program
-from outlast.systems import http, maintenance
+from outlast.systems import hostnames, http, maintenance
 from outlast.systems.base import ClusterView, HealthCheck, NodeView, OutageModel, Role
 from outlast.systems.builds import own_program, postgres_of
 from outlast.systems.credentials import Credentials
@@ -113,6 +113,7 @@ class PatroniServers(OperableServers):
             document = settings.merge(settings.backup_document(node_command(self.lab, host)), document)
         return {
             **super().node_files(node, host),
+            **hostnames.resolver_files(self.spec),
             # JSON is YAML too, and leaves no word to be read as something else: "on", "0600".
             MEMBER_FILE: json.dumps(document, indent=1).encode(),
             settings.NODE_CONF: settings.node_conf(node).encode(),
@@ -146,6 +147,7 @@ class PatroniServers(OperableServers):
     async def start_patroni(self, node: str) -> None:
         """Start Patroni on a node, as a fork of its host's init, which has imported it already."""
         host = self.lab.hosts[node]
+        await hostnames.use_resolver_files(self.spec, host)
         if self.spec.watchdog and not await self.process_ids(node, WATCHDOG):
             await host.spawn(
                 Program(

@@ -16,6 +16,7 @@ from outlast.hosts.base import Host
 from outlast.systems.base import HealthCheck, OutageModel, Role
 from outlast.systems.credentials import Credentials
 from outlast.systems.etcd.member import CLIENT_PORT
+from outlast.systems.hostnames import advertised
 from outlast.systems.patroni.sites import site_of, sites
 from outlast.systems.postgres.install import PostgresInstall
 from outlast.systems.postgres.seed import SUPERUSER
@@ -232,14 +233,14 @@ def member_document(
         "log": {"level": "INFO"},
         "restapi": {
             "listen": f"{node.address}:{REST_PORT}",
-            "connect_address": f"{node.address}:{REST_PORT}",
+            "connect_address": f"{advertised(spec, node)}:{REST_PORT}",
             "authentication": {"username": REST_USER, "password": credentials.password(REST_USER)},
         },
         "etcd3": {"hosts": etcd_hosts},
         "bootstrap": {"dcs": dynamic_document(spec, BRING_UP_TIMING) | upstream},
         "postgresql": {
             "listen": f"{listen_addresses(node)}:{POSTGRES_PORT}",
-            "connect_address": f"{node.address}:{POSTGRES_PORT}",
+            "connect_address": f"{advertised(spec, node)}:{POSTGRES_PORT}",
             "data_dir": str(folder / "data"),
             "bin_dir": str(install.bin_dir),
             "pgpass": str(folder / "patroni.pgpass"),

@@ -23,6 +23,7 @@ from outlast.systems import credentials
 from outlast.systems.base import Progress
 from outlast.systems.builds import postgres_of
 from outlast.systems.etcd import member as etcd
+from outlast.systems.hostnames import illegal_hostnames
 from outlast.systems.patroni import settings
 from outlast.systems.patroni.cluster import PatroniCluster
 from outlast.systems.patroni.sites import illegal_sites, sites
@@ -79,6 +80,7 @@ class PatroniSystem:
             or settings.refused_settings(spec)
             or settings.illegal_tags(spec)
             or illegal_sites(spec)
+            or illegal_hostnames(spec)
             or refused_parameters(spec)
         )
 

@@ -25,6 +25,7 @@ from outlast.systems.postgres.seed import (
 from outlast.systems.postgres.server import PostgresServer
 from outlast.systems.postgres.settings import REPLICATOR
 from outlast.systems.postgres.views import Connection, standby_views
+from outlast.systems.postgres.wal_disk import move_wal
 
 
 async def not_streaming(connection: Connection, standbys: Iterable[str]) -> str:
@@ -54,6 +55,9 @@ async def make_data(
         _create_roles(lab, spec, passwords, primary, timeout_s, roles),
         *(copy_seed(lab, seed, data) for data in others),
     )
+    for node in spec.nodes:
+        if spec.wal_disks and node.name in servers:
+            await asyncio.to_thread(move_wal, lab, node.name, servers[node.name].data)
 
 
 async def the_seed(lab: Lab, spec: ClusterSpec, install: PostgresInstall) -> Path:

@@ -1,0 +1,53 @@
+"""The service ``dns``: a name server for the members' names, on a host of its own so that any fault can hit it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec, ServiceSpec
+from outlast.hosts.base import Program
+from outlast.systems.base import Cluster, Role
+from outlast.systems.hostnames import DNS
+from outlast.systems.wait import wait_for
+
+START_TIMEOUT_S: Final = 20.0
+LOOK_TIMEOUT_S: Final = 2.0
+LOG: Final = "log/dns.log"
+_LISTENING: Final = ":0035 "
+"""Port 53 as /proc/net/udp writes it."""
+
+
+class DnsService:
+    """See outlast.systems.service.Service. It serves UDP alone, so nothing is published."""
+
+    kind = DNS
+    role = Role.DNS
+    ports: Mapping[str, int] = {}
+    processes = (DNS,)
+    logs: Mapping[str, str] = {DNS: LOG}
+
+    def available(self, spec: ClusterSpec) -> str | None:
+        """Return why no member would ask it, None when they do."""
+        return "members go by addresses: --set hostnames=dns" if spec.hostnames == "off" else None
+
+    async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
+        """Start it unless it runs, and wait until it listens. Raises ClusterError."""
+        host = cluster.lab.hosts[service.name]
+        if any(process.name == DNS and process.state != "Z" for process in await host.processes()):
+            return
+        names = [f"{member.name}={member.address}" for member in cluster.spec.members()]
+        argv = ["outlast.routes.name_server:main", service.address, *names]
+        await host.spawn(Program(DNS, argv, LOG, module=True))
+
+        async def unmet() -> str:
+            return "" if await self.is_healthy(cluster, service) else f"see outlast logs {service.name}"
+
+        await wait_for(unmet, START_TIMEOUT_S, f"{service.name} to listen")
+
+    async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
+        """Return whether it listens."""
+        look = Program("cat", ["cat", "/proc/net/udp"], LOG)
+        return (
+            _LISTENING in (await cluster.lab.hosts[service.name].run(look, timeout_s=LOOK_TIMEOUT_S)).stdout
+        )

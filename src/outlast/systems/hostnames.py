@@ -1,0 +1,50 @@
+"""The setting ``hostnames``: members advertise their names instead of their addresses, and look each other up."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.errors import HostError
+from outlast.hosts.agent import resolver
+from outlast.hosts.base import Host, Program
+
+DNS: Final = "dns"
+"""The kind of service that answers for the names."""
+MOUNT_TIMEOUT_S: Final = 10.0
+
+
+def advertised(spec: ClusterSpec, node: NodeSpec) -> str:
+    """Return what other members are told to connect to."""
+    return node.address if spec.hostnames == "off" else node.name
+
+
+def illegal_hostnames(spec: ClusterSpec) -> str:
+    """Say why a cluster cannot go by names; "" when it can, or does not."""
+    if spec.hostnames == "off":
+        return ""
+    if spec.tls:
+        return "hostnames needs tls=off: the certificates name addresses"
+    if not any(service.kind == DNS for service in spec.services):
+        return "hostnames needs a name server: services: [{name: dns, kind: dns}]"
+    return ""
+
+
+def resolver_files(spec: ClusterSpec) -> dict[str, bytes]:
+    """Return a node's hosts file and resolv.conf by their paths below its folder; {} where it goes by addresses."""
+    if spec.hostnames == "off":
+        return {}
+    listed = spec.nodes if spec.hostnames == "files" else ()
+    hosts = ["127.0.0.1 localhost\n", *(f"{node.address} {node.name}\n" for node in listed)]
+    servers = [f"nameserver {service.address}\n" for service in spec.services if service.kind == DNS]
+    return {resolver.HOSTS: "".join(hosts).encode(), resolver.RESOLV_CONF: "".join(servers).encode()}
+
+
+async def use_resolver_files(spec: ClusterSpec, host: Host) -> None:
+    """Put resolver_files in force on a host that is on; safe to call again. Raises HostError."""
+    if spec.hostnames == "off":
+        return
+    program = Program("resolver", [f"{resolver.__name__}:main"], "log/resolver.log", module=True)
+    done = await host.run(program, timeout_s=MOUNT_TIMEOUT_S)
+    if done.code != 0:
+        raise HostError(f"{host.name} cannot be given its own resolv.conf: {done.stderr.strip()}")
