@@ -31,6 +31,7 @@ duration: 10s
 """
 
 
+@pytest.mark.parametrize("subscriber", [0, pytest.param(1, marks=pytest.mark.slow)])
 @pytest.mark.parametrize(
     ("drill", "verdict", "causes"),
     [
@@ -41,8 +42,9 @@ duration: 10s
     ],
 )
 async def test_the_stream_is_judged_and_no_slot_stays(
-    run: Any, drill: str, verdict: Verdict, causes: list[str]
+    run: Any, drill: str, verdict: Verdict, causes: list[str], subscriber: int
 ) -> None:
+    drill = drill.replace("clients:", f"subscriber: {subscriber}, clients:")
     async with lifecycle.temporary(load_cluster("streaming", SERVER), "cdc", print, keep=False) as up:
         history = (await run(drill, on=up.cluster)).history
         assert await rows(up.cluster, "pg-node-1", "SELECT slot_name FROM pg_replication_slots") == []

@@ -51,6 +51,7 @@ def judge(judged: History) -> Finding:
         ([1, replace(KEPT, slot_lsn=250, created=True), 3, END], "missed", "slot-gone"),
         ([1, replace(KEPT, slot_lsn=250), 3], "missed", "slot-ahead"),
         ([1, replace(KEPT, offset_lsn=250), 3, END], "missed", "offset-ahead"),
+        ([1, replace(KEPT, offset_lsn=250, origin=True), 3, END], "missed", "origin-ahead"),
         ([1, 2, StreamBroke("55000", "invalidated")], "missed", "slot-invalidated"),
         ([1, KEPT, 2, END], "missed", "unexplained"),
         ([1, 3, replace(KEPT, slot_lsn=350, created=True), END], "missed", "unexplained"),

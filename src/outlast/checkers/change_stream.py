@@ -160,10 +160,12 @@ class _Received:
                 return "slot-ahead", f"the slot on {session.node} stood {gap}"
             if before.timeline < timeline and lsn <= session.offset_lsn:
                 offset = f"{format_lsn(session.offset_lsn)} of timeline {before.timeline}"
-                return (
-                    "offset-ahead",
-                    f"the consumer resumed at {offset}, past new commits of timeline {timeline}",
+                cause, who = (
+                    ("origin-ahead", "the replication origin")
+                    if session.origin
+                    else ("offset-ahead", "the consumer")
                 )
+                return cause, f"{who} resumed at {offset}, past new commits of timeline {timeline}"
         return "unexplained", f"the stream passed {format_lsn(lsn)} without row {value}"
 
 

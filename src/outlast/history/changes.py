@@ -19,7 +19,8 @@ class StreamStarted:
     """The consumer began to stream from a node. The server starts at the later of offset_lsn and slot_lsn.
 
     offset_lsn: where the consumer asked to start. confirmed_lsn: how far it had confirmed to any server. slot_lsn: the
-    slot's confirmed_flush_lsn. created: the slot was missing, and the consumer created it.
+    slot's confirmed_flush_lsn. created: the slot was missing, and the consumer created it. origin: the consumer is a
+    subscriber server, and its offset that of its replication origin.
     """
 
     node: str
@@ -28,6 +29,7 @@ class StreamStarted:
     confirmed_lsn: int
     slot_lsn: int
     created: bool
+    origin: bool = False
 
 
 @dataclass(frozen=True, slots=True)

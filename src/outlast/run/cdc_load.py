@@ -9,18 +9,20 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ATTACHED, ClusterSpec
-from outlast.errors import ClusterError, HarnessError, UnavailableError
+from outlast.errors import ClusterError, HarnessError
 from outlast.faults.sql_fault import SqlError, rows
 from outlast.history.changes import StreamBroke, StreamStarted, read_changes
 from outlast.hosts.base import Host, Process, Program
 from outlast.pace import scaled
 from outlast.routes.registry import route
+from outlast.run.subscriber_server import SubscriberServer
 from outlast.systems.base import Cluster, Role
 from outlast.systems.patroni.settings import may_lead, member_tags
 from outlast.systems.postgres.server import last_lines
+from outlast.systems.postgres.settings import text
 from outlast.systems.wait import POLL_S, wait_for, wait_until_ready
 from outlast.workloads.cdc import SLOT
+from outlast.workloads.cdc_follower import THE_SLOT
 from outlast.workloads.config import WorkerConfig
 
 START_TIMEOUT_S: Final = 20.0
@@ -29,18 +31,7 @@ DRAIN_TIMEOUT_S: Final = 15.0
 DROP_TIMEOUT_S: Final = 2.0
 _NAME: Final = "cdc-consumer"
 _LOG: Final = f"log/{_NAME}.log"
-_THE_SLOT: Final = f"FROM pg_replication_slots WHERE slot_name = '{SLOT}'"
-
-
-def check_cdc(spec: ClusterSpec) -> None:
-    """Raise UnavailableError when the workload cannot run on such a cluster."""
-    if spec.system == ATTACHED:
-        raise UnavailableError("the workload cdc would create a replication slot on an attached cluster")
-    if spec.postgresql.parameters.get("wal_level") != "logical":
-        raise UnavailableError(
-            "the workload cdc needs logical decoding",
-            hint="bring the cluster up with --set postgresql.parameters.wal_level=logical",
-        )
+_LOG_SNAPSHOT: Final = "SELECT pg_log_standby_snapshot() WHERE NOT pg_is_in_recovery()"
 
 
 class CdcLoad:
@@ -51,27 +42,34 @@ class CdcLoad:
         self._host = host
         self._folder = folder
         self._process: Process | None = None
+        self._subscriber: SubscriberServer | None = None
         slots = cluster.spec.patroni.get("slots") if cluster.spec.system == "patroni" else None
         self._is_permanent = isinstance(slots, dict) and SLOT in slots
 
-    async def start(self, writers: WorkerConfig) -> None:
-        """Start it with the writers' settings and wait until it streams. Raises ClusterError, HarnessError."""
+    async def start(self, module: str, writers: WorkerConfig) -> None:
+        """Start its program with the writers' settings and wait until it streams. Raises ClusterError, HarnessError."""
         cluster, host = self._cluster, self._host
-        if (
-            self._is_permanent
-        ):  # Patroni restarts each standby to copy the slot, which is no part of the drill
+        # Patroni restarts each standby to copy the slot, which is no part of the drill.
+        if self._is_permanent:
             await wait_for(self._without_slot, COPY_TIMEOUT_S, f"Patroni to copy the slot {SLOT}")
             await wait_until_ready(cluster, COPY_TIMEOUT_S)
         path = host.folder / f"{_NAME}.json"
         nodes = {node.address: node.name for node in cluster.spec.nodes}
         dsn = route(cluster, "libpq", Role.PRIMARY).dsn  # not every pooler carries replication connections
-        replace(writers, name=_NAME, dsn=dsn, nodes=nodes, folder=str(self._folder)).write(path)
-        argv = [sys.executable, "-m", "outlast.workloads.cdc_consumer", str(path)]
+        config = replace(writers, name=_NAME, dsn=dsn, nodes=nodes, folder=str(self._folder))
+        if config.params["subscriber"]:
+            self._subscriber = SubscriberServer(cluster, host)
+            config = replace(config, target=await self._subscriber.start())
+        config.write(path)
+        argv = [sys.executable, "-m", module, str(path)]
         self._process = await host.spawn(Program(f"load:{_NAME}", argv, _LOG))
         try:
             await wait_for(self._not_streaming, START_TIMEOUT_S, "the cdc consumer to stream")
         except ClusterError as error:
             raise HarnessError(error.message) from error
+        is_synced = text(cluster.spec.postgresql.parameters.get("sync_replication_slots")) == "on"
+        if config.params["failover"] and is_synced:
+            await wait_for(self._not_synced, COPY_TIMEOUT_S, f"PostgreSQL to copy the slot {SLOT}")
 
     async def stop(self) -> None:
         """Let it catch up, within a bound, and drop a slot that would go on holding WAL back."""
@@ -84,6 +82,8 @@ class CdcLoad:
         except TimeoutError:
             await self._host.signal(signal.SIGKILL, pids=[process.pid])
             await process.wait(scaled(DRAIN_TIMEOUT_S))
+        if self._subscriber is not None:
+            await self._subscriber.remove()
         if not self._is_permanent:
             with contextlib.suppress(ClusterError):  # a node that is down is for the checks to report
                 await wait_for(self._not_dropped, DROP_TIMEOUT_S, f"the slot {SLOT} to be dropped")
@@ -105,20 +105,25 @@ class CdcLoad:
         for node in self._cluster.spec.nodes:
             try:
                 if may_lead(member_tags(node)) and not await rows(
-                    self._cluster, node.name, f"SELECT 1 {_THE_SLOT}"
+                    self._cluster, node.name, f"SELECT 1 {THE_SLOT} AND NOT temporary"
                 ):
                     return f"{node.name} does not have it"
             except SqlError as error:
                 return error.message
         return ""
 
+    async def _not_synced(self) -> str:
+        """A copy is temporary, and lost in a promotion, until the slot has passed a snapshot that the standby has."""
+        for node in self._cluster.spec.nodes:
+            with contextlib.suppress(SqlError):
+                await rows(self._cluster, node.name, _LOG_SNAPSHOT)
+        return await self._without_slot()
+
     async def _not_dropped(self) -> str:
         trouble = ""
         for node in self._cluster.spec.nodes:
             try:
-                await rows(
-                    self._cluster, node.name, f"SELECT pg_drop_replication_slot(slot_name) {_THE_SLOT}"
-                )
+                await rows(self._cluster, node.name, f"SELECT pg_drop_replication_slot(slot_name) {THE_SLOT}")
             except SqlError as error:
                 trouble = error.message
         return trouble

@@ -11,7 +11,6 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.clusters.attached.cluster import AttachedCluster
 from outlast.config import WorkloadSpec
 from outlast.errors import UnavailableError
 from outlast.history.orders import OWN, PREFIX
@@ -29,15 +28,6 @@ IDS_PER_SETUP: Final = 10**14
 LOOK_TIMEOUT_S: Final = 10.0
 CLIENTS_MAX: Final = 4
 """For each set-up: with more, the whole kit would exhaust PostgreSQL's default of 100 connections."""
-
-
-def check_lab(cluster: Cluster) -> None:
-    """Raise UnavailableError for an attached cluster: the programs would ignore its schema, TLS and load limits."""
-    if isinstance(cluster, AttachedCluster):
-        raise UnavailableError(
-            "the driver kit does not run on attached clusters",
-            hint="outlast import makes a local copy of the configuration; the workload command runs your own program",
-        )
 
 
 async def build_for(driver: Driver, host: Host) -> tuple[Toolchain, Path]:

@@ -19,8 +19,6 @@ from outlast.clusters.attached.cluster import AttachedCluster
 from outlast.clusters.attached.session import node_names, prepare_load
 from outlast.config import ClusterSpec, NodeSpec, WorkloadSpec
 from outlast.errors import ClusterError, HarnessError, HostError, UnavailableError
-from outlast.history.changes import CDC
-from outlast.history.orders import DRIVERS
 from outlast.history.reading import live_counts
 from outlast.hosts.attached.local_host import LocalHost
 from outlast.hosts.base import Host, Process, Program
@@ -38,14 +36,22 @@ from outlast.systems.postgres.server import last_lines
 from outlast.systems.postgres.settings import POSTGRES_PORT
 from outlast.systems.postgres.views import Connection
 from outlast.workloads import WORKLOADS
-from outlast.workloads.base import NeedsSuperuser, OnReadOnly, OwnProgram, Paced, Workload, with_defaults
+from outlast.workloads.base import (
+    Consumed,
+    NeedsSuperuser,
+    OnReadOnly,
+    OwnProgram,
+    Paced,
+    ProgramKit,
+    Workload,
+    with_defaults,
+)
 from outlast.workloads.config import WorkerConfig
 from outlast.workloads.own_program import CLIENTS as PROGRAM_CLIENTS
 from outlast.workloads.protocol_client import Routed
 
 CLIENT_HOST: Final = "client-1"
 FIRST_ACK_TIMEOUT_S: Final = 20.0
-DRIVERS_START_TIMEOUT_S: Final = 90.0
 SETUP_TIMEOUT_S: Final = 10.0
 STOP_MARGIN_S: Final = 10.0
 PACED_LATE_MAX_S: Final = 2.0
@@ -109,15 +115,16 @@ class Load:
             await prepare_load(self._cluster)
             self._node_names = await node_names(self._cluster)
         host = self._host = self._host or await self._client_host()
-        for spec in sorted(workloads, key=lambda spec: spec.name != DRIVERS):  # compile before anybody writes
-            if not isinstance(WORKLOADS[spec.name], Routed):
-                await self._set_up(WORKLOADS[spec.name])
+        for spec in sorted(workloads, key=lambda spec: not _kit(spec.name)):  # compile before anybody writes
+            workload = WORKLOADS[spec.name]
+            if not isinstance(workload, Routed):
+                await self._set_up(workload)
             configs = await self._configs(spec, host, level)
-            if spec.name == CDC and configs:
+            if isinstance(workload, Consumed) and configs:
                 self._cdc = CdcLoad(self._cluster, host, self._ops_folder.parent)
-                await self._cdc.start(configs[0])
-            if spec.name == DRIVERS:  # one process records them all
-                await self._spawn(host, DRIVERS, configs)
+                await self._cdc.start(workload.consumer(configs[0].params), configs[0])
+            if isinstance(workload, ProgramKit):
+                await self._spawn(host, spec.name, configs)
                 continue
             for config in configs:
                 await self._spawn(host, config.name, [config])
@@ -143,8 +150,7 @@ class Load:
 
     def last_acks(self) -> dict[str, int]:
         """Return when each worker that follows the primary had its last acknowledgement, monotonic ns; 0 for none."""
-        # Some set-ups of the driver kit are expected never to write again.
-        following = {worker.config.name for worker in self._following() if worker.config.workload != DRIVERS}
+        following = {worker.config.name for worker in self._following() if not _kit(worker.config.workload)}
         counts = live_counts(self._ops_folder) if following else ()
         return {worker.worker: worker.last_ack_ns for worker in counts if worker.worker in following}
 
@@ -246,7 +252,7 @@ class Load:
             base = replace(base, rate_per_s=paced, late_max_s=PACED_LATE_MAX_S)
         if isinstance(workload, OwnProgram):
             base = replace(base, clients=PROGRAM_CLIENTS)
-            if spec.name == DRIVERS:
+            if isinstance(workload, ProgramKit):
                 return self._numbered(await driver_configs(cluster, spec, base, host))
             written = workload.argv(spec.params, spec.clients.follow)
             argv, folder = stage_program(written, Path.cwd(), host.folder / f"{spec.name}-files")
@@ -298,15 +304,16 @@ class Load:
 
     async def _first_acks(self, host: Host) -> None:
         following = self._following()
-        has_drivers = any(worker.config.workload == DRIVERS for worker in following)
-        timeout_s = DRIVERS_START_TIMEOUT_S if has_drivers else FIRST_ACK_TIMEOUT_S
+        kits = filter(None, (_kit(worker.config.workload) for worker in following))
+        timeout_s = max((kit.start_timeout_s for kit in kits), default=FIRST_ACK_TIMEOUT_S)
         deadline = scaled_deadline_ns(timeout_s)
         while True:
             acked = {counts.worker for counts in live_counts(self._ops_folder) if counts.ok}
             late = next((worker for worker in following if worker.config.name not in acked), None)
             if late is None:
                 return
-            name = DRIVERS if late.config.workload == DRIVERS else late.config.name
+            kit = _kit(late.config.workload)
+            name = late.config.workload if kit else late.config.name
             ended = False
             with contextlib.suppress(TimeoutError):
                 await late.process.wait(POLL_S * len(following))
@@ -316,9 +323,14 @@ class Load:
                 words = f"; it says:\n{log_end}" if log_end else ""
                 if ended:  # which is no cluster's fault
                     raise HarnessError(f"the load {name} ended before a write was acknowledged{words}")
-                raise (HarnessError if name == DRIVERS else ClusterError)(
+                raise (HarnessError if kit else ClusterError)(
                     f"the load {late.config.name} had no write acknowledged in {scaled(timeout_s):g} s{words}"
                 )
+
+
+def _kit(name: str) -> ProgramKit | None:
+    workload: object = WORKLOADS[name]
+    return workload if isinstance(workload, ProgramKit) else None
 
 
 async def _execute(connection: Connection, statements: Sequence[str]) -> None:

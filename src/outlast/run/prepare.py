@@ -20,19 +20,15 @@ from outlast.config.drill import check_targets
 from outlast.errors import ConfigError, UnavailableError
 from outlast.faults.attached import adapted
 from outlast.faults.registry import fault
-from outlast.history.changes import CDC
-from outlast.history.orders import DRIVERS
 from outlast.routes.registry import check_route, own_route
-from outlast.run.cdc_load import check_cdc
 from outlast.run.checks import Terms, make_checkers, validate_checks
-from outlast.run.driver_load import check_lab
 from outlast.run.plan import PlannedInjection, make_plan
 from outlast.run.restored_final_read import check_restorable
 from outlast.run.routed_load import load_route
 from outlast.run.safety_limits import limited
 from outlast.systems.base import CAPABILITIES, Cluster, HasServers
 from outlast.workloads import WORKLOADS
-from outlast.workloads.base import Workload, with_defaults
+from outlast.workloads.base import Restricted, Workload, with_defaults
 from outlast.workloads.protocol_client import Routed
 
 
@@ -86,12 +82,13 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
 
 
 def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:
-    """Raise UnavailableError for a workload that cannot connect to such a cluster. Needs no lab."""
-    for name in drill.workload:
-        if spec.system in WITHOUT_SERVERS and not isinstance(WORKLOADS[name], Routed):
+    """Raise UnavailableError for a workload that cannot run on such a cluster. Needs no lab."""
+    for name, asked in drill.workload.items():
+        workload = WORKLOADS[name]
+        if spec.system in WITHOUT_SERVERS and not isinstance(workload, Routed):
             raise _no_servers(name, spec)
-        if spec.tls and name in (DRIVERS, "pgbench"):
-            raise UnavailableError(f"the workload {name} cannot use TLS", hint="--set tls=off")
+        if isinstance(workload, Restricted):
+            workload.check_cluster(spec, with_defaults(workload, asked.params))
 
 
 def _no_servers(workload: str, spec: ClusterSpec) -> UnavailableError:
@@ -153,10 +150,6 @@ def priorities(spec: ClusterSpec) -> Mapping[str, int]:
 
 def _check_way(workload: Workload, route: str, cluster: Cluster) -> None:
     """Raise UnavailableError when a workload's clients have no way to this cluster."""
-    if workload.name == DRIVERS:
-        check_lab(cluster)
-    if workload.name == CDC:
-        check_cdc(cluster.spec)
     if isinstance(workload, Routed):
         load_route(cluster, workload)
     elif not isinstance(cluster, HasServers):

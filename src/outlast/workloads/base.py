@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from typing import Final, NamedTuple, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, runtime_checkable
 
-from outlast.errors import ConfigError
+from outlast.errors import ConfigError, UnavailableError
 from outlast.history.op import Outcome
 from outlast.systems.postgres.dsn import SERVER_ADDRESS
+
+if TYPE_CHECKING:  # it brings pydantic, which no worker needs
+    from outlast.config.cluster import ClusterSpec
 
 PROCESS_SHIFT: Final = 40
 """A unique number is ``process << PROCESS_SHIFT | n``: 2^23 processes of 2^40 ops each, all above 0."""
@@ -204,6 +207,34 @@ class OwnProgram(Protocol):
 
 
 @runtime_checkable
+class ProgramKit(Protocol):
+    """An OwnProgram of several, built first and recorded by one process. Some may never write again after a fault."""
+
+    @property
+    def start_timeout_s(self) -> float:
+        """How long all of them may take to have a first write acknowledged, seconds."""
+        ...
+
+
+@runtime_checkable
+class Consumed(Protocol):
+    """A workload whose writes a consumer of logical replication follows."""
+
+    def consumer(self, params: Mapping[str, int]) -> str:
+        """Return the module that is the consumer's program."""
+        ...
+
+
+@runtime_checkable
+class Restricted(Protocol):
+    """A workload that not every cluster can carry."""
+
+    def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
+        """Raise UnavailableError when it cannot run on such a cluster. Needs no lab."""
+        ...
+
+
+@runtime_checkable
 class NeedsSuperuser(Protocol):
     """A workload whose tables need something that only the superuser may make."""
 
@@ -221,6 +252,12 @@ class OnReadOnly(Protocol):
     def pinned_to_read_only(self) -> bool:
         """True."""
         ...
+
+
+def refuse_tls(workload: Workload, spec: ClusterSpec) -> None:
+    """Raise UnavailableError for a cluster with TLS: for workloads whose programs are not told of its authority."""
+    if spec.tls:
+        raise UnavailableError(f"the workload {workload.name} cannot use TLS", hint="--set tls=off")
 
 
 def with_defaults(workload: Workload, given: Mapping[str, object]) -> dict[str, int]:

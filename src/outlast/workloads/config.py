@@ -36,7 +36,7 @@ class WorkerConfig:
 
     transport: the kind of the route, ``libpq`` or one of ``transports``; of those others the dsn is
     ``host:port,host:port``. pinned: keep to the one address of the dsn, whoever leads. target: what is written to: a
-    topic, a prefix of keys. nodes: names by address, for the record.
+    topic, a prefix of keys, a subscriber server. nodes: names by address, for the record.
     client_config: the path of a Kafka client's TLS and SASL properties, "" for plaintext.
     pause_s: after an op has ended, before a client of a closed loop sends the next.
 

@@ -26,10 +26,9 @@ from psycopg.conninfo import conninfo_to_dict
 from outlast.clock import now_ns
 from outlast.errors import ConfigError
 from outlast.history.op import NONE, Outcome
-from outlast.history.orders import DRIVERS
 from outlast.history.recorder import Recorder
 from outlast.workloads import WORKLOADS
-from outlast.workloads.base import OwnProgram
+from outlast.workloads.base import OwnProgram, ProgramKit
 from outlast.workloads.config import WorkerConfig
 from outlast.workloads.line_protocol import OPEN_MAX, LineRecorder
 
@@ -83,7 +82,7 @@ class ProgramWorker:
         self._recorder = Recorder(
             Path(config.ops_folder) / config.name, clients=CLIENTS, first_process=config.first_process
         )
-        self._in_kit = config.workload == DRIVERS
+        self._in_kit = isinstance(workload, ProgramKit)
         function = self._recorder.function(config.name if self._in_kit else config.workload)
         self._attempts = LineRecorder(self._recorder, function)
         self._stopped = False

@@ -11,12 +11,15 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from random import Random
-from typing import ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from outlast.errors import ConfigError
 from outlast.history.op import Outcome
 from outlast.systems.postgres.install import find
-from outlast.workloads.base import Invocation, Options
+from outlast.workloads.base import Invocation, Options, refuse_tls
+
+if TYPE_CHECKING:
+    from outlast.config.cluster import ClusterSpec
 
 FOREVER_S: Final = 864000
 _PROGRESS: Final = re.compile(r"progress: [0-9.]+ s, ([0-9.]+) tps")
@@ -55,6 +58,10 @@ class PgbenchWorkload:
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield nothing: pgbench decides for itself."""
         yield from ()
+
+    def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
+        """Raise UnavailableError for a cluster with TLS."""
+        refuse_tls(self, spec)
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
         """Return pgbench with its arguments. Raises ConfigError for settings, of which it has none."""

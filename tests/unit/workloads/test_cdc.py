@@ -7,7 +7,7 @@ import pytest
 from outlast.config import load_cluster
 from outlast.errors import UnavailableError
 from outlast.history.changes import RowDelivered
-from outlast.run.cdc_load import check_cdc
+from outlast.workloads.cdc import CdcWorkload
 from outlast.workloads.cdc_consumer import PgoutputDecoder
 
 DATA = b"w" + bytes(24)
@@ -27,7 +27,16 @@ def test_rows_come_with_their_commit_and_keepalives_count_only_between_transacti
     assert decoder.safe_lsn == 30
 
 
-def test_a_cluster_without_logical_decoding_is_refused():
-    check_cdc(load_cluster("patroni", ["postgresql.parameters.wal_level=logical"]))
-    with pytest.raises(UnavailableError, match="logical decoding"):
-        check_cdc(load_cluster("patroni"))
+@pytest.mark.parametrize(
+    ("setting", "params", "reason"),
+    [
+        ("postgresql.parameters.wal_level=replica", {}, "logical decoding"),
+        ("version=16", {"failover": 1}, "need PostgreSQL 17"),
+        ("version=16", {"subscriber": 1, "offsets": 0}, "its origin"),
+    ],
+)
+def test_a_cluster_that_cannot_serve_the_consumer_is_refused(setting, params, reason):
+    workload, logical = CdcWorkload(), "postgresql.parameters.wal_level=logical"
+    workload.check_cluster(load_cluster("patroni", [logical]), workload.params)
+    with pytest.raises(UnavailableError, match=reason):
+        workload.check_cluster(load_cluster("patroni", [logical, setting]), {**workload.params, **params})

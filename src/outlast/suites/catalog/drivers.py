@@ -6,16 +6,17 @@ from functools import partial
 from typing import Final
 
 from outlast.checkers.base import Finding
-from outlast.run.driver_load import build_for, check_lab
+from outlast.run.driver_load import build_for
 from outlast.suites.suite import Stage, SuiteCheck, expect
 from outlast.workloads.drivers.kit import KIT, Driver
+from outlast.workloads.drivers.workload import DriversWorkload
 
 TITLE: Final = "Programs in Java, Go, JavaScript, Python and C survive a failover, given the right settings"
 SETTINGS: Final = ("profile=fast",)
 
 
 async def _builds(driver: Driver, stage: Stage) -> list[Finding]:
-    check_lab(stage.cluster)
+    DriversWorkload().check_cluster(stage.cluster.spec, {})
     tools, _ = await build_for(driver, stage.cluster.lab.hosts[stage.cluster.spec.nodes[0].name])
     return [expect("toolchain", True, tools.version)]
 

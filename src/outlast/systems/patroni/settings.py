@@ -38,6 +38,8 @@ NODE_CONF: Final = "node.conf"
 """Included by a node's postgresql.conf: its name. As a parameter of Patroni's it would cost each node a reload and a
 second's pause at the start, because servers do not list settings like ours in pg_settings, where Patroni looks."""
 
+STANDBY_SLOTS: Final = "synchronized_standby_slots"
+
 Document = dict[str, object]
 
 
@@ -249,7 +251,7 @@ def member_document(
                 "superuser": {"username": SUPERUSER, "password": credentials.password(SUPERUSER)},
                 "replication": {"username": REPLICATOR, "password": credentials.password(REPLICATOR)},
             },
-            "parameters": {"unix_socket_directories": SOCKET_DIR},
+            "parameters": {"unix_socket_directories": SOCKET_DIR, **standby_slots(spec, node)},
             "custom_conf": str(folder / NODE_CONF),
             "basebackup": [{"checkpoint": "fast"}, *([] if spec.disks else ["no-sync"])],
         },
@@ -258,6 +260,16 @@ def member_document(
     }
     own = {key: value for key, value in spec.patroni.items() if key not in DYNAMIC_KEYS}
     return merge(merge(document, _tls_document(folder) if spec.tls else {}), own)
+
+
+def standby_slots(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
+    """Spell ``synchronized_standby_slots: others`` out. Each node needs its own list: it has no slot for itself."""
+    if spec.postgresql.parameters.get(STANDBY_SLOTS) != "others":
+        return {}
+    from patroni.dcs import slot_name_from_member_name  # here: most commands need nothing of Patroni's code
+
+    others = (other.name for other in site_of(spec, node.name).nodes if other.name != node.name)
+    return {STANDBY_SLOTS: ",".join(map(slot_name_from_member_name, others))}
 
 
 def backup_document(pgbackrest: str) -> Document:

@@ -184,7 +184,8 @@ class PatroniSystem:
         first = servers[primary.name]
         others = [node for node in cluster.site.nodes if node is not primary]
         for node in cluster.site.nodes:
-            await servers[node.name].configure(own_parameters(spec, node), hba_lines(spec))
+            parameters = own_parameters(spec, node) | settings.standby_slots(spec, node)
+            await servers[node.name].configure(parameters, hba_lines(spec))
         await first.start(self._timeouts.primary_s)
         slots = {node.name: slot_name_from_member_name(node.name) for node in others}
         connection = await cluster.connect(primary.name, timeout_s=10.0)

@@ -60,6 +60,14 @@ async def make_data(
             await asyncio.to_thread(move_wal, lab, node.name, servers[node.name].data)
 
 
+async def make_empty_data(
+    lab: Lab, spec: ClusterSpec, passwords: Credentials, server: PostgresServer, timeout_s: float
+) -> None:
+    """Give a server without data the cluster's roles and an empty database, in its version. Raises ClusterError."""
+    await copy_seed(lab, await the_seed(lab, spec, server.install), server.data)
+    await _create_roles(lab, spec, passwords, server, timeout_s, ())
+
+
 async def the_seed(lab: Lab, spec: ClusterSpec, install: PostgresInstall) -> Path:
     """Return the seed for an install, made in the lab when the cache has none."""
     return cached_seed(install, checksums=spec.checksums) or await make_seed(

@@ -10,13 +10,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from random import Random
-from typing import ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
-from outlast.errors import ConfigError
+from outlast.errors import ConfigError, UnavailableError
 from outlast.history.op import Outcome
 from outlast.history.orders import DRIVERS, OWN
-from outlast.workloads.base import Invocation, Options
+from outlast.workloads.base import Invocation, Options, refuse_tls
 from outlast.workloads.drivers.kit import KIT, SETUPS
+
+if TYPE_CHECKING:
+    from outlast.config.cluster import ClusterSpec
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,10 +38,21 @@ class DriversWorkload:
     params: ClassVar[Mapping[str, int]] = {}
     checkers: ClassVar[tuple[str, ...]] = ("exactly_once", "reconnect")
     restarts: ClassVar[bool] = False
+    start_timeout_s: ClassVar[float] = 90.0
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield nothing: the programs make their own orders."""
         yield from ()
+
+    def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
+        """Raise UnavailableError with TLS, and for an attached cluster, whose schema and limits it would ignore."""
+        refuse_tls(self, spec)
+        if spec.system == "attached":
+            raise UnavailableError(
+                "the driver kit does not run on attached clusters",
+                hint="outlast import makes a local copy of the configuration; "
+                "the workload command runs your own program",
+            )
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
         """Return the user's own program, () if there is none. Raises ConfigError for any bad setting."""

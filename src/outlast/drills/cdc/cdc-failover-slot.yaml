@@ -1,0 +1,17 @@
+# Goal: a subscriber server gets no commit that a failover discards, and misses none.
+# Method: replication to the standbys is cut, and then the primary loses power. PostgreSQL copies the failover slot to the
+# standbys, and synchronized_standby_slots holds changes back until they have them. Needs PostgreSQL 17.
+# Source: PostgreSQL manual, "Logical Replication Failover".
+title: Lose a primary that is ahead of its standbys, with a failover slot
+cluster:
+  preset: patroni
+  profile: fast
+  postgresql:
+    parameters:
+      {wal_level: logical, hot_standby_feedback: "on", sync_replication_slots: "on", synchronized_standby_slots: others}
+workload: {cdc: {clients: 4, rate: 50/s, subscriber: 1, failover: 1, restart_s: 3}}
+timeline:
+  - {at: 4s, fault: net_partition, on: primary, heal: 4s, params: {kind: replication-only}}
+  - {at: 6s, fault: host_power_off, on: primary, heal: after_failover}
+duration: 45s
+checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, leader_changes: 1, outage_s: 30}
