@@ -13,15 +13,21 @@ from waiting import until_async
 
 from outlast.clusters import lifecycle, lookup
 from outlast.config import load_cluster
+from outlast.errors import ClusterError
 from outlast.faults import journal
 from outlast.faults.registry import fault
 from outlast.faults.sql_fault import one_row, rows
 from outlast.systems.patroni.cluster import PatroniCluster
+from outlast.systems.patroni.upgrade import ASIDE
 from outlast.systems.wait import wait_until_ready
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
 
 STATE = "SELECT current_setting('server_version_num')::int / 10000, (SELECT count(*) FROM kept)"
+LEFT = """
+SELECT pubname FROM pg_publication UNION SELECT subname FROM pg_subscription
+UNION SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical'
+"""
 
 
 async def test_an_upgrade_that_is_cut_short_goes_back_and_the_next_keeps_rows_and_timeline() -> None:
@@ -50,6 +56,35 @@ async def test_an_upgrade_that_is_cut_short_goes_back_and_the_next_keeps_rows_an
         assert [await one_row(cluster, node.name, STATE) for node in spec.nodes] == [(18, 100)] * 2
         assert ((await cluster.view()).node(primary).timeline or 0) >= (timeline or 0) > 1
         assert "newer than 18" in str(kind.available(lookup.attach(cluster.lab.name)))
+
+
+async def test_a_logical_upgrade_refuses_what_it_would_lose_survives_a_cut_and_carries_sequences() -> None:
+    sets = ["profile=fast", "version=16", "nodes=2", "sync=off", "postgresql.parameters.wal_level=logical"]
+    kind, params, rng = fault("logical_upgrade"), {"trial_s": 0, "roll_back": False}, random.Random(1)
+    async with lifecycle.temporary(load_cluster("patroni", sets), "upgrade", print, keep=False) as up:
+        cluster = up.cluster
+        assert isinstance(cluster, PatroniCluster)
+
+        async def ask(query: str) -> list[tuple[object, ...]]:
+            await wait_until_ready(cluster, 90)
+            return await rows(cluster, str(await cluster.primary()), query, database=cluster.spec.database)
+
+        await ask("CREATE TABLE kept (id serial); INSERT INTO kept SELECT FROM generate_series(1, 100)")
+        with pytest.raises(ClusterError, match="kept, which is unlogged or has no replica identity"):
+            await journal.inject(kind, cluster, ("pg-node-1",), params, rng)
+        await ask("ALTER TABLE kept ADD PRIMARY KEY (id)")
+
+        upgrading = asyncio.create_task(journal.inject(kind, cluster, ("pg-node-1",), params, rng))
+        await until_async((cluster.lab.hosts["pg-node-1"].folder / ASIDE).exists, "the switch to begin", 120)
+        upgrading.cancel()
+        await asyncio.wait([upgrading])
+        assert upgrading.cancelled() and await ask(STATE) == [(16, 100)]
+        assert await ask(LEFT) == []
+
+        await journal.inject(kind, cluster, ("pg-node-1",), params, rng)
+        assert await ask(STATE) == [(18, 100)]
+        assert await ask("SELECT nextval('kept_id_seq') > 100") == [(True,)]
+        assert await ask(LEFT) == []
 
 
 def test_debians_patroni_is_replaced_node_by_node() -> None:

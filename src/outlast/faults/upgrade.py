@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import random
 from abc import abstractmethod
 from collections.abc import Mapping
@@ -11,16 +12,17 @@ from typing import Final
 from outlast.clusters.lookup import write_spec
 from outlast.config import ClusterSpec
 from outlast.errors import HostError, UnavailableError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, flag
+from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, flag, number
 from outlast.faults.sql_fault import one_row
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster
 from outlast.systems.builds import postgres_of
-from outlast.systems.patroni import upgrade
-from outlast.systems.patroni.cluster import PatroniCluster
+from outlast.systems.upgradable import Upgradable
+from outlast.systems.wait import wait_until_ready
 
 UNFINISHED: Final = "upgrading"
 """In the lab's folder while nodes may be stopped for an upgrade."""
+CLONE_TIMEOUT_S: Final = 900.0
 
 
 class Upgrade(Fault):
@@ -38,13 +40,13 @@ class Upgrade(Fault):
         """Return the cluster as it is to be afterwards. Raises ConfigError."""
 
     @abstractmethod
-    async def carry_out(self, cluster: PatroniCluster, primary: str, params: Mapping[str, JSON]) -> None:
+    async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
         """Upgrade; nodes may be left stopped. Raises ClusterError."""
 
     def available(self, cluster: Cluster) -> str | None:
-        """Needs one Patroni cluster, and other programs."""
-        if not isinstance(cluster, PatroniCluster) or cluster.spec.standby_cluster:
-            return "only Patroni without a standby cluster can be upgraded"
+        """Needs a cluster that can be upgraded, and other programs."""
+        if not isinstance(cluster, Upgradable):
+            return f"this {cluster.spec.system} cluster cannot be upgraded; Patroni without a standby cluster can"
         try:
             return self.refusal(cluster.spec)
         except UnavailableError as error:
@@ -63,7 +65,6 @@ class Upgrade(Fault):
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Upgrade, and return once a primary takes writes."""
-        assert isinstance(cluster, PatroniCluster)
         (cluster.lab.folder / UNFINISHED).touch()
         await self.carry_out(cluster, injection.targets[0], injection.params)
         await self.heal(cluster, injection)
@@ -77,9 +78,8 @@ class Upgrade(Fault):
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Start what an upgrade has stopped. One that is complete stays."""
-        assert isinstance(cluster, PatroniCluster)
         if (cluster.lab.folder / UNFINISHED).exists():
-            await upgrade.resume(cluster, injection.targets[0])
+            await _upgradable(cluster).resume_upgrade(injection.targets[0])
             (cluster.lab.folder / UNFINISHED).unlink()
 
 
@@ -103,10 +103,10 @@ class MinorUpgrade(Upgrade):
         """Keep the major version."""
         return _installed(spec, postgres_of(spec).major, "postgres", "patroni")
 
-    async def carry_out(self, cluster: PatroniCluster, primary: str, params: Mapping[str, JSON]) -> None:
+    async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
         """Restart node by node."""
         _commit(cluster, self.outcome(cluster.spec, params))
-        await upgrade.restart_in_turn(cluster, primary)
+        await _upgradable(cluster).restart_in_turn(primary)
 
 
 class MajorUpgrade(Upgrade):
@@ -114,7 +114,7 @@ class MajorUpgrade(Upgrade):
 
     name = "major_upgrade"
     about = "an operator stops the cluster, runs pg_upgrade to the newest PostgreSQL, and clones the standbys anew"
-    params = (Param("roll_back", False, "", "go back to the old data after pg_upgrade"),)
+    params: tuple[Param, ...] = (Param("roll_back", False, "", "go back to the old data after pg_upgrade"),)
 
     def refusal(self, spec: ClusterSpec) -> str | None:
         """Needs a newer version."""
@@ -132,10 +132,55 @@ class MajorUpgrade(Upgrade):
         """Take the newest version, unless it is rolled back."""
         return spec if flag(params, "roll_back") else _installed(spec, None, "postgres")
 
-    async def carry_out(self, cluster: PatroniCluster, primary: str, params: Mapping[str, JSON]) -> None:
+    async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
         """Convert the primary's data, and only then decide."""
-        await upgrade.convert(cluster, primary, postgres_of(_installed(cluster.spec, None, "postgres")))
+        await _upgradable(cluster).convert(primary, postgres_of(_installed(cluster.spec, None, "postgres")))
         _commit(cluster, self.outcome(cluster.spec, params))
+
+
+class LogicalUpgrade(MajorUpgrade):
+    """The old primary follows the new one during a trial, so the way back loses nothing either."""
+
+    name = "logical_upgrade"
+    about = "an operator switches to a logical subscriber on the newest PostgreSQL, and clones the other nodes anew"
+    params = (
+        Param("trial_s", 5, "s", "how long the new version takes writes while the old one follows it"),
+        Param("roll_back", False, "", "switch back to the old version after the trial"),
+    )
+
+    def refusal(self, spec: ClusterSpec) -> str | None:
+        """Needs logical decoding, and a standby to rebuild."""
+        if spec.postgresql.parameters.get("wal_level") != "logical":
+            return "it needs logical decoding: --set postgresql.parameters.wal_level=logical"
+        if len(spec.nodes) < (3 if spec.sync == "strict" else 2):
+            return "it needs a standby that commits can do without: --set nodes=3"
+        return super().refusal(spec)
+
+    def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
+        """Take the newest version, unless it is rolled back."""
+        number(params, "trial_s")
+        return super().outcome(spec, params)
+
+    async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
+        """Switch, try the new version, and perhaps switch back."""
+        able, old, new = _upgradable(cluster), cluster.spec, _installed(cluster.spec, None, "postgres")
+        subscriber = await able.make_subscriber(primary, postgres_of(new))
+        await able.switch_to_subscriber(primary, subscriber, postgres_of(new), lambda: _commit(cluster, new))
+        await asyncio.sleep(number(params, "trial_s"))
+        if flag(params, "roll_back"):
+            await able.switch_to_subscriber(
+                subscriber, primary, postgres_of(old), lambda: _commit(cluster, old)
+            )
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Upgrade, and return once all nodes run the same version."""
+        await super().act(cluster, injection)
+        await wait_until_ready(cluster, CLONE_TIMEOUT_S)
+
+
+def _upgradable(cluster: Cluster) -> Upgradable:
+    assert isinstance(cluster, Upgradable)
+    return cluster
 
 
 def _installed(spec: ClusterSpec, version: int | None, *programs: str) -> ClusterSpec:
@@ -150,13 +195,9 @@ def _commit(cluster: Cluster, spec: ClusterSpec) -> None:
 
 
 async def _running(cluster: Cluster, node: str) -> tuple[str, str]:
-    """Return the versions that a node's server and Patroni report, and when the server started."""
-    assert isinstance(cluster, PatroniCluster)
+    """Return the versions that a node's server and its manager report, and when the server started."""
     version, since = await one_row(cluster, node, "SELECT version(), pg_postmaster_start_time()::text")
-    answer = await cluster.manager(node)
-    manager = answer and answer.field("patroni")
-    patroni = manager["version"] if isinstance(manager, dict) else "?"
-    return f"PostgreSQL {version.split()[1]} under Patroni {patroni}", since
+    return f"PostgreSQL {version.split()[1]} under {await _upgradable(cluster).manager_version(node)}", since
 
 
-FAULTS: Final[tuple[Fault, ...]] = (MinorUpgrade(), MajorUpgrade())
+FAULTS: Final[tuple[Fault, ...]] = (MinorUpgrade(), MajorUpgrade(), LogicalUpgrade())

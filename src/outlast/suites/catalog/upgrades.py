@@ -16,4 +16,11 @@ CASES: Final = (
         "patroni",
         ("timeline.0.params.roll_back=true",),
     ),
+    Case(
+        "major-upgrade-logical-rolled-back",
+        "After the new version has taken writes, the old one takes over again with all of them",
+        "major-upgrade-logical",
+        "patroni",
+        ("timeline.0.params.roll_back=true", "checks.leader_changes=2", "duration=110s"),
+    ),
 )

@@ -224,10 +224,14 @@ class PatroniCluster(PatroniServers):
 
         await wait_for_with_logs(unmet, COPY_TIMEOUT_S, f"{node} to stream from a new copy", self, [node])
 
-    async def discard_data(self) -> None:
-        """Delete the data of all nodes, which are stopped, and what etcd knows of it. Raises ConnectionError."""
+    async def forget_data(self) -> None:
+        """Delete what etcd knows of the data of all nodes, whose Patronis are stopped. Raises ConnectionError."""
         for name in ("initialize", "leader", "sync", "status", "history"):
             await etcd.delete(self.lab, self.site.dcs, self.site.key(name), scaled(ASK_TIMEOUT_S))
+
+    async def discard_data(self) -> None:
+        """Delete the data of all nodes, which are stopped, and what etcd knows of it. Raises ConnectionError."""
+        await self.forget_data()
         for node in self.site.nodes:
             await asyncio.to_thread(
                 shutil.rmtree, self.lab.hosts[node.name].folder / "data", ignore_errors=True

@@ -28,6 +28,7 @@ from outlast.systems.patroni import settings
 from outlast.systems.patroni.cluster import PatroniCluster
 from outlast.systems.patroni.sites import illegal_sites, sites
 from outlast.systems.patroni.standby_cluster import TwoSiteCluster
+from outlast.systems.patroni.upgrade import UpgradablePatroni
 from outlast.systems.postgres.bootstrap import make_data, not_streaming
 from outlast.systems.postgres.parameter_check import refused_parameters
 from outlast.systems.postgres.seed import SUPERUSER
@@ -95,7 +96,7 @@ class PatroniSystem:
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> PatroniCluster:
         """Return the cluster that runs in a lab that was deployed before."""
-        kind = TwoSiteCluster if spec.standby_cluster else PatroniCluster
+        kind = TwoSiteCluster if spec.standby_cluster else UpgradablePatroni
         return kind(lab, spec, credentials.load(lab.folder))
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:

@@ -211,7 +211,7 @@ class PostgresServer:
         )
 
 
-def conninfo(address: str, port: int, user: str, **others: str) -> str:
+def conninfo(address: str, port: int | str, user: str, **others: str) -> str:
     """Return a connection string without a password, each value as libpq quotes it. others: further parameters."""
     return make_conninfo("", host=address, port=port, user=user, connect_timeout=5, **others)
 
