@@ -2,6 +2,7 @@
 
     sync-wait-cancelled     the server warned that the commit was local only, and reported success
     synchronous_commit-off  it is off, or local: a standby was there to be waited for, and no commit waited
+    unflushed               synchronous_commit was off, and a fault hit the server before it had written its WAL
     async                   no standby was to be waited for
     fsync-off               nothing was synced to the disks, and some of them lost their power after it
     before-sync             fsync was on, no timeline says where it went, and every node lost its power after it
@@ -30,6 +31,7 @@ from outlast.history.op import Outcome
 CAUSES: Final = {
     "sync-wait-cancelled": "the wait for its standby was cancelled, so that it was safe on one node only",
     "synchronous_commit-off": "the server waited for no standby, since synchronous_commit was off or local",
+    "unflushed": "synchronous_commit was off, and the server went down before it had written the commit",
     "async": "the server waited for no standby: replication was asynchronous",
     "fsync-off": "it was on no disk: fsync was off, and power was lost before it got there by itself",
     "before-sync": "it was acknowledged before it was on a disk, though fsync was on, and power was lost",
@@ -72,10 +74,19 @@ class LostCause:
         if is_unsynced and int(ops.complete_ns[op]) <= self._power_lost_ns and not (branched and waited):
             return "fsync-off"
         if not branched and self._survived(op):
-            return "removed"
+            is_unflushed = served is not None and served.durability == "off" and self._is_hit_after(op)
+            return "unflushed" if is_unflushed else "removed"
         if not branched and not waited and self._all_lost_power(op):
             return "before-sync"
         return waited or ("rewound" if branched else "unknown")
+
+    def _is_hit_after(self, op: int) -> bool:
+        """Whether a fault was injected, after an op's end, into the node that served it."""
+        ops = self._history.ops
+        return any(
+            ops.node_name(op) in one.targets and one.at_ns >= int(ops.complete_ns[op])
+            for one in self._history.faults
+        )
 
     def _all_lost_power(self, op: int) -> bool:
         """Whether all nodes that were seen lost their power at once, with what was not synced, after an op's end."""

@@ -18,6 +18,7 @@ from outlast.history.op import I64
 from outlast.history.soak_rows import ROWS
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.systems.base import Cluster, HasServers
+from outlast.systems.postgres.settings import text
 from outlast.systems.postgres.views import Connection, server_view, timeline_starts
 from outlast.systems.wait import wait_for
 from outlast.workloads.base import Audited, Workload, content_sql, text_content_sql
@@ -31,6 +32,9 @@ _WAITING: Final = """
 SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'
 AND coalesce(xact_start, '-infinity') < (SELECT backend_start FROM pg_stat_activity WHERE pid = pg_backend_pid())
 """
+# An asynchronous commit is visible before its WAL is written, and so lies beyond the position that standbys are
+# compared at. A commit of ours waits for the disk, and so flushes all before it.
+_FLUSH: Final = "SELECT pg_logical_emit_message(true, 'outlast', '')"
 
 
 class SqlFinalRead:
@@ -70,6 +74,8 @@ class SqlFinalRead:
                 CATCH_UP_TIMEOUT_S,
                 "commits to be through with their wait for a synchronous standby",
             )
+            if text(cluster.spec.postgresql.parameters.get("synchronous_commit")) == "off":
+                await connection.execute(_FLUSH)
             began_ns = now_ns()
             shown = await server_view(connection)
             values = {name: await values_of(connection, query) for name, query in self._queries.items()}

@@ -157,6 +157,11 @@ def test_what_a_power_loss_took_from_unsynced_disks_was_lost_by_fsync(durability
     assert power_lost(durability, synced=True).evidence[0].details["cause"] == "removed"
 
 
+def test_an_asynchronous_commit_that_a_crash_took_was_not_removed() -> None:
+    assert power_lost("off", synced=True).evidence[0].details["cause"] == "unflushed"
+    assert lost_one("off", lsn=500).evidence[0].details["cause"] == "removed"
+
+
 def test_what_a_failover_without_a_standby_to_wait_for_lost_was_not_lost_by_fsync() -> None:
     rows = [Row(100, 2, lsn=2000)]
     story = Story(rows, [], timeline_starts=BRANCHED, faults=[fault(3, "power_loss")])
