@@ -77,6 +77,7 @@ nav:
       - repmgr.md
       - routes.md
       - raftlog.md
+      - raftlog-shards.md
       - ARCHITECTURE.md
       - walkthrough.md
       - requirements.md

@@ -34,6 +34,7 @@ ENVIRONMENT: Final[dict[str, tuple[str, str]]] = {
 """What the environment overrides. Each name also works with RAFTLOG_ before it."""
 
 BYTES_MAX: Final = 256 * 1024
+SHARDS_MAX: Final = 64
 PROFILES: Final = {
     "default": {"tick_ms": 40, "heartbeat_ticks": 1, "election_ticks": 10},
     "tuned": {"tick_ms": 10, "heartbeat_ticks": 2, "election_ticks": 12},
@@ -191,6 +192,8 @@ class NodeConfig(_Model):
     rack: str = Field(default="", max_length=100)
     join: bool = False
     """True for a node that is added to a running cluster: it waits to be told the membership."""
+    shards: int = Field(default=1, ge=1, le=SHARDS_MAX)
+    """Raft groups, each with a leader of its own; the same on all members, and fixed when the cluster is founded."""
     replication_factor: int = Field(default=0, ge=0)
     min_insync: int = Field(default=0, ge=0)
     profile: Literal["default", "tuned"] = "default"
@@ -222,6 +225,11 @@ class NodeConfig(_Model):
             raise ValueError("kafka.published_listen requires `published` in this node's [[peers]] entry")
         if self.object_store.backend == "s3" and not self.object_store.s3_bucket:
             raise ValueError('object_store.s3_bucket is required with backend "s3"')
+        if self.object_store.backend != "none" and self.shards > 1:
+            raise ValueError(
+                "object_store needs shards = 1: the snapshots of several shards are of different moments, "
+                "so a cluster restored from them could have offsets for messages that it lacks"
+            )
         return self
 
     @model_validator(mode="after")

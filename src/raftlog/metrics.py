@@ -32,7 +32,13 @@ class MetricsPage:
 
     def __init__(self, **labels: object) -> None:
         self._labels = labels
-        self._lines: list[str] = []
+        self._families: dict[str, list[str]] = {}
+
+    def labelled(self, **labels: object) -> MetricsPage:
+        """Return a view of this page that puts further labels on its series."""
+        view = MetricsPage(**self._labels, **labels)
+        view._families = self._families
+        return view
 
     def counter(self, name: str, text: str, value: float) -> None:
         """Add a counter; its name should end in _total."""
@@ -48,27 +54,24 @@ class MetricsPage:
 
     def histogram(self, name: str, text: str, histogram: Histogram) -> None:
         """Add a histogram of seconds."""
-        self._head(name, text, "histogram")
+        lines = self._family(name, text, "histogram")
         total = 0
         for bound, count in zip((*BUCKETS_S, "+Inf"), histogram.counts, strict=True):
             total += count
-            self._line(f"{name}_bucket", {"le": bound}, total)
-        self._line(f"{name}_sum", {}, histogram.sum)
-        self._line(f"{name}_count", {}, total)
+            lines.append(self._line(f"{name}_bucket", {"le": bound}, total))
+        lines += [self._line(f"{name}_sum", {}, histogram.sum), self._line(f"{name}_count", {}, total)]
 
     def _series(
         self, name: str, text: str, kind: str, values: Iterable[tuple[dict[str, object], float]]
     ) -> None:
-        self._head(name, text, kind)
-        for labels, value in values:
-            self._line(name, labels, value)
+        self._family(name, text, kind).extend(self._line(name, labels, value) for labels, value in values)
 
-    def _head(self, name: str, text: str, kind: str) -> None:
-        self._lines += [f"# HELP {name} {text}", f"# TYPE {name} {kind}"]
+    def _family(self, name: str, text: str, kind: str) -> list[str]:
+        return self._families.setdefault(name, [f"# HELP {name} {text}", f"# TYPE {name} {kind}"])
 
-    def _line(self, name: str, labels: dict[str, object], value: float) -> None:
+    def _line(self, name: str, labels: dict[str, object], value: float) -> str:
         pairs = ",".join(f'{key}="{label}"' for key, label in {**self._labels, **labels}.items())
-        self._lines.append(f"{name}{{{pairs}}} {value:.9g}")
+        return f"{name}{{{pairs}}} {value:.9g}"
 
     def __str__(self) -> str:
-        return "\n".join(self._lines) + "\n"
+        return "".join(f"{line}\n" for lines in self._families.values() for line in lines)

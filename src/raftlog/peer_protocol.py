@@ -2,7 +2,7 @@
 
 frame     length │ frame kind │ body        length counts what follows it, at most FRAME_MAX
 HELLO     cluster, node, store id, addresses: the first frame of a connection, both ways
-MESSAGE   one message of the core
+MESSAGE   one message of shard 0's core                       SHARD_MESSAGE  a shard's number, then its message
 PULL      a piece of a file of a snapshot is asked for        PIECE    that piece
 REFUSED   why this connection is about to be closed           FAILED   a snapshot could not be installed
 """
@@ -34,6 +34,7 @@ class FrameKind(IntEnum):
     PIECE = 4
     REFUSED = 5
     FAILED = 6
+    SHARD_MESSAGE = 7
 
 
 def frame(kind: FrameKind, body: bytes) -> bytes:
@@ -94,6 +95,19 @@ def encode_message(message: Message) -> bytes:
     if not m.entries:
         return head + m.context + snapshot
     return b"".join((head, m.context, snapshot, *map(encode_entry, m.entries)))
+
+
+def frame_of(shard: int, message: Message) -> tuple[FrameKind, bytes]:
+    """Return kind and body of the frame that carries a shard's message."""
+    body = encode_message(message)
+    return (FrameKind.SHARD_MESSAGE, shard.to_bytes(2) + body) if shard else (FrameKind.MESSAGE, body)
+
+
+def message_in(kind: FrameKind, body: bytes) -> tuple[int, Message]:
+    """Return the shard and the message that frame_of() was given. Raises ProtocolError."""
+    if kind == FrameKind.MESSAGE:
+        return 0, decode_message(body)
+    return int.from_bytes(body[:2]), decode_message(body[2:])
 
 
 def decode_message(body: bytes) -> Message:

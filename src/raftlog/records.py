@@ -32,6 +32,7 @@ class RecordKind(IntEnum):
     BATCH = 2
     ENTRY = 3
     STATE = 4
+    SHARD = 5
 
 
 def encode(kind: RecordKind, body: bytes) -> bytes:
@@ -59,7 +60,7 @@ def read(buffer: bytes, at: int) -> tuple[RecordKind, int, int] | None:
         return None
     crc, length, kind = HEAD.unpack_from(buffer, at)
     end = start + length
-    if not 1 <= kind <= RecordKind.STATE or length > BODY_MAX or end > len(buffer):
+    if not 1 <= kind <= RecordKind.SHARD or length > BODY_MAX or end > len(buffer):
         return None
     if crc32(memoryview(buffer)[at + 4 : end]) != crc:
         return None

@@ -102,7 +102,7 @@ def test_a_run_that_committed_or_consumed_nothing_proves_nothing() -> None:
 
 def load(folder: Path) -> Finding:
     history = load_one_node(
-        folder, WORKLOAD, lambda node: node.ready_loop.applied > 1200, params={"partitions": 4}
+        folder, WORKLOAD, lambda node: node.controller.ready_loop.applied > 1200, params={"partitions": 4}
     )
     return LogTransactions().check(history, deadline_ns(10))
 

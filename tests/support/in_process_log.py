@@ -33,7 +33,7 @@ def load_one_node(folder: Path, workload: str, is_enough: Callable[[Node], bool]
         node = Node(parse({**settings, "groups": {"initial_delay_ms": 100}}, "test"))
         await node.start()
         server, worker = KafkaServer(KafkaBroker(node)), ProtocolWorker(config)
-        node.ready_loop.on_applied.append(lambda: worker.stop() if is_enough(node) else None)
+        node.controller.ready_loop.on_applied.append(lambda: worker.stop() if is_enough(node) else None)
         await server.start()
         try:
             await asyncio.wait_for(asyncio.to_thread(worker.run), scaled(60))

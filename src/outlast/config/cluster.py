@@ -262,6 +262,9 @@ class ClusterSpec:
         default="any",
         description="which etcd: embedded (3.5.1, from PyPI), machine (the one on PATH), any (the first of these)",
     )
+    shards: Annotated[int, PlainValidator(whole(1, 64))] = Field(
+        default=1, description="raftlog's Raft groups, each with a leader of its own"
+    )
     ports: Mapping[str, PortOrFree] = Field(
         default_factory=dict,
         description="pinned published ports: {NAME or NAME/PURPOSE: port}; others, and those with 0, are free ones",
@@ -327,6 +330,8 @@ class ClusterSpec:
         check_zones(self.zones, self.links, [member.name for member in self.members()])
         if self.standby_cluster and self.system != "patroni":
             raise problem("only Patroni has standby clusters", "standby_cluster")
+        if self.shards > 1 and self.system != "raftlog":
+            raise problem("only raftlog has shards", "shards")
         if self.image and self.runtime != "docker":
             raise problem("only containers have an image", "image", hint="set runtime: docker")
         if self.bin and self.runtime == "docker":

@@ -1,13 +1,13 @@
 """The admin port.
 
-    GET  /health                     200 while this node serves and hears a leader, else 503
+    GET  /health                     200 while this node serves and hears every shard's leader, else 503
     GET  /status                     everything, as JSON; ?registers=1 adds their checksum, which reads them all
     GET  /metrics                    for Prometheus
     POST /members/ID                 {"kafka","peer","admin"[,"learner"]}: add a node (on the leader)
     DELETE /members/ID               remove a node (on the leader)
     POST /replace/ID                 take a member's new, empty data folder in place of the one it lost (on the leader)
-    POST /transfer/ID                transfer leadership to a node
-    POST /snapshot                   take a snapshot now
+    POST /transfer/ID                transfer leadership, that of shard 0, to a node
+    POST /snapshot                   take a snapshot of every shard now
     GET  /kv/KEY                     a register, linearizable on any node (thesis §6.4)
     PUT  /kv/KEY                     write it, on the leader; ?expect=V or ?expect_absent=1 compares first
     (412 if not so)
@@ -115,12 +115,12 @@ class AdminApi:
 
     async def _health(self, _request: HttpRequest, _rest: str) -> HttpResponse:
         node = self._node
-        healthy = node.failure is None and not node.ready_loop.stopped and self._broker.leader != 0
+        healthy = node.failure is None and all(shard.core.leader for shard in node.shards)
         body = {"healthy": healthy, "leader": self._broker.leader, "node_id": node.config.node_id}
         return HttpResponse(200 if healthy else 503, body)
 
     async def _status(self, request: HttpRequest, _rest: str) -> HttpResponse:
-        body = pages.status(self._node, self._broker)
+        body = pages.status(self._node)
         if "registers" in request.query:
             body["registers_crc"] = pages.registers_crc(self._node)
         return HttpResponse(200, body)
@@ -142,36 +142,37 @@ class AdminApi:
                 400, {"error": f"expected POST /members/ID with kafka, peer and admin: {error}"}
             )
         op = Op.ADD_LEARNER if learner else Op.ADD_VOTER
-        return self._changed(await self._node.change_member(op, node, address.model_dump(), self._timeout_s))
+        return self._changed(await self._node.members.change(op, node, address.model_dump(), self._timeout_s))
 
     async def _remove(self, _request: HttpRequest, rest: str) -> HttpResponse:
         if not rest.isdigit():
             return HttpResponse(400, {"error": "expected DELETE /members/ID with a number"})
-        return self._changed(await self._node.change_member(Op.REMOVE, int(rest), None, self._timeout_s))
+        return self._changed(await self._node.members.change(Op.REMOVE, int(rest), None, self._timeout_s))
 
     async def _replace(self, _request: HttpRequest, rest: str) -> HttpResponse:
         if not rest.isdigit():
             return HttpResponse(400, {"error": "expected POST /replace/ID with a number"})
-        return self._changed(await self._node.replace_member(int(rest), self._timeout_s))
+        return self._changed(await self._node.members.replace(int(rest), self._timeout_s))
 
     def _changed(self, outcome: Outcome) -> HttpResponse:
         if not outcome.error and not outcome.value:
             return HttpResponse(409, {"error": "another membership change is in progress; try again"})
-        return self._outcome(outcome, {"voters": list(self._node.ready_loop.core.membership.voters)})
+        return self._outcome(outcome, {"voters": list(self._node.controller.core.membership.voters)})
 
     async def _transfer(self, _request: HttpRequest, rest: str) -> HttpResponse:
-        members = self._node.ready_loop.core.membership.voters
+        members = self._node.controller.core.membership.voters
         if not rest.isdigit() or int(rest) not in members:
             return HttpResponse(400, {"error": f"expected POST /transfer/ID with one of {list(members)}"})
         if not self._broker.leads:
             return self._outcome(Outcome("NOT_LEADER_OR_FOLLOWER"), {})
-        self._node.ready_loop.core.transfer(int(rest))
-        self._node.ready_loop.drive()
+        self._node.controller.core.transfer(int(rest))
+        self._node.controller.ready_loop.drive()
         return HttpResponse(200, {"asked": int(rest)})
 
     async def _snapshot(self, _request: HttpRequest, _rest: str) -> HttpResponse:
-        await self._node.snapshotter.cover_applied()
-        return HttpResponse(200, {"snapshot_index": self._node.snapshotter.newest.index})
+        for shard in self._node.shards:
+            await shard.snapshotter.cover_applied()
+        return HttpResponse(200, {"snapshot_index": self._node.controller.snapshotter.newest.index})
 
     # --- registers ----------------------------------------------------------------------------------------
 
@@ -179,7 +180,7 @@ class AdminApi:
         outcome = await self._broker.read(self._timeout_s)
         if outcome.error:
             return self._outcome(outcome, {})
-        value = self._node.machine.registers.get(key.encode())
+        value = self._node.controller.machine.registers.get(key.encode())
         if value is None:
             return HttpResponse(404, {"error": "no such register"})
         return HttpResponse(200, value, "application/octet-stream")
@@ -205,7 +206,7 @@ class AdminApi:
         if not outcome.error:
             return HttpResponse(200, body)
         leader = self._broker.leader
-        address = self._node.addresses().get(leader, {}).get("admin")
+        address = self._node.members.addresses().get(leader, {}).get("admin")
         return HttpResponse(
             _STATUS.get(outcome.error, 409),
             {"error": outcome.error, "leader": leader, "leader_admin": address},

@@ -4,76 +4,86 @@ from __future__ import annotations
 
 import time
 import zlib
+from operator import itemgetter
 from typing import Any
 
+from raftlog.core.rawnode import RawNode
 from raftlog.kafka.backpressure import Backpressure
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.metrics import MetricsPage
 from raftlog.node.node import Node
+from raftlog.node.shard import Shard
 
 
-def status(node: Node, broker: KafkaBroker) -> dict[str, Any]:
+def status(node: Node) -> dict[str, Any]:
     """Return the node's state: who leads, how far the log is, who is behind, where each partition ends.
 
-    crc: of each file of a partition, so that replicas can be compared without reading them.
+    What is said of a log at the top is shard 0's; `shards` says the same of each. crc: of each file of a partition, so
+    that replicas can be compared without reading them.
     """
-    core, wal = node.ready_loop.core, node.wal
-    membership = core.membership
+    controller, wal = node.controller, node.wal
+    partitions = [
+        {
+            "topic": topic,
+            "partition": number,
+            "shard": shard.number,
+            "start_offset": partition.start,
+            "end_offset": partition.end,
+            "crc": [f"{piece.crc:08x}" for piece in partition.pieces()],
+        }
+        for shard in node.shards
+        for topic, number, partition in shard.machine.each()
+    ]
+    shards = [_shard_status(node, shard) for shard in node.shards]
     return {
         "cluster": node.config.cluster,
         "node_id": node.config.node_id,
-        "role": core.role.name.lower(),
-        "leader": core.leader,
-        "term": core.term,
-        "commit_index": core.commit_index,
-        "applied_index": node.ready_loop.applied,
-        "first_index": wal.first_index,
-        "last_index": core.last_index,
-        "snapshot_index": node.snapshotter.newest.index,
-        "voters": list(membership.voters),
-        "learners": list(membership.learners),
+        **shards[controller.number],
         "uptime_s": round(time.time() - node.started_at, 3),
         "recovery_s": round(node.recovery_s, 4),
         "wal_bytes": wal.bytes_on_disk,
         "wal_torn_bytes": wal.torn_bytes,
-        "peers": [
-            {
-                "id": peer,
-                "connected": link.connected,
-                "refused": link.refused,
-                **_progress(node, peer),
-            }
-            for peer, link in sorted(node.peers.links.items())
-        ],
-        "addresses": {str(member): address for member, address in node.addresses().items()},
-        "partitions": [
-            {
-                "topic": topic,
-                "partition": number,
-                "start_offset": partition.start,
-                "end_offset": partition.end,
-                "crc": [f"{piece.crc:08x}" for piece in partition.pieces()],
-            }
-            for topic, number, partition in node.machine.each()
-        ],
-        "registers": len(node.machine.registers),
+        "addresses": {str(member): address for member, address in node.members.addresses().items()},
+        "shards": shards,
+        "partitions": sorted(partitions, key=itemgetter("topic", "partition")),
+        "registers": len(controller.machine.registers),
         "object_store": _object_store(node),
         "failure": str(node.failure) if node.failure else None,
-        "in_sync": broker.in_sync(),
+    }
+
+
+def _shard_status(node: Node, shard: Shard) -> dict[str, Any]:
+    core = shard.core
+    membership = core.membership
+    return {
+        "role": core.role.name.lower(),
+        "leader": core.leader,
+        "term": core.term,
+        "commit_index": core.commit_index,
+        "applied_index": shard.ready_loop.applied,
+        "first_index": shard.ready_loop.log.first_index,
+        "last_index": core.last_index,
+        "snapshot_index": shard.snapshotter.newest.index,
+        "voters": list(membership.voters),
+        "learners": list(membership.learners),
+        "in_sync": shard.in_sync(),
+        "peers": [
+            {"id": peer, "connected": link.connected, "refused": link.refused, **_progress(core, peer)}
+            for peer, link in sorted(node.peers.links.items())
+        ],
     }
 
 
 def registers_crc(node: Node) -> str:
     """Return a checksum of all registers, names and values, so that replicas can be compared. O(their size)."""
     crc = 0
-    for key, value in sorted(node.machine.registers.items()):
+    for key, value in sorted(node.controller.machine.registers.items()):
         crc = zlib.crc32(b"%d:%d:" % (len(key), len(value)) + key + value, crc)
     return f"{crc:08x}"
 
 
-def _progress(node: Node, peer: int) -> dict[str, Any]:
+def _progress(core: RawNode, peer: int) -> dict[str, Any]:
     """What a leader knows of a follower; nothing on other nodes."""
-    core = node.ready_loop.core
     progress = core.progress().get(peer)
     if not core.leads or progress is None:
         return {}
@@ -87,7 +97,7 @@ def _progress(node: Node, peer: int) -> dict[str, Any]:
 
 
 def _object_store(node: Node) -> dict[str, Any] | None:
-    uploader = node.uploader
+    uploader = node.controller.uploader
     if uploader is None:
         return None
     return {
@@ -100,21 +110,43 @@ def _object_store(node: Node) -> dict[str, Any] | None:
 
 def metrics(node: Node, broker: KafkaBroker) -> str:
     """Return the metrics page. The first seven series are those of the requirements, by name and meaning."""
-    ready_loop, wal, snapshotter = node.ready_loop, node.wal, node.snapshotter
-    core = ready_loop.core
-    counters = core.counters
     page = MetricsPage(node_id=node.config.node_id)
+    for shard in node.shards:
+        _shard_metrics(page.labelled(shard=shard.number) if len(node.shards) > 1 else page, shard)
+    page.gauge("raft_wal_bytes", "Bytes of the log on disk.", node.wal.bytes_on_disk)
+    page.histogram("raft_append_seconds", "Write and sync of one batch.", node.writer.seconds)
+    page.gauges(
+        "raft_peer_connected",
+        "1 while this node can send to the peer.",
+        [({"peer": peer}, int(link.connected)) for peer, link in sorted(node.peers.links.items())],
+    )
+    if (uploader := node.controller.uploader) is not None:
+        page.counter("raft_snapshot_uploads_total", "Snapshots uploaded.", uploader.uploaded)
+        page.counter("raft_snapshot_upload_failures_total", "Uploads that failed.", uploader.failed)
+    page.counter("raftlog_produced_records_total", "Records taken from producers.", broker.traffic.produced)
+    page.counter("raftlog_produced_bytes_total", "Bytes taken from producers.", broker.traffic.produced_bytes)
+    page.counter("raftlog_fetches_total", "Fetch requests.", broker.fetches.count)
+    page.counter("raftlog_fetched_bytes_total", "Bytes sent to consumers.", broker.fetches.sent_bytes)
+    transactions = node.controller.machine.transactions
+    page.gauge("raftlog_transactional_ids", "Transactional ids that are kept.", len(transactions.ids))
+    page.gauge("raftlog_open_transactions", "Transactions that are open.", len(transactions.open()))
+    _clients(page, broker.backpressure)
+    return str(page)
+
+
+def _shard_metrics(page: MetricsPage, shard: Shard) -> None:
+    core, ready_loop, snapshotter = shard.core, shard.ready_loop, shard.snapshotter
+    counters = core.counters
     page.counter("raft_leader_elections_total", "Elections this node has won.", counters.elections)
     page.counter("raft_append_entries_total", "APPENDs sent to followers.", counters.appends_sent)
     page.counter("raft_vote_requests_total", "Votes and pre-votes asked for.", counters.vote_requests_sent)
     page.counter("raft_heartbeats_total", "Heartbeats sent to followers.", counters.heartbeats_sent)
-    page.gauge("raft_log_entries", "Entries in the log.", core.last_index - wal.first_index + 1)
+    page.gauge("raft_log_entries", "Entries in the log.", core.last_index - ready_loop.log.first_index + 1)
     page.gauge("raft_current_term", "The present term.", core.term)
     page.gauge("raft_commit_index", "The highest committed index.", core.commit_index)
     page.gauge("raft_applied_index", "The highest applied index.", ready_loop.applied)
     page.gauge("raft_is_leader", "1 on the leader.", int(core.leads))
-    page.gauge("raft_wal_bytes", "Bytes of the log on disk.", wal.bytes_on_disk)
-    page.histogram("raft_append_seconds", "Write and sync of one batch.", ready_loop.append_seconds)
+    page.counter("raft_wal_writes_total", "Writes to the log; shards share a batch.", ready_loop.writes)
     page.histogram(
         "raft_commit_seconds", "From proposal to applied, on the leader.", ready_loop.commit_seconds
     )
@@ -127,37 +159,17 @@ def metrics(node: Node, broker: KafkaBroker) -> str:
             if peer != core.id and core.leads
         ],
     )
-    page.gauges(
-        "raft_peer_connected",
-        "1 while this node can send to the peer.",
-        [({"peer": peer}, int(link.connected)) for peer, link in sorted(node.peers.links.items())],
-    )
     page.counter("raft_snapshots_total", "Snapshots taken.", snapshotter.taken)
     page.counter("raft_snapshots_sent_total", "Snapshots offered to followers.", counters.snapshots_sent)
-    page.counter("raft_snapshots_received_total", "Snapshots fetched.", node.snapshot_fetcher.received)
+    page.counter("raft_snapshots_received_total", "Snapshots fetched.", shard.snapshot_fetcher.received)
     page.gauge("raft_snapshot_index", "Where the newest snapshot ends.", snapshotter.newest.index)
     page.histogram("raft_snapshot_seconds", "Time to take a snapshot.", snapshotter.seconds)
     page.counter("raft_wal_freed_bytes_total", "Bytes given back by truncation.", snapshotter.freed_bytes)
-    if node.uploader is not None:
-        page.counter("raft_snapshot_uploads_total", "Snapshots uploaded.", node.uploader.uploaded)
-        page.counter("raft_snapshot_upload_failures_total", "Uploads that failed.", node.uploader.failed)
-    page.counter("raftlog_produced_records_total", "Records taken from producers.", broker.traffic.produced)
-    page.counter("raftlog_produced_bytes_total", "Bytes taken from producers.", broker.traffic.produced_bytes)
-    page.counter("raftlog_fetches_total", "Fetch requests.", broker.fetches.count)
-    page.counter("raftlog_fetched_bytes_total", "Bytes sent to consumers.", broker.fetches.sent_bytes)
-    page.gauge(
-        "raftlog_transactional_ids", "Transactional ids that are kept.", len(node.machine.transactions.ids)
-    )
-    page.gauge(
-        "raftlog_open_transactions", "Transactions that are open.", len(node.machine.transactions.open())
-    )
-    _clients(page, broker.backpressure)
     page.gauges(
         "raftlog_partition_end_offset",
         "The next offset of each partition.",
-        [({"topic": t, "partition": n}, partition.end) for t, n, partition in node.machine.each()],
+        [({"topic": t, "partition": n}, partition.end) for t, n, partition in shard.machine.each()],
     )
-    return str(page)
 
 
 def _clients(page: MetricsPage, held: Backpressure) -> None:

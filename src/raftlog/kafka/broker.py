@@ -5,8 +5,8 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
-from raftlog.core.types import NOBODY
 from raftlog.errors import ProtocolError
 from raftlog.kafka import produce_fetch
 from raftlog.kafka.backpressure import Backpressure
@@ -15,7 +15,8 @@ from raftlog.kafka.fetches import FetchService
 from raftlog.kafka.group_service import GroupService
 from raftlog.kafka.transaction_service import TransactionService
 from raftlog.node.node import Node
-from raftlog.node.ready_loop import NOT_LEADER, UNKNOWN, Answer
+from raftlog.node.ready_loop import NOT_LEADER, UNKNOWN, Answer, ask
+from raftlog.node.shard import Shard
 from raftlog.security.users import User
 from raftlog.store import commands, record_batch, transactions
 from raftlog.store.commands import Outcome
@@ -38,7 +39,7 @@ class KafkaBroker:
 
     def __init__(self, node: Node) -> None:
         self.node = node
-        self.machine = node.machine
+        self.machine = node.controller.machine
         self.settings = node.config.kafka
         self.cluster = node.config.cluster
         self.listen = node.config.own.kafka
@@ -46,12 +47,12 @@ class KafkaBroker:
         self.default_partitions = self.settings.default_partitions
         self.traffic = Traffic()
         self.backpressure = Backpressure(self.settings)
-        self.groups = GroupService(node.ready_loop, node.config.groups)
+        self.groups = GroupService(node.controller.ready_loop, node.config.groups)
         self.transactions = TransactionService(node)
         self.fetches = FetchService(node)
         self._listener = "kafka"
-        self._ready_loop = node.ready_loop
-        self._core = node.ready_loop.core
+        self._ready_loop = node.controller.ready_loop
+        self._core = node.controller.core
 
     def published(self) -> KafkaBroker:
         """Return the same node as its second listener shows it: every member at its published address."""
@@ -63,18 +64,13 @@ class KafkaBroker:
 
     @property
     def leader(self) -> int:
-        """The leader's id, 0 when none is known."""
+        """Who leads shard 0, and so is Kafka's controller and every group's coordinator; 0 when none is known."""
         return self._core.leader
 
     @property
     def leads(self) -> bool:
-        """Whether this node leads."""
+        """Whether this node leads shard 0."""
         return self._core.leads
-
-    @property
-    def epoch(self) -> int:
-        """The leader epoch of every partition: the leader's term, −1 when none is known."""
-        return self._core.term if self.leader else -1
 
     def racks(self) -> dict[int, str | None]:
         """Return the racks of this node and of the peers that are connected."""
@@ -85,22 +81,15 @@ class KafkaBroker:
         """Return each member's Kafka address for clients of this listener; its own where it has no other."""
         return {
             node: address.get(self._listener) or address["kafka"]
-            for node, address in self.node.addresses().items()
+            for node, address in self.node.members.addresses().items()
         }
 
     def offline(self) -> tuple[int, ...]:
-        """Return the members with which this node has no connection either way; never the one it takes for leader."""
-        heard = {*self.node.peers.hellos(), self.leader}
+        """Return the members with which this node has no connection either way; never one it takes for a leader."""
+        heard = {*self.node.peers.hellos(), *(shard.core.leader for shard in self.node.shards)}
         return tuple(
             node for node, link in self.node.peers.links.items() if not link.connected and node not in heard
         )
-
-    def in_sync(self) -> list[int]:
-        """Return the members that are heard from; a follower knows only of itself and the leader."""
-        if self.leads:
-            members = self._core.progress().items()
-            return sorted(node for node, member in members if member.active or node == self._core.id)
-        return sorted({self._core.id, self.leader} - {NOBODY})
 
     # --- produce ------------------------------------------------------------------------------------------
 
@@ -128,40 +117,45 @@ class KafkaBroker:
 
         if not asked:
             finish()
-        refused, name = self._refusal(produce.acks), produce.transactional_id
-        if name is not None and (error := self.transactions.refusal(user, name)):
-            refused = Outcome(error)
+        name = produce.transactional_id
+        refused = "" if name is None else self.transactions.refusal(user, name)
         for position, data in enumerate(asked):
-            outcome = refused or self._check(
-                user, data, position, reasons, 0 if name is None else TRANSACTIONAL
+            shard = self.node.shard_of(data.topic, data.partition)
+            outcome = (
+                Outcome(refused)
+                if refused
+                else self._refusal(shard, produce.acks)
+                or self._check(shard, user, data, position, reasons, 0 if name is None else TRANSACTIONAL)
             )
             if outcome is not None:
                 answered(position, outcome)
                 continue
             command = commands.append(*data) if name is None else transactions.append(name, *data)
-            self._ready_loop.propose(command, lambda outcome, position=position: answered(position, outcome))  # type: ignore[misc]
+            shard.ready_loop.propose(command, partial(answered, position))
         return finish
 
     def produce_one(self, user: User, acks: int, asked: produce_fetch.PartitionData, answer: Answer) -> None:
         """Propose one batch."""
-        outcome = self._refusal(acks) or self._check(user, asked, 0, {})
+        shard = self.node.shard_of(asked.topic, asked.partition)
+        outcome = self._refusal(shard, acks) or self._check(shard, user, asked, 0, {})
         if outcome is not None:
             answer(outcome)
         else:
-            self._ready_loop.propose(commands.append(*asked), answer)
+            shard.ready_loop.propose(commands.append(*asked), answer)
 
-    def _refusal(self, acks: int) -> Outcome | None:
-        if not self.leads:
+    def _refusal(self, shard: Shard, acks: int) -> Outcome | None:
+        if not shard.core.leads:
             return NOT_LEADER
         if acks not in (-1, 0, 1):
             return Outcome("INVALID_REQUIRED_ACKS")
         wanted = self.node.config.min_insync
-        if acks == -1 and wanted and len(self.in_sync()) < wanted:
+        if acks == -1 and wanted and len(shard.in_sync()) < wanted:
             return Outcome("NOT_ENOUGH_REPLICAS")
         return None
 
     def _check(
         self,
+        shard: Shard,
         user: User,
         data: produce_fetch.PartitionData,
         position: int,
@@ -174,7 +168,7 @@ class KafkaBroker:
         """
         if not user.topics.allows("write", data.topic):
             return Outcome("TOPIC_AUTHORIZATION_FAILED")
-        if self.machine.partition(data.topic, data.partition) is None:
+        if shard.machine.partition(data.topic, data.partition) is None:
             return Outcome("UNKNOWN_TOPIC_OR_PARTITION")
         if len(data.records) > self.settings.batch_bytes_max:
             return Outcome("MESSAGE_TOO_LARGE")
@@ -190,16 +184,16 @@ class KafkaBroker:
         self.traffic.produced_bytes += len(data.records)
         return None
 
-    # --- the rest -----------------------------------------------------------------------------------------
+    # --- shard 0 ------------------------------------------------------------------------------------------
 
     def forward(self, command: bytes) -> None:
         """Propose a command here or at the leader, and do not wait."""
-        self.node.forward(command)
+        self._ready_loop.forward(command)
 
     async def propose(self, command: bytes, timeout_s: float) -> Outcome:
         """Propose a command and wait until it is applied."""
-        return await self.node.ask(lambda answer: self._ready_loop.propose(command, answer), timeout_s)
+        return await self._ready_loop.commit(command, timeout_s)
 
     async def read(self, timeout_s: float) -> Outcome:
         """Wait until this node's state is up to date (thesis §6.4)."""
-        return await self.node.ask(self._ready_loop.read, timeout_s)
+        return await ask(self._ready_loop.read, timeout_s)

@@ -11,12 +11,14 @@ import math
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 from raftlog.core.types import NOBODY, ProgressState
 from raftlog.kafka.errors import code
 from raftlog.kafka.produce_fetch import NO_REPLICA, Fetch, Fetched, PartitionFetch
 from raftlog.node.node import Node
+from raftlog.node.shard import Shard
 from raftlog.security.users import User
 from raftlog.store.commands import Outcome
 
@@ -36,6 +38,9 @@ class PendingFetch:
     fetch: Fetch
     answer: Callable[[list[Fetched]], None]
     timer: asyncio.TimerHandle = field(init=False)
+    by_shard: dict[Shard, list[PartitionFetch]] = field(default_factory=dict)
+    refused: set[Shard] = field(default_factory=set)
+    """The shards that this node does not serve, or not until it has made sure that it is up to date."""
 
 
 class FetchService:
@@ -43,79 +48,87 @@ class FetchService:
 
     def __init__(self, node: Node) -> None:
         self.count = self.sent_bytes = 0
-        self._node, self._machine, self._core = node, node.machine, node.ready_loop.core
+        self._node = node
         self._settings = node.config.kafka
         self._confirming: set[PendingFetch] = set()
-        self._waiting: set[PendingFetch] = set()
-        self._confirmed_at = -math.inf
-        """All that was committed before this monotonic time is applied here."""
-        node.ready_loop.on_applied.append(self._wake)
+        self._waiting: dict[Shard, set[PendingFetch]] = {shard: set() for shard in node.shards}
+        self._confirmed_at = dict.fromkeys(node.shards, -math.inf)
+        """All that a shard committed before this monotonic time is applied here."""
+        for shard in node.shards:
+            shard.ready_loop.on_applied.append(partial(self._wake, shard))
 
     def fetch(self, pending: PendingFetch) -> None:
         """Answer with what there is, or wait for records, wait_ms at most."""
         self.count += 1
-        if not self._may_serve:
-            self._answer(pending)
-        elif self._may_be_behind(pending):
-            self._confirm(pending)
+        for wanted in pending.fetch.wanted:
+            shard = self._node.shard_of(wanted.topic, wanted.partition)
+            pending.by_shard.setdefault(shard, []).append(wanted)
+        served = {shard for shard in pending.by_shard if self._may_serve(shard)}
+        behind = {shard for shard in served if self._may_be_behind(pending, shard)}
+        pending.refused = (pending.by_shard.keys() - served) | behind
+        if behind:
+            self._confirm(pending, behind)
         else:
             self._serve(pending)
 
     def forget(self, owner: object) -> None:
         """Drop the fetches of a connection that is gone."""
-        for pending in [one for one in (*self._confirming, *self._waiting) if one.owner is owner]:
+        for pending in [one for one in self._confirming.union(*self._waiting.values()) if one.owner is owner]:
             self._release(pending)
 
-    @property
-    def _may_serve(self) -> bool:
-        return self._core.leads or (self._settings.follower_fetch and self._core.leader != NOBODY)
+    def _may_serve(self, shard: Shard) -> bool:
+        return shard.core.leads or (self._settings.follower_fetch and shard.core.leader != NOBODY)
 
-    def _may_be_behind(self, pending: PendingFetch) -> bool:
+    def _may_be_behind(self, pending: PendingFetch, shard: Shard) -> bool:
         bound_s = self._settings.fetch_staleness_ms / 1000
-        if not bound_s or (not self._core.leads and time.monotonic() - self._confirmed_at > bound_s):
+        if not bound_s or (not shard.core.leads and time.monotonic() - self._confirmed_at[shard] > bound_s):
             return True
         # The consumer may have read further elsewhere than a follower or a new leader has applied. Told that its
         # offset is out of range, it would jump to the start or the end.
         return any(
-            self._error(pending, wanted) in ("UNKNOWN_TOPIC_OR_PARTITION", "OFFSET_OUT_OF_RANGE")
-            for wanted in pending.fetch.wanted
+            _error(pending, shard, wanted) in ("UNKNOWN_TOPIC_OR_PARTITION", "OFFSET_OUT_OF_RANGE")
+            for wanted in pending.by_shard[shard]
         )
 
-    def _confirm(self, pending: PendingFetch) -> None:
-        """Serve a fetch once this node has all that is committed now; refuse it if that takes too long."""
+    def _confirm(self, pending: PendingFetch, asked: set[Shard]) -> None:
+        """Serve a fetch once this node has all that is committed now; refuse the shards where that takes too long."""
         asked_at = time.monotonic()
 
-        def confirmed(outcome: Outcome) -> None:
+        def confirmed(shard: Shard, outcome: Outcome) -> None:
             if not outcome.error:
-                self._confirmed_at = max(self._confirmed_at, asked_at)
-            if pending in self._confirming:
+                self._confirmed_at[shard] = max(self._confirmed_at[shard], asked_at)
+                pending.refused.discard(shard)
+            asked.discard(shard)
+            if not asked and pending in self._confirming:
                 self._release(pending)
-                if outcome.error:
-                    self._answer(pending, is_stale=True)
-                else:
-                    self._serve(pending)
+                self._serve(pending)
 
         self._confirming.add(pending)
-        pending.timer = asyncio.get_running_loop().call_later(
-            _CONFIRM_S, confirmed, Outcome("REQUEST_TIMED_OUT")
-        )
-        self._node.ready_loop.read(confirmed)
+        pending.timer = asyncio.get_running_loop().call_later(_CONFIRM_S, self._end_wait, pending)
+        for shard in list(asked):
+            shard.ready_loop.read(partial(confirmed, shard))
 
     def _serve(self, pending: PendingFetch) -> None:
         fetch = pending.fetch
-        replica = self._closer_replica(fetch.rack)
-        if replica != NO_REPLICA or min(fetch.wait_ms, fetch.bytes_min) <= 0 or self._has_news(pending):
-            self._answer(pending, replica=replica)
+        replicas = {shard: self._closer_replica(shard, fetch.rack) for shard in pending.by_shard}
+        if (
+            pending.refused
+            or set(replicas.values()) != {NO_REPLICA}
+            or min(fetch.wait_ms, fetch.bytes_min) <= 0
+            or any(self._has_news(pending, shard) for shard in pending.by_shard)
+        ):
+            self._answer(pending, replicas)
             return
         wait_s = min(fetch.wait_ms, _WAIT_MS_MAX) / 1000
         pending.timer = asyncio.get_running_loop().call_later(wait_s, self._end_wait, pending)
-        self._waiting.add(pending)
+        for shard in pending.by_shard:
+            self._waiting[shard].add(pending)
 
-    def _closer_replica(self, rack: str) -> int:
+    def _closer_replica(self, shard: Shard, rack: str) -> int:
         """Return the follower to which the leader sends a consumer of another rack, if one there keeps up."""
-        if not rack or rack == self._node.config.rack or not self._core.leads:
+        if not rack or rack == self._node.config.rack or not shard.core.leads:
             return NO_REPLICA
-        progress = self._core.progress()
+        progress = shard.core.progress()
         near = [
             node
             for node, hello in self._node.peers.hellos().items()
@@ -124,58 +137,53 @@ class FetchService:
             and node in progress
             and progress[node].active
             and progress[node].state == ProgressState.REPLICATE
-            and self._core.commit_index - progress[node].match <= _LAG_ENTRIES_MAX
+            and shard.core.commit_index - progress[node].match <= _LAG_ENTRIES_MAX
         ]
         return max(near, key=lambda node: progress[node].match, default=NO_REPLICA)
 
-    def _error(self, pending: PendingFetch, wanted: PartitionFetch) -> str:
-        if not pending.user.topics.allows("read", wanted.topic):
-            return "TOPIC_AUTHORIZATION_FAILED"
-        partition = self._machine.partition(wanted.topic, wanted.partition)
-        if partition is None:
-            return "UNKNOWN_TOPIC_OR_PARTITION"
-        return "" if partition.start <= wanted.offset <= partition.end else "OFFSET_OUT_OF_RANGE"
-
-    def _has_news(self, pending: PendingFetch) -> bool:
-        """Whether there are records or an error to answer with."""
-        for wanted in pending.fetch.wanted:
-            partition = self._machine.partition(wanted.topic, wanted.partition)
+    def _has_news(self, pending: PendingFetch, shard: Shard) -> bool:
+        """Whether a shard has records or an error to answer with."""
+        for wanted in pending.by_shard[shard]:
+            partition = shard.machine.partition(wanted.topic, wanted.partition)
             if partition is None or not pending.user.topics.allows("read", wanted.topic):
                 return True
             if wanted.offset != partition.end and not (
                 pending.fetch.read_committed and partition.stable <= wanted.offset < partition.end
             ):
                 return True
-        return not pending.fetch.wanted
+        return not self._may_serve(shard)
 
-    def _wake(self) -> None:
+    def _wake(self, shard: Shard) -> None:
         """Entries were applied: answer the fetches that have something now."""
-        for pending in [one for one in self._waiting if self._has_news(one)]:
+        for pending in [one for one in self._waiting[shard] if self._has_news(one, shard)]:
             self._end_wait(pending)
 
     def _end_wait(self, pending: PendingFetch) -> None:
         self._release(pending)
-        self._answer(pending)
+        self._answer(pending, {})
 
     def _release(self, pending: PendingFetch) -> None:
         pending.timer.cancel()
         self._confirming.discard(pending)
-        self._waiting.discard(pending)
+        for shard in pending.by_shard:
+            self._waiting[shard].discard(pending)
 
-    def _answer(self, pending: PendingFetch, *, replica: int = NO_REPLICA, is_stale: bool = False) -> None:
-        left = min(pending.fetch.bytes_max, _RESPONSE_BYTES_MAX) if replica == NO_REPLICA else 0
-        refusal = "NOT_LEADER_OR_FOLLOWER" if is_stale or not self._may_serve else ""
+    def _answer(self, pending: PendingFetch, replicas: dict[Shard, int]) -> None:
+        left = min(pending.fetch.bytes_max, _RESPONSE_BYTES_MAX)
         answers, read_committed = [], pending.fetch.read_committed
         for wanted in pending.fetch.wanted:
-            error = refusal or self._error(pending, wanted)
-            partition = self._machine.partition(wanted.topic, wanted.partition)
+            shard = self._node.shard_of(wanted.topic, wanted.partition)
+            is_served = shard not in pending.refused and self._may_serve(shard)
+            error = _error(pending, shard, wanted) if is_served else "NOT_LEADER_OR_FOLLOWER"
+            partition = shard.machine.partition(wanted.topic, wanted.partition)
             if partition is None or error not in ("", "OFFSET_OUT_OF_RANGE"):
                 answers.append(Fetched(wanted, code(error), -1, -1, -1, b""))
                 continue
             start, end, stable = partition.start, partition.end, partition.stable
+            replica = replicas.get(shard, NO_REPLICA)
             if error:
                 answers.append(Fetched(wanted, code(error), start, end, stable, b""))
-            elif left <= 0 or wanted.offset >= (stable if read_committed else end):
+            elif left <= 0 or replica != NO_REPLICA or wanted.offset >= (stable if read_committed else end):
                 answers.append(Fetched(wanted, 0, start, end, stable, b"", replica))
             else:
                 records = partition.read(wanted.offset, min(wanted.bytes_max, left))
@@ -186,3 +194,12 @@ class FetchService:
                 self.sent_bytes += len(records)
                 answers.append(Fetched(wanted, 0, start, end, stable, records, replica, aborted))
         pending.answer(answers)
+
+
+def _error(pending: PendingFetch, shard: Shard, wanted: PartitionFetch) -> str:
+    if not pending.user.topics.allows("read", wanted.topic):
+        return "TOPIC_AUTHORIZATION_FAILED"
+    partition = shard.machine.partition(wanted.topic, wanted.partition)
+    if partition is None:
+        return "UNKNOWN_TOPIC_OR_PARTITION"
+    return "" if partition.start <= wanted.offset <= partition.end else "OFFSET_OUT_OF_RANGE"

@@ -32,6 +32,11 @@ async def find_coordinator(broker: KafkaBroker, request: Any, types: ModuleType)
     is_group = getattr(request, "key_type", _GROUP) == _GROUP
     if denied := (group_denied if is_group else transactional_id_denied)("describe", request.key):
         error = denied
+    elif not is_group and broker.transactions.unavailable:
+        error, message = (
+            "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
+            broker.transactions.unavailable,
+        )  # no client retries it
     elif not address:
         error, message = "COORDINATOR_NOT_AVAILABLE", "there is no leader at the moment"
     host, port = split_address(address) if address and not error else ("", -1)
@@ -158,7 +163,7 @@ def offsets_to_commit(
             key = (topic.name, partition.partition_index)
             if denied := group_denied("read", request.group_id) or topic_denied("read", topic.name):
                 errors[key] = denied
-            elif broker.machine.partition(topic.name.encode(), partition.partition_index) is None:
+            elif not broker.machine.lists(topic.name.encode(), partition.partition_index):
                 errors[key] = "UNKNOWN_TOPIC_OR_PARTITION"
             elif len(partition.committed_metadata or "") > _METADATA_MAX:
                 errors[key] = "OFFSET_METADATA_TOO_LARGE"

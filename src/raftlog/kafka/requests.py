@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 from types import ModuleType
 from typing import Any, Final
 
 from raftlog.config import split_address
+from raftlog.core.types import NOBODY
 from raftlog.kafka import topic_settings
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.caller import topic_denied
 from raftlog.kafka.errors import code
 from raftlog.kafka.schemas import NO_THROTTLE, make
+from raftlog.node.ready_loop import NOT_LEADER, ask
+from raftlog.node.shard import Shard
 from raftlog.store import commands
 from raftlog.store.commands import Outcome
 from raftlog.store.partition import Partition
@@ -40,7 +44,7 @@ async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     for name in names:
         may_create = auto_create and not topic_denied("create", name.decode())
         if name not in broker.machine.topics and may_create and valid_topic(name) and has_room:
-            broker.forward(commands.create_topic(name, broker.default_partitions))
+            broker.forward(broker.node.catalog.creation(name, broker.default_partitions, {}))
         topics.append(_describe_topic(broker, name, may_create, types))
     return make(
         types.MetadataResponse,
@@ -75,42 +79,58 @@ def _describe_topic(broker: KafkaBroker, name: bytes, may_create: bool, types: M
             is_internal=False,
             partitions=(),
         )
-    leader = broker.leader
     replicas, offline = tuple(broker.brokers()), broker.offline()
+
+    def describe(number: int) -> Any:
+        shard = broker.node.shard_of(name, number)
+        leader = shard.core.leader if shard.machine.lists(name, number) else NOBODY
+        return make(
+            types.MetadataResponsePartition,
+            error_code=code("" if leader else "LEADER_NOT_AVAILABLE"),
+            partition_index=number,
+            leader_id=leader or -1,
+            leader_epoch=shard.core.term if leader else -1,
+            replica_nodes=replicas,
+            isr_nodes=tuple(shard.in_sync()),
+            offline_replicas=offline,
+        )
+
     return make(
         types.MetadataResponseTopic,
         error_code=code(""),
         name=name.decode(),
         is_internal=False,
-        partitions=tuple(
-            make(
-                types.MetadataResponsePartition,
-                error_code=code("" if leader else "LEADER_NOT_AVAILABLE"),
-                partition_index=number,
-                leader_id=leader or -1,
-                leader_epoch=broker.epoch,
-                replica_nodes=replicas,
-                isr_nodes=tuple(broker.in_sync()),
-                offline_replicas=offline,
-            )
-            for number in range(len(topic.partitions))
-        ),
+        partitions=tuple(map(describe, range(topic.count))),
     )
 
 
 # --- offsets ------------------------------------------------------------------------------------------------
 
 
+async def _confirm(broker: KafkaBroker, partitions: Iterable[tuple[str, int]]) -> dict[Shard, str]:
+    """Wait until the partitions' shards are up to date here, where this node leads them; return each one's error."""
+
+    async def confirm(shard: Shard) -> str:
+        return (await ask(shard.ready_loop.read, 5.0) if shard.core.leads else NOT_LEADER).error
+
+    shards = list({broker.node.shard_of(topic.encode(), number) for topic, number in partitions})
+    return dict(zip(shards, await asyncio.gather(*map(confirm, shards)), strict=True))
+
+
 async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Say where partitions begin and end, or where a time begins; linearizable (thesis §6.4)."""
-    fresh = await broker.read(5.0) if broker.leads else Outcome("NOT_LEADER_OR_FOLLOWER")
+    errors = await _confirm(
+        broker,
+        ((topic.name, asked.partition_index) for topic in request.topics for asked in topic.partitions),
+    )
     read_committed = bool(getattr(request, "isolation_level", 0))
     topics = []
     for topic in request.topics:
         answers = []
         for asked in topic.partitions:
-            partition = broker.machine.partition(topic.name.encode(), asked.partition_index)
-            error, offset, timestamp = topic_denied("describe", topic.name) or fresh.error, -1, -1
+            shard = broker.node.shard_of(topic.name.encode(), asked.partition_index)
+            partition = shard.machine.partition(topic.name.encode(), asked.partition_index)
+            error, offset, timestamp = topic_denied("describe", topic.name) or errors[shard], -1, -1
             if not error and partition is None:
                 error = "UNKNOWN_TOPIC_OR_PARTITION"
             elif not error and partition is not None:
@@ -134,20 +154,21 @@ async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> 
 async def offset_for_leader_epoch(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Say where the records of a leader's epoch end. Consumers ask after a change of leader, to learn whether what
     they have read was truncated (KIP-320). Here it never is."""
-    is_fresh = broker.leads and not (await broker.read(5.0)).error
+    errors = await _confirm(
+        broker, ((topic.topic, asked.partition) for topic in request.topics for asked in topic.partitions)
+    )
 
     def answer(topic: str, asked: Any) -> Any:
-        partition = broker.machine.partition(topic.encode(), asked.partition)
+        shard = broker.node.shard_of(topic.encode(), asked.partition)
+        partition, term = shard.machine.partition(topic.encode(), asked.partition), shard.core.term
         error, epoch, end = topic_denied("describe", topic), -1, -1
-        if error or not is_fresh:
+        if error or errors[shard]:
             error = error or "NOT_LEADER_OR_FOLLOWER"
         elif partition is None:
             error = "UNKNOWN_TOPIC_OR_PARTITION"
-        elif asked.current_leader_epoch not in (-1, broker.epoch):
-            error = (
-                "FENCED_LEADER_EPOCH" if asked.current_leader_epoch < broker.epoch else "UNKNOWN_LEADER_EPOCH"
-            )
-        elif 0 <= asked.leader_epoch <= broker.epoch:
+        elif asked.current_leader_epoch not in (-1, term):
+            error = "FENCED_LEADER_EPOCH" if asked.current_leader_epoch < term else "UNKNOWN_LEADER_EPOCH"
+        elif 0 <= asked.leader_epoch <= term:
             epoch, end = asked.leader_epoch, partition.end_of_epoch(asked.leader_epoch)
         return make(
             types.EpochEndOffset,
@@ -190,9 +211,16 @@ async def _offset_at(partition: Partition, asked: int, read_committed: bool) -> 
 # --- topics -------------------------------------------------------------------------------------------------
 
 
+async def _settled(broker: KafkaBroker, reasons: list[str]) -> list[str]:
+    """Return the errors of changes to topics, once every shard has those that shard 0 has made."""
+    late = "" if all(reasons) else await broker.node.catalog.settle()
+    return [reason or late for reason in reasons]
+
+
 async def create_topics(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Make topics; only the leader does (it is the controller that metadata names)."""
-    results = []
+    """Make topics; only the controller that metadata names does."""
+    catalog, reasons, messages = broker.node.catalog, [], []
+    unsettled = await catalog.settle() if broker.leads else ""
     for topic in request.topics:
         reason = "NOT_CONTROLLER"
         settings, message = topic_settings.requested(broker, topic.configs)
@@ -203,28 +231,32 @@ async def create_topics(broker: KafkaBroker, request: Any, types: ModuleType) ->
         elif broker.leads:
             wanted = topic.num_partitions if topic.num_partitions > 0 else broker.default_partitions
             name = topic.name.encode()
-            reason = "INVALID_TOPIC_EXCEPTION" if not valid_topic(name) else ""
+            reason = "INVALID_TOPIC_EXCEPTION" if not valid_topic(name) else unsettled
             if not broker.machine.has_room_for(wanted):
                 reason = "INVALID_PARTITIONS"
             if name in broker.machine.topics:
                 reason = "TOPIC_ALREADY_EXISTS"
             if not reason and not getattr(request, "validate_only", False):
-                outcome = await broker.propose(commands.create_topic(name, wanted, settings), 10.0)
-                reason = outcome.error
-        results.append(
-            make(
-                types.CreatableTopicResult,
-                name=topic.name,
-                error_code=code(reason),
-                error_message=message or reason or None,
-            )
+                reason = (await broker.propose(catalog.creation(name, wanted, settings), 10.0)).error
+        reasons.append(reason)
+        messages.append(message)
+    results = tuple(
+        make(
+            types.CreatableTopicResult,
+            name=topic.name,
+            error_code=code(reason),
+            error_message=message or reason or None,
         )
-    return make(types.CreateTopicsResponse, throttle_time=NO_THROTTLE, topics=tuple(results))
+        for topic, reason, message in zip(
+            request.topics, await _settled(broker, reasons), messages, strict=True
+        )
+    )
+    return make(types.CreateTopicsResponse, throttle_time=NO_THROTTLE, topics=results)
 
 
 async def create_partitions(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Give topics more partitions; what they hold stays where it is."""
-    results = []
+    reasons = []
     for topic in request.topics:
         reason = "" if broker.leads else "NOT_CONTROLLER"
         known = broker.machine.topics.get(topic.name.encode())
@@ -232,36 +264,41 @@ async def create_partitions(broker: KafkaBroker, request: Any, types: ModuleType
             reason = "INVALID_PARTITIONS"
         reason = topic_denied("alter", topic.name) or reason
         if not reason and not request.validate_only:
-            outcome = await broker.propose(commands.grow_topic(topic.name.encode(), topic.count), 10.0)
-            reason = outcome.error
-        result = make(
+            reason = (await broker.propose(commands.grow_topic(topic.name.encode(), topic.count), 10.0)).error
+        reasons.append(reason)
+    results = tuple(
+        make(
             types.CreatePartitionsTopicResult,
             name=topic.name,
             error_code=code(reason),
             error_message=reason or None,
         )
-        results.append(result)
-    return make(types.CreatePartitionsResponse, throttle_time=NO_THROTTLE, results=tuple(results))
+        for topic, reason in zip(request.topics, await _settled(broker, reasons), strict=True)
+    )
+    return make(types.CreatePartitionsResponse, throttle_time=NO_THROTTLE, results=results)
 
 
-async def _delete(broker: KafkaBroker, name: str, command: bytes) -> Outcome:
+async def _delete(broker: KafkaBroker, shard: Shard, name: str, command: bytes) -> Outcome:
     if denied := topic_denied("delete", name):
         return Outcome(denied)
-    return (
-        Outcome("UNSUPPORTED_VERSION")
-        if broker.node.peers.outdated()
-        else await broker.propose(command, 10.0)
-    )
+    if broker.node.peers.outdated():
+        return Outcome("UNSUPPORTED_VERSION")
+    return await shard.ready_loop.commit(command)
 
 
 async def delete_topics(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Delete topics; only the leader does."""
-    results = []
-    for name in request.topic_names:
-        command = commands.delete_topic(name.encode())
-        reason = (await _delete(broker, name, command)).error if broker.leads else "NOT_CONTROLLER"
-        results.append(make(types.DeletableTopicResult, name=name, error_code=code(reason)))
-    return make(types.DeleteTopicsResponse, throttle_time=NO_THROTTLE, responses=tuple(results))
+    """Delete topics; only the controller does."""
+    reasons = [
+        (await _delete(broker, broker.node.controller, name, commands.delete_topic(name.encode()))).error
+        if broker.leads
+        else "NOT_CONTROLLER"
+        for name in request.topic_names
+    ]
+    results = tuple(
+        make(types.DeletableTopicResult, name=name, error_code=code(reason))
+        for name, reason in zip(request.topic_names, await _settled(broker, reasons), strict=True)
+    )
+    return make(types.DeleteTopicsResponse, throttle_time=NO_THROTTLE, responses=results)
 
 
 async def delete_records(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
@@ -270,10 +307,9 @@ async def delete_records(broker: KafkaBroker, request: Any, types: ModuleType) -
     for topic in request.topics:
         results = []
         for asked in topic.partitions:
-            number = asked.partition_index
-            error, start = await _delete(
-                broker, topic.name, commands.delete_records(topic.name.encode(), number, asked.offset)
-            )
+            name, number = topic.name.encode(), asked.partition_index
+            command = commands.delete_records(name, number, asked.offset)
+            error, start = await _delete(broker, broker.node.shard_of(name, number), topic.name, command)
             result = make(
                 types.DeleteRecordsPartitionResult,
                 partition_index=number,

@@ -99,7 +99,7 @@ class ClientConnection(asyncio.Protocol):
         self._fetch: PendingResponse | None = None
         self._arrives_until = 0.0
         self.host = ""
-        self._origin = Origin(secrets.randbits(62), server.broker.node.ready_loop.applied)
+        self._origin = Origin(secrets.randbits(62), server.broker.node.controller.ready_loop.applied)
         self.unread = self.arriving = 0
         self._credentials = server.broker.node.credentials
         self.user = UNAUTHENTICATED if self._credentials else ANONYMOUS

@@ -103,6 +103,7 @@ async def _alter(
             error, message = "INVALID_CONFIG", refusal
         elif not error and not request.validate_only:
             error = await _configure(broker, resource.resource_name.encode(), unnamed | changes)
+            error = error or await broker.node.catalog.settle(_TIMEOUT_S)
         response = make(
             types.AlterConfigsResourceResponse,
             error_code=code(error),
@@ -135,7 +136,7 @@ async def _find(broker: KafkaBroker, resource: Any, operation: Operation) -> tup
         return "INVALID_REQUEST", "raftlog has settings of topics only"
     if denied := topic_denied(operation, resource.resource_name):
         return denied, None
-    if (await broker.read(_TIMEOUT_S)).error:
+    if (await broker.read(_TIMEOUT_S)).error or await broker.node.catalog.settle(_TIMEOUT_S):
         return "REQUEST_TIMED_OUT", "no leader can be reached"
     return (
         "" if resource.resource_name.encode() in broker.machine.topics else "UNKNOWN_TOPIC_OR_PARTITION"

@@ -25,12 +25,14 @@ class TransactionService:
 
     def __init__(self, node: Node) -> None:
         self.settings = node.config.transactions
+        self.unavailable = "raftlog has transactions only with shards = 1" if len(node.shards) > 1 else ""
+        """Why there are none in this cluster: one entry ends a transaction, so its partitions must share a log."""
         self._node = node
         self._next_expiry = 0.0
 
     def refusal(self, user: User, name: bytes) -> str:
         """Return why a user cannot use a transactional id now, "" when they can."""
-        if not user.transactional_ids.allows("write", name):
+        if self.unavailable or not user.transactional_ids.allows("write", name):
             return "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
         if outdated := self._node.peers.outdated("transacts"):
             log.warning(
@@ -41,16 +43,15 @@ class TransactionService:
 
     async def write(self, command: bytes) -> Outcome:
         """Put a command into the log; return its outcome, with errors as clients expect them of a coordinator."""
-        error, value = await self._node.ask(lambda answer: self._node.ready_loop.propose(command, answer))
+        error, value = await self._node.controller.ready_loop.commit(command)
         return Outcome(FOR_COORDINATORS.get(error, error), value)
 
     def tick(self) -> None:
         """Abort what has timed out; called several times a second."""
-        node = self._node
-        if node.leads() and time.monotonic() >= self._next_expiry:
+        shard = self._node.controller
+        if shard.core.leads and time.monotonic() >= self._next_expiry:
             self._next_expiry = time.monotonic() + _EXPIRY_S
             at_ms, retention_ms = int(time.time() * 1000), int(self.settings.id_retention_s * 1000)
-            if node.machine.transactions.expired(at_ms, retention_ms) and not node.peers.outdated(
-                "transacts"
-            ):
-                node.ready_loop.propose(transactions.expire(at_ms, retention_ms), lambda _outcome: None)
+            is_due = shard.machine.transactions.expired(at_ms, retention_ms)
+            if is_due and not self._node.peers.outdated("transacts"):
+                shard.ready_loop.propose(transactions.expire(at_ms, retention_ms), lambda _outcome: None)

@@ -42,7 +42,7 @@ Commit = Callable[[bytes], Awaitable[Outcome]]
 async def compact_all(machine: StateMachine, commit: Commit, now_ms: Callable[[], int]) -> None:
     """Compact the partitions that are due, one at a time. commit: proposes a command and waits until it is applied."""
     for topic in list(machine.topics.values()):
-        for number, partition in enumerate(topic.partitions):
+        for number, partition in list(topic.partitions.items()):
             if topic.needs_compaction(partition, now_ms()):
                 try:
                     await CompactionPass(topic, number, commit, now_ms).run()

@@ -1,7 +1,8 @@
 """The data folder of a node: whose it is, and that no part of it is gone.
 
     store.json   cluster, node, and the id by which the other members know this folder
-    wal/  snapshots/  topics/
+    wal/         the log of all shards
+    snapshots/  topics/     of shard 0; those of the others lie in shards/NUMBER/
 
 A node that has lost its log has forgotten what it voted for and what it acknowledged. It must not come back as if it
 were new, so a folder that was in use and lacks its log, or its store.json, is refused.
@@ -21,7 +22,13 @@ from raftlog.config import NodeConfig
 from raftlog.errors import ConfigError, CorruptError, StorageError
 from raftlog.wal.wal import storage_error, sync_folder
 
-FORMAT: Final = 1
+FORMATS: Final = (1, 2)
+"""With one shard, and with several: a version that knows no shards refuses such a folder, and such a peer."""
+
+
+def format_fields(config: NodeConfig) -> dict[str, int]:
+    """Return what store.json and a HELLO say about the format."""
+    return {"format": FORMATS[0]} if config.shards == 1 else {"format": FORMATS[1], "shards": config.shards}
 
 
 def how_to_replace(node: int) -> str:
@@ -65,14 +72,21 @@ class DataFolder:
         try:
             raw = json.loads(path.read_text())
             owner = (raw["cluster"], raw["node"], raw["format"])
+            shards = raw.get("shards", 1)
             store, new = UUID(raw["store"]), bool(raw.get("new", False))
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise StorageError(f"{path} is not valid: {error}") from error
-        if owner != (config.cluster, config.node_id, FORMAT):
+        if owner[:2] != (config.cluster, config.node_id) or owner[2] not in FORMATS:
             raise ConfigError(
                 f"{config.data_dir} belongs to node {owner[1]} of cluster {owner[0]!r} "
                 f"(format {owner[2]}), not to node {config.node_id} of {config.cluster!r}",
                 hint="give each node its own data folder",
+            )
+        if shards != config.shards:
+            raise ConfigError(
+                f"{config.data_dir} was made with shards = {shards}, but the config file says {config.shards}",
+                hint=f"the number is fixed when a cluster is founded: set shards = {shards}, "
+                "or empty the folder if this node has never been a member",
             )
         return store, new
 
@@ -106,7 +120,7 @@ def write_store(config: NodeConfig, store: UUID, *, new: bool) -> None:
         "cluster": config.cluster,
         "node": config.node_id,
         "store": str(store),
-        "format": FORMAT,
+        **format_fields(config),
         "new": new,
     }
     temporary = path.with_suffix(".tmp")

@@ -3,6 +3,8 @@
 A quick sync takes less time than two switches between threads. A slow one must not stop heartbeats, or a
 leader would be deposed for its disk's sake and the next one too; so one slow sync sends those that follow to
 the thread.
+
+With several shards, what they submit in one turn of the event loop, or while the disk works, makes one batch.
 """
 
 from __future__ import annotations
@@ -14,11 +16,11 @@ from collections.abc import Callable
 from queue import SimpleQueue
 from typing import Final
 
-from raftlog.errors import RaftlogError, StorageError
-from raftlog.wal.wal import Wal
+from raftlog.errors import StorageError
+from raftlog.metrics import Histogram
+from raftlog.wal.wal import ShardWrite, Wal
 
-Done = Callable[[float, RaftlogError | None], None]
-
+Done = Callable[[Exception | None], None]
 
 _SLOW_S: Final = 0.02
 _PROBATION: Final = 100
@@ -26,55 +28,101 @@ _PROBATION: Final = 100
 
 
 class LogWriter:
-    """Writes batches in order. done(seconds, error) is called in the event loop, never from within submit()."""
+    """Writes batches in order. done(error) is called in the event loop, never from within submit().
 
-    def __init__(self, wal: Wal, loop: asyncio.AbstractEventLoop) -> None:
-        self._wal, self._loop = wal, loop
-        self._queue: SimpleQueue[tuple[bytes, Done] | None] = SimpleQueue()
+    before_batch: called before a gathered batch is written, so that a leader's APPENDs are on their way meanwhile.
+    """
+
+    def __init__(self, wal: Wal, before_batch: Callable[[], None]) -> None:
+        self.wal = wal
+        self.seconds = Histogram()
+        """Of each write and sync."""
+        self.is_busy = False
+        """Whether the thread is writing; the log's segments must then be left alone."""
+        self._before_batch = before_batch
+        self._loop = asyncio.get_running_loop()
+        self._gathers = len(wal.logs) > 1
+        self._gathered: list[tuple[ShardWrite, Done]] = []
+        self._held: list[Callable[[], None]] = []
+        self._failure: Exception | None = None
+        self._queue: SimpleQueue[tuple[bytes, list[Done]] | None] = SimpleQueue()
         self._distrust = 0
-        self.last_s = 0.0
-        """Seconds that the last write and sync took."""
         self._thread = threading.Thread(target=self._run, name="raftlog-writer", daemon=True)
         self._thread.start()
 
-    def submit(self, data: bytes, done: Done) -> bool:
-        """Write data; the one before must have been done. Return True when it is durable already.
+    def submit(self, write: ShardWrite, done: Done) -> bool:
+        """Write a shard's part; its part before must have been done. Return True when it is durable already.
 
         done is then not called. Raises StorageError.
         """
+        if not self._gathers:
+            return self._begin([write], [done])
+        if not self._gathered and not self.is_busy:
+            self._loop.call_soon(self._write_gathered)
+        self._gathered.append((write, done))
+        return False
+
+    def after_write(self, action: Callable[[], None]) -> None:
+        """Call action when the thread has finished its write, before the next begins."""
+        self._held.append(action)
+
+    def _write_gathered(self) -> None:
+        gathered, self._gathered = self._gathered, []
+        waiting = [done for _, done in gathered]
+        try:
+            self._before_batch()
+            if self._failure is None and not self._begin([write for write, _ in gathered], waiting):
+                return
+        except Exception as error:  # noqa: BLE001 - each shard stops with it
+            self._failure = error
+        self._tell(waiting)
+
+    def _begin(self, writes: list[ShardWrite], waiting: list[Done]) -> bool:
+        data = self.wal.stage(writes)
         if self._distrust:
-            self._queue.put((data, done))
+            self.is_busy = True
+            self._queue.put((data, waiting))
             return False
-        self._judge(self._write(data))
+        self._write(data)
         return True
 
-    def _write(self, data: bytes) -> float:
+    def _write(self, data: bytes) -> None:
         start = time.perf_counter()
-        self._wal.write(data)
+        self.wal.write(data)
         seconds = time.perf_counter() - start
-        self.last_s = seconds
-        return seconds
-
-    def _judge(self, seconds: float) -> None:
+        self.seconds.observe(seconds)
         if seconds > _SLOW_S:
             self._distrust = _PROBATION
         elif self._distrust:
             self._distrust -= 1
 
+    def _written(self, waiting: list[Done], error: StorageError | None) -> None:
+        self.is_busy = False
+        self._failure = self._failure or error
+        if self._gathered:
+            self._loop.call_soon(self._write_gathered)
+        self._tell(waiting)
+        held, self._held = self._held, []
+        for action in held if self._failure is None else ():
+            action()
+
+    def _tell(self, waiting: list[Done]) -> None:
+        for done in waiting:
+            done(self._failure)
+
     def close(self) -> None:
-        """Finish what was submitted and end the thread."""
+        """Finish the write that is under way and end the thread; what is only gathered is not written."""
+        self._failure = self._failure or StorageError("the log is closed")
         self._queue.put(None)
         self._thread.join(timeout=10)
 
     def _run(self) -> None:
         while (job := self._queue.get()) is not None:
-            data, done = job
-            seconds = 0.0
-            failure: RaftlogError | None = None
+            data, waiting = job
+            failure = None
             try:
-                seconds = self._write(data)
-                self._judge(seconds)
+                self._write(data)
             except StorageError as error:
                 failure = error
             if not self._loop.is_closed():
-                self._loop.call_soon_threadsafe(done, seconds, failure)
+                self._loop.call_soon_threadsafe(self._written, waiting, failure)

@@ -1,7 +1,7 @@
 """Connections to peers: this node dials each of them and sends there; what they dial in with, it reads.
 
-Frames to one peer are gathered and written once a turn. A peer that does not read is not waited for: over a
-bound, frames are dropped and the core is told, which then probes.
+Frames to one peer, of all shards, are gathered and written once a turn. A peer that does not read is not waited for:
+over a bound, frames are dropped and the core is told, which then probes.
 """
 
 from __future__ import annotations
@@ -12,15 +12,15 @@ import json
 import logging
 import socket
 import ssl
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
-from typing import Any, Final, cast
+from typing import Any, Final, Protocol, cast
 
 from raftlog.config import split_address
-from raftlog.core.types import Kind, Message, SnapshotPoint
+from raftlog.core.types import Kind, Message
 from raftlog.errors import ProtocolError, RaftlogError
 from raftlog.node.data_folder import how_to_replace
-from raftlog.peer_protocol import FrameKind, FrameReader, decode_message, encode_message, frame
+from raftlog.peer_protocol import FrameKind, FrameReader, frame, frame_of, message_in
 from raftlog.security.credentials import Credentials
 from raftlog.security.listener import Listener, listen
 
@@ -34,8 +34,22 @@ _UNACKNOWLEDGED_MS: Final = 2_000
 partition, for its next retransmission, which comes as late again as the partition was long."""
 
 _LOST_ON_DROP: Final = frozenset((Kind.APPEND, Kind.HEARTBEAT))
+_MESSAGES: Final = frozenset((FrameKind.MESSAGE, FrameKind.SHARD_MESSAGE))
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+
+
+class Receiver(Protocol):
+    """A shard, as the transport sees it."""
+
+    def receive(self, messages: list[Message]) -> None:
+        """Take messages from a peer."""
+
+    def may_reach(self, message: Message, store: str) -> bool:
+        """Whether a message may go to its receiver, whose data folder has the id store."""
+
+    def unreachable(self, node: int) -> None:
+        """Note that a message to a peer was lost."""
 
 
 def _store_in(hello: dict[str, Any]) -> str:
@@ -85,7 +99,7 @@ class PeerLink:
 
     def flush(self) -> None:
         """Write what was queued, at once."""
-        if self._out and self._writer is not None:
+        if self._out and self._writer is not None and not self._writer.is_closing():
             self._writer.write(b"".join(self._out))
         self._out.clear()
 
@@ -181,18 +195,20 @@ class InboundPeer(asyncio.Protocol):
         if self._transport is None or self._transport.is_closing():
             return  # TLS still hands over what it had received before
         try:
-            messages: list[Message] = []
+            messages: dict[int, list[Message]] = {}
             for kind, body in self._frames.feed(data):
                 if self.hello is None:
                     self._greet(kind, body)
-                elif kind == FrameKind.MESSAGE:
-                    message = decode_message(body)
+                elif kind in _MESSAGES:
+                    shard, message = message_in(kind, body)
                     message.store = self._store
-                    messages.append(message)
+                    messages.setdefault(shard, []).append(message)
                 else:
                     self._peers.other_frame(self, kind, body)
-            if messages:
-                self._peers.received(messages)
+            for shard, received in messages.items():
+                if shard >= len(self._peers.shards):
+                    raise ProtocolError(f"there is no shard {shard}")
+                self._peers.shards[shard].receive(received)
         except ProtocolError as error:
             log.warning("closing a peer's connection: protocol error: %s", error)
             self.close()
@@ -235,12 +251,10 @@ class Peers:
         """The data folder of each member, by id, as far as it is known."""
         self.inbound: set[InboundPeer] = set()
         self._stores: dict[int, str] = {}
-        self.receive: Callable[[list[Message]], None] = lambda messages: None
-        self.unreachable: Callable[[int], None] = lambda node: None
-        self.may_reach: Callable[[Message, str], bool] = lambda message, store: True
+        self.shards: Sequence[Receiver] = ()
+        self._unflushed: set[PeerLink] = set()
         self.disowned: Callable[[int], None] = lambda node: None
         """Told of a peer that knows this node by another data folder."""
-        self.snapshot_offered: Callable[[SnapshotPoint, Message], None] = lambda point, message: None
         self.other_frame: Callable[[InboundPeer, FrameKind, bytes], None] = lambda inbound, kind, body: None
         self._server: Listener | None = None
 
@@ -286,7 +300,8 @@ class Peers:
         return frame(FrameKind.HELLO, json.dumps(hello).encode())
 
     def _lost(self, node: int) -> None:
-        self.unreachable(node)
+        for shard in self.shards:
+            shard.unreachable(node)
 
     async def store_of(self, node: int, address: str, timeout_s: float) -> str:
         """Ask who is at an address; return the id of its data folder. It may still be starting.
@@ -326,6 +341,10 @@ class Peers:
         own, node = self.identity, int(hello["node"])
         if hello["cluster"] != own["cluster"]:
             return f"node {node} belongs to cluster {hello['cluster']!r}, this node to {own['cluster']!r}"
+        if (theirs := hello.get("shards", 1)) != (ours := own.get("shards", 1)):
+            return (
+                f"node {node} has shards = {theirs}, node {own['node']} has {ours}: all members need the same"
+            )
         if hello["format"] != own["format"]:
             return f"node {node} speaks format {hello['format']}, this node {own['format']}"
         if node in self.members and not _store_in(hello):
@@ -348,28 +367,25 @@ class Peers:
         """Return the connected peers whose version would ignore the commands of a feature, and so come to differ."""
         return sorted(node for node, hello in self.hellos().items() if not hello.get(feature))
 
-    def received(self, messages: list[Message]) -> None:
-        """Pass messages on; a snapshot is first fetched."""
-        plain: list[Message] = []
-        for message in messages:
-            if message.kind == Kind.SNAPSHOT and message.snapshot is not None:
-                self.snapshot_offered(message.snapshot, message)
-            elif message.to == self.identity["node"]:
-                plain.append(message)
-        self.receive(plain)
-
-    def send(self, messages: list[Message]) -> None:
-        """Send messages, one write a peer. What cannot be sent is lost, and the core told where it matters."""
-        touched: set[PeerLink] = set()
+    def send(self, shard: int, messages: list[Message]) -> None:
+        """Send a shard's messages. What cannot be sent is lost, and the core told where it matters."""
+        sender, was_flushed = self.shards[shard], not self._unflushed
         for message in messages:
             link = self.links.get(message.to)
-            reaches = link is not None and self.may_reach(message, link.store)
-            if link is not None and reaches and link.send(FrameKind.MESSAGE, encode_message(message)):
-                touched.add(link)
+            reaches = link is not None and sender.may_reach(message, link.store)
+            if link is not None and reaches and link.send(*frame_of(shard, message)):
+                self._unflushed.add(link)
             elif message.kind in _LOST_ON_DROP:
-                self.unreachable(message.to)
-        for link in touched:
-            link.flush()
+                sender.unreachable(message.to)
+        if len(self.shards) == 1:
+            self.flush()
+        elif was_flushed and self._unflushed:
+            asyncio.get_running_loop().call_soon(self.flush)  # the other shards may have some too
+
+    def flush(self) -> None:
+        """Write what is to be sent, in one write a peer."""
+        while self._unflushed:
+            self._unflushed.pop().flush()
 
     async def close(self) -> None:
         """End all connections."""

@@ -18,7 +18,7 @@ import secrets
 import time
 from collections import deque
 from collections.abc import Callable
-from typing import Final, Protocol
+from typing import Final
 
 from raftlog.core.config_change import ConfigChange, MembershipError
 from raftlog.core.rawnode import RawNode, UnknownPeer
@@ -36,7 +36,7 @@ from raftlog.metrics import Histogram
 from raftlog.node.log_writer import LogWriter
 from raftlog.store.commands import Outcome
 from raftlog.store.state_machine import StateMachine
-from raftlog.wal.wal import Wal
+from raftlog.wal.wal import ShardWrite
 
 log = logging.getLogger("raftlog")
 
@@ -56,39 +56,49 @@ UNKNOWN: Final = Outcome("REQUEST_TIMED_OUT")
 Answer = Callable[[Outcome], None]
 
 
-class Network(Protocol):
-    """What the loop asks of the transport."""
+async def ask(start: Callable[[Answer], None], timeout_s: float = 10.0) -> Outcome:
+    """Run something that answers once, and wait for it; UNKNOWN when it takes too long."""
+    future: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
 
-    def send(self, messages: list[Message]) -> None:
-        """Put messages on the wire; some may be lost."""
+    def answer(outcome: Outcome) -> None:
+        if not future.done():
+            future.set_result(outcome)
+
+    start(answer)
+    try:
+        async with asyncio.timeout(timeout_s):
+            return await future
+    except TimeoutError:
+        return UNKNOWN
 
 
 class ReadyLoop:
-    """Drives one core. Everything runs in the event loop, save LogWriter.
+    """Drives one shard's core. Everything runs in the event loop, save LogWriter.
 
-    restored: what the state machine holds already. install: swaps in the state of a snapshot that was received.
-    fail: called once with what stopped the node.
+    machine: holds the shard's newest snapshot. send: puts messages on the wire; some may be lost. install: swaps in
+    the state of a snapshot that was received. fail: called once with what stopped the node.
     """
 
     def __init__(
         self,
         core: RawNode,
-        wal: Wal,
+        writer: LogWriter,
         machine: StateMachine,
-        network: Network,
+        send: Callable[[list[Message]], None],
         *,
-        restored: SnapshotPoint,
         install: Callable[[SnapshotPoint], None],
         fail: Callable[[RaftlogError], None],
     ) -> None:
-        self.core, self.wal, self.machine, self.network = core, wal, machine, network
-        self.applied, self.applied_term = restored.index, restored.term
-        self.append_seconds, self.commit_seconds = Histogram(), Histogram()
+        self.core, self.machine = core, machine
+        self.wal, self.log = writer.wal, writer.wal.logs[machine.shard]
+        self.applied, self.applied_term = self.log.point.index, self.log.point.term
+        self.commit_seconds = Histogram()
+        self.writes = 0
+        """How often it had something to make durable."""
         self.on_applied: list[Callable[[], None]] = []
         """Called after entries were applied: fetches that wait for messages."""
-        self._install, self._fail = install, fail
+        self._writer, self._send, self._install, self._fail = writer, send, install, fail
         self._loop = asyncio.get_running_loop()
-        self._writer = LogWriter(wal, self._loop)
         self._proposals: list[tuple[Entry, Answer]] = []
         self._proposed_bytes = 0
         self._waiting: deque[tuple[int, int, float, Answer]] = deque()
@@ -126,6 +136,18 @@ class ReadyLoop:
             answer(OVERLOADED)
             return
         self._reads.append(answer)
+        self.kick()
+
+    async def commit(
+        self, data: bytes, timeout_s: float = 10.0, kind: EntryKind = EntryKind.NORMAL
+    ) -> Outcome:
+        """Propose a command and wait until it is applied."""
+        return await ask(lambda answer: self.propose(data, answer, kind), timeout_s)
+
+    def forward(self, data: bytes, kind: EntryKind = EntryKind.NORMAL) -> None:
+        """Propose a command, here or through the leader, and do not wait; it may be lost."""
+        with contextlib.suppress(ProposalDropped):
+            self.core.propose_entries([Entry(0, 0, data, kind)])
         self.kick()
 
     def receive(self, messages: list[Message]) -> None:
@@ -170,7 +192,9 @@ class ReadyLoop:
         """Call action as soon as no write is under way: now, or right after the present one."""
         if self._busy:
             self._held.append(action)
-        else:
+        elif self._writer.is_busy:
+            self._writer.after_write(lambda: self.between_writes(action))
+        elif not self.stopped:
             action()
 
     # --- driving ------------------------------------------------------------------------------------------
@@ -198,7 +222,7 @@ class ReadyLoop:
                 self._install(ready.snapshot)
                 self.applied, self.applied_term = ready.snapshot.index, ready.snapshot.term
             if core.leads:
-                self.network.send([m for m in ready.messages if m.kind == Kind.APPEND])
+                self._send([m for m in ready.messages if m.kind == Kind.APPEND])
                 ready.messages = [m for m in ready.messages if m.kind != Kind.APPEND]
             if ready.must_sync and not self._write(ready):
                 return
@@ -209,21 +233,19 @@ class ReadyLoop:
 
     def _write(self, ready: Ready) -> bool:
         """Store a batch; return whether it is durable now, else _written is called once it is."""
-        data = self.wal.stage(ready.entries, ready.hard or self.core.hard_state)
-        done = self._writer.submit(data, lambda seconds, error: self._written(ready, seconds, error))
-        if done:
-            self.append_seconds.observe(self._writer.last_s)
+        self.writes += 1
+        write = ShardWrite(self.machine.shard, ready.entries, ready.hard or self.core.hard_state)
+        done = self._writer.submit(write, lambda error: self._written(ready, error))
         self._busy = not done
         return done
 
-    def _written(self, ready: Ready, seconds: float, error: RaftlogError | None) -> None:
+    def _written(self, ready: Ready, error: Exception | None) -> None:
         self._busy = False
         if self.stopped:
             return
         if error is not None:
             self._stop(error)
             return
-        self.append_seconds.observe(seconds)
         try:
             self._finish(ready)
             held, self._held = self._held, []
@@ -257,7 +279,7 @@ class ReadyLoop:
             self.core.read_index(mark)
 
     def _finish(self, ready: Ready) -> None:
-        self.network.send(ready.messages)
+        self._send(ready.messages)
         if ready.committed:
             self._apply(ready.committed)
         for read in ready.reads:
@@ -326,7 +348,6 @@ class ReadyLoop:
         if self.stopped:
             return
         self.stopped = True
-        self._writer.close()
         waiting = [answer for *_, answer in self._waiting] + [answer for _, answer in self._proposals]
         waiting += [answer for _, answers in self._rounds.values() for answer in answers] + self._reads
         for answer in waiting:

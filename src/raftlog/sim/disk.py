@@ -8,7 +8,7 @@ from uuid import UUID
 from raftlog.core.storage import NO_LIMIT, MemoryStorage
 from raftlog.core.types import Entry, HardState, Membership, SnapshotPoint
 from raftlog.records import encode_entry
-from raftlog.wal.scan import Header, encode_batch, encode_state, scan
+from raftlog.wal.scan import Header, LogHead, encode_batch, encode_state, scan
 
 _PAGE = 512
 
@@ -27,7 +27,7 @@ class SimDisk:
         self.point = SnapshotPoint(1, 1, first) if node in first.voters else SnapshotPoint()
         self.state = ""
         """The snapshot's content: in the simulator, the digest of everything applied."""
-        self._log = bytearray(Header(store, node, 1, HardState()).encode())
+        self._log = bytearray(Header(store, node, 1, (LogHead(HardState()),)).encode())
         self._synced = len(self._log)
         self._batch = 0
         self._durable: dict[int, int] = {}
@@ -78,7 +78,7 @@ class SimDisk:
     ) -> None:
         """Replace the snapshot and rewrite the log behind it, in one atomic step as a rename is."""
         self.point, self.state = point, state
-        self._log = bytearray(Header(self.store, self.node, 1, hard).encode())
+        self._log = bytearray(Header(self.store, self.node, 1, (LogHead(hard),)).encode())
         self._batch += 1
         self._log += encode_batch(self._batch)
         low = max(storage.first_index, point.index + 1)
@@ -101,8 +101,8 @@ class SimDisk:
         if self.point.index:
             storage.install(self.point)
         if segment is not None:
-            storage.hard = segment.hard
-            for _, entry in segment.entries:
+            storage.hard = segment.hard[0]
+            for _, entry in segment.entries[0]:
                 storage.append([entry])
             self._log = self._log[: segment.end]
             self._batch = max(self._batch, segment.last_batch)

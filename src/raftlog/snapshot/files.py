@@ -48,6 +48,7 @@ def pieces_of(snapshot: Snapshot) -> list[tuple[str, int, Piece]]:
         (topic, number, Piece(*raw))
         for topic, partitions in snapshot.state["topics"].items()
         for number, stored in enumerate(partitions)
+        if stored is not None
         for raw in (*stored["pieces"], *stored.get("staged", ()))
     ]
 

@@ -31,11 +31,10 @@ class Snapshotter:
         folder: SnapshotFolder,
         settings: SnapshotSettings,
         *,
-        newest: SnapshotPoint,
         fail: Callable[[RaftlogError], None],
         saved: Callable[[Snapshot], None] = lambda snapshot: None,
     ) -> None:
-        self.newest = newest
+        self.newest = ready_loop.log.point
         self.seconds = Histogram()
         self.is_read: Callable[[int], bool] = lambda index: False
         """Whether somebody may be reading the files of a snapshot before an index."""
@@ -98,7 +97,7 @@ class Snapshotter:
             return
         if snapshot.point.index > self.newest.index:
             self.newest = snapshot.point
-            self._ready_loop.wal.point = snapshot.point
+            self._ready_loop.log.point = snapshot.point
         self._since = time.monotonic()
         if garbage:
             self._unnamed.append((snapshot.point.index, garbage))
@@ -114,9 +113,9 @@ class Snapshotter:
 
     def _compact(self) -> None:
         """Drop what the newest snapshot covers, save what followers that are heard from still need."""
-        wal = self._ready_loop.wal
+        first = self._ready_loop.log.first_index
         upto = self.newest.index
-        if upto < wal.first_index:
+        if upto < first:
             return
         core = self._ready_loop.core
         if core.leads:
@@ -127,13 +126,13 @@ class Snapshotter:
             ]
             oldest = upto - self._settings.keep_entries_max
             upto = max(oldest, min([upto, *needed]))
-            if upto < self.newest.index and upto - wal.first_index < self._settings.log_threshold // 2:
+            if upto < self.newest.index and upto - first < self._settings.log_threshold // 2:
                 return  # they catch up in a moment; segments are dropped whole, so wait for them
-        if upto >= wal.first_index:
+        if upto >= first:
             self._ready_loop.between_writes(lambda: self._drop(upto))
 
     def _drop(self, upto: int) -> None:
-        self.freed_bytes += self._ready_loop.wal.compact(upto)
+        self.freed_bytes += self._ready_loop.wal.compact(self._ready_loop.machine.shard, upto)
 
     async def close(self) -> None:
         """Wait for the one that is being taken."""

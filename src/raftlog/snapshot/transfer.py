@@ -34,15 +34,25 @@ _PAUSE_S: Final = 0.05
 _PAUSE_MAX_S: Final = 2.0
 
 
+def shard_in(body: bytes, shards: int) -> int:
+    """Return the shard that a PULL or a FAILED frame is about. Raises ProtocolError."""
+    try:
+        return range(shards).index(json.loads(body or b"{}").get("shard", 0))
+    except (ValueError, AttributeError) as error:
+        raise ProtocolError(f"invalid pull request: {error}") from error
+
+
 class SnapshotServer:
     """Answers pull requests.
 
-    codec: how what is sent is compressed. at_once_max: how many are answered at the same time; the rest wait.
+    codec: how what is sent is compressed. slots: one for each that is answered; the rest wait.
     """
 
-    def __init__(self, folder: SnapshotFolder, machine: StateMachine, codec: str, at_once_max: int) -> None:
+    def __init__(
+        self, folder: SnapshotFolder, machine: StateMachine, codec: str, slots: asyncio.Semaphore
+    ) -> None:
         self._folder, self._machine, self._codec = folder, machine, codec
-        self._slots = asyncio.Semaphore(at_once_max)
+        self._slots = slots
         self._tasks: set[asyncio.Task[None]] = set()
         self._busy_until = 0.0
 
@@ -125,6 +135,7 @@ class SnapshotFetcher:
         self.pending: tuple[Snapshot, list[FileTail]] | None = None
         self._peers, self._machine, self._folder, self._codec = peers, machine, folder, codec
         self._ready = ready
+        self._where = {"shard": machine.shard} if machine.shard else {}
         self._task: asyncio.Task[None] | None = None
         self._pause_s = _PAUSE_S
 
@@ -144,7 +155,7 @@ class SnapshotFetcher:
             log.warning("cannot fetch the snapshot at %d: %s", point.index, error or "time-out")
             await asyncio.sleep(self._pause_s)  # the leader offers it again as soon as it hears of this
             self._pause_s = min(2 * self._pause_s, _PAUSE_MAX_S)
-            link.send(FrameKind.FAILED, b"")
+            link.send(FrameKind.FAILED, json.dumps(self._where).encode())
             link.flush()
             return
         self._pause_s = _PAUSE_S
@@ -156,7 +167,7 @@ class SnapshotFetcher:
     async def _pull_all(self, address: str) -> tuple[Snapshot, list[FileTail]]:
         puller = await SnapshotConnection.connect(address, self._peers)
         try:
-            snapshot = decode(await puller.pull({"what": "snapshot"}), "the leader's snapshot")
+            snapshot = decode(await puller.pull({**self._where, "what": "snapshot"}), "the leader's snapshot")
             self._folder.mkdir(parents=True, exist_ok=True)
             for old in self._folder.iterdir():
                 old.unlink()
@@ -181,6 +192,7 @@ class SnapshotFetcher:
         with path.open("wb") as file:
             while at < piece.length:
                 asked = {
+                    **self._where,
                     "what": "piece",
                     "topic": topic,
                     "partition": number,

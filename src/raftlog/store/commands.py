@@ -29,6 +29,8 @@ class CommandCode(IntEnum):
     COMPACT = 11
     TRANSACTION = 12
     TRANSACTIONAL_APPEND = 13
+    CREATE_SHARDED_TOPIC = 14
+    FOLLOW_CATALOG = 15
 
 
 class CompactionStep(IntEnum):
@@ -45,6 +47,14 @@ class Outcome(NamedTuple):
 
     error: str = ""
     value: int = 0
+
+
+class Listing(NamedTuple):
+    """What the catalog says of a topic. folder: tells it from an earlier topic of the same name."""
+
+    folder: str
+    partitions: int
+    settings: dict[str, int]
 
 
 _APPEND: Final = struct.Struct(">BHi")
@@ -77,6 +87,18 @@ def create_topic(topic: bytes, partitions: int, settings: Mapping[str, int | Non
     return _about_topic(CommandCode.CREATE_TOPIC, topic, partitions, settings or None)
 
 
+def create_sharded_topic(
+    topic: bytes, partitions: int, settings: Mapping[str, int | None], settled: int
+) -> bytes:
+    """Make a topic, unless one was deleted after `settled`, a version of the catalog that all shards have."""
+    return _about_topic(CommandCode.CREATE_SHARDED_TOPIC, topic, partitions, [settings, settled])
+
+
+def follow_catalog(since: int, version: int, changes: Mapping[str, Listing | None]) -> bytes:
+    """Take a shard from one version of the catalog to a later one. changes: by topic; None deletes it."""
+    return _about_topic(CommandCode.FOLLOW_CATALOG, b"", 0, [since, version, changes])
+
+
 def grow_topic(topic: bytes, partitions: int) -> bytes:
     """Give a topic more partitions, so many in all."""
     return _about_topic(CommandCode.GROW_TOPIC, topic, partitions)
@@ -103,7 +125,7 @@ def expire_records(now_ms: int) -> bytes:
 
 
 def read_topic(data: bytes) -> tuple[bytes, int, Any]:
-    """Return topic, number and further argument of one of the six commands above. Raises ValueError."""
+    """Return topic, number and further argument of one of the commands above. Raises ValueError."""
     _, length, number = _TOPIC.unpack_from(data)
     end = _TOPIC.size + length
     return data[_TOPIC.size : end], number, json.loads(data[end:] or b"null")

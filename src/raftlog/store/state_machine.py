@@ -18,8 +18,9 @@ from typing import Any, Final
 from raftlog.core.config_change import ConfigChange, Op
 from raftlog.core.types import Entry
 from raftlog.errors import ProtocolError
+from raftlog.placement import shard_of
 from raftlog.store import commands
-from raftlog.store.commands import CommandCode, CompactionStep, Outcome
+from raftlog.store.commands import CommandCode, CompactionStep, Listing, Outcome
 from raftlog.store.consumer_groups import ConsumerGroups
 from raftlog.store.open_files import OpenFiles
 from raftlog.store.partition import Compacted, Partition, Piece
@@ -38,10 +39,15 @@ VALUE_MAX: Final = 64 << 10
 
 
 class StateMachine:
-    """The replicated state. folder: where the topics' files lie. files_open_max: how many of them at a time."""
+    """The replicated state. folder: where the topics' files lie. files_open_max: how many of them at a time.
 
-    def __init__(self, folder: Path, files_open_max: int = 256) -> None:
-        self.folder = folder
+    shard, shards: which one of how many. Each knows all topics, and holds its own partitions of them.
+    """
+
+    def __init__(self, folder: Path, files_open_max: int = 256, shard: int = 0, shards: int = 1) -> None:
+        self.folder, self.shard, self.shards = folder, shard, shards
+        self.catalog_version = self._deleted_in = 0
+        """Changes to topics so far, and with which of them one was last deleted; see node/catalog.py."""
         self._open_files = OpenFiles(files_open_max)
         self.topics: dict[bytes, Topic] = {}
         self.registers: dict[bytes, bytes] = {}
@@ -83,7 +89,7 @@ class StateMachine:
     def _append(self, data: bytes, term: int) -> Outcome:
         name, number, batch = commands.read_append(data)
         topic = self.topics.get(name)
-        if topic is None or not 0 <= number < len(topic.partitions):
+        if topic is None or number not in topic.partitions:
             return Outcome("UNKNOWN_TOPIC_OR_PARTITION")
         last_delta, newest, producer = what_appending_needs(batch)
         partition = topic.partitions[number]
@@ -106,29 +112,65 @@ class StateMachine:
         self._touched.clear()
 
     def _administer(self, code: CommandCode, name: bytes, number: int, argument: Any) -> Outcome:
-        topic = self.topics.get(name)
-        if code == CommandCode.CREATE_TOPIC:
-            return self._create_topic(name, number, argument or {})
         if code == CommandCode.EXPIRE_RECORDS:
             for partition, offset in self.expired(int(argument)):
                 self.garbage += partition.trim(offset)
-        elif topic is None:
-            return Outcome("UNKNOWN_TOPIC_OR_PARTITION")
-        elif code == CommandCode.GROW_TOPIC:
-            return self._grow_topic(topic, number)
-        elif code == CommandCode.DELETE_RECORDS:
+            return Outcome()
+        if code == CommandCode.DELETE_RECORDS:
             return self._delete_records(self.partition(name, number), int(argument))
-        elif code == CommandCode.CONFIGURE_TOPIC:
-            topic.configure(argument)
-            self.garbage += [path for partition in topic.partitions for path in partition.unstage()]
+        if code == CommandCode.FOLLOW_CATALOG:
+            return self._follow_catalog(*argument)
+        outcome = self._change_catalog(code, name, number, argument)
+        self.catalog_version += not outcome.error
+        return outcome
+
+    def _change_catalog(self, code: CommandCode, name: bytes, number: int, argument: Any) -> Outcome:
+        topic = self.topics.get(name)
+        if code == CommandCode.CREATE_TOPIC:
+            return self._create_topic(name, number, argument or {})
+        if code == CommandCode.CREATE_SHARDED_TOPIC:
+            settings, settled = argument
+            if topic is None and settled < self._deleted_in:
+                # That shard would put the new topic's first messages into the old one, and delete them with it.
+                return Outcome("a shard has yet to remove a deleted topic; try again")
+            return self._create_topic(name, number, settings)
+        if topic is None:
+            return Outcome("UNKNOWN_TOPIC_OR_PARTITION")
+        if code == CommandCode.GROW_TOPIC:
+            return self._grow_topic(topic, number)
+        if code == CommandCode.CONFIGURE_TOPIC:
+            self._configure_topic(topic, argument)
         elif code == CommandCode.DELETE_TOPIC:
-            for partition in self.topics.pop(name).partitions:
-                partition.close()
-            self.consumers.topic_deleted(name.decode("ascii"))
-            self.transactions.topic_deleted(name.decode("ascii"))
-            self.garbage.append(topic.folder)
-            self._serial += 1
+            self._delete_topic(topic)
+            self._deleted_in = self.catalog_version + 1
         return Outcome()
+
+    def _follow_catalog(self, since: int, version: int, changes: dict[str, Any]) -> Outcome:
+        if since != self.catalog_version:
+            return Outcome("the catalog has changed meanwhile")
+        for text, raw in changes.items():
+            name, listing = text.encode("ascii"), raw and Listing(*raw)
+            topic = self.topics.get(name)
+            if topic is not None and (not listing or listing.folder != topic.folder.name):
+                self._delete_topic(topic)
+            if listing:
+                topic = self.topics.setdefault(name, Topic(name, self.folder / listing.folder))
+                self._grow_topic(topic, listing.partitions)
+                self._configure_topic(topic, dict.fromkeys(topic.settings) | listing.settings)
+        self.catalog_version = version
+        return Outcome()
+
+    def _configure_topic(self, topic: Topic, changes: dict[str, int | None]) -> None:
+        topic.configure(changes)
+        self.garbage += [path for partition in topic.partitions.values() for path in partition.unstage()]
+
+    def _delete_topic(self, topic: Topic) -> None:
+        for partition in self.topics.pop(topic.name).partitions.values():
+            partition.close()
+        self.consumers.topic_deleted(topic.name.decode("ascii"))
+        self.transactions.topic_deleted(topic.name.decode("ascii"))
+        self.garbage.append(topic.folder)
+        self._serial += 1
 
     def _compact(self, entry: Entry) -> Outcome:
         name, number, folder, step, argument, batches = commands.read_compact(entry.data)
@@ -186,27 +228,31 @@ class StateMachine:
         return Outcome("", 1)
 
     def _grow_topic(self, topic: Topic, partitions: int) -> Outcome:
-        if not len(topic.partitions) < partitions <= PARTITIONS_MAX:
+        if not topic.count < partitions <= PARTITIONS_MAX:
             return Outcome("INVALID_PARTITIONS")
-        for number in range(len(topic.partitions), partitions):
-            folder = topic.folder / str(number)
-            shutil.rmtree(folder, ignore_errors=True)  # of before a restart: the log tells it again
-            topic.partitions.append(Partition(folder, self._open_files))
-            topic.producers.append(Producers())
+        for number in range(topic.count, partitions):
+            shutil.rmtree(
+                topic.folder / str(number), ignore_errors=True
+            )  # of before a restart: the log tells it again
+        self._extend(topic, partitions)
         return Outcome("", 1)
 
     def has_room_for(self, partitions: int) -> bool:
         """Whether a topic of so many partitions may be asked for."""
-        there = sum(len(topic.partitions) for topic in self.topics.values())
+        there = sum(topic.count for topic in self.topics.values())
         return there + partitions <= ALL_PARTITIONS_MAX
 
     def _topic(self, name: bytes, folder: Path, partitions: int) -> Topic:
-        return Topic(
-            name,
-            folder,
-            [Partition(folder / str(number), self._open_files) for number in range(partitions)],
-            [Producers() for _ in range(partitions)],
-        )
+        topic = Topic(name, folder)
+        self._extend(topic, partitions)
+        return topic
+
+    def _extend(self, topic: Topic, partitions: int) -> None:
+        for number in range(topic.count, partitions):
+            if shard_of(topic.name, number, self.shards) == self.shard:
+                topic.partitions[number] = Partition(topic.folder / str(number), self._open_files)
+                topic.producers[number] = Producers()
+        topic.count = partitions
 
     def _write(self, code: int, key: bytes, expected: bytes | None, value: bytes) -> Outcome:
         if len(value) > VALUE_MAX or (key not in self.registers and len(self.registers) >= REGISTERS_MAX):
@@ -228,16 +274,25 @@ class StateMachine:
     # --- reading ------------------------------------------------------------------------------------------
 
     def partition(self, topic: bytes, number: int) -> Partition | None:
-        """Return a partition, None when there is no such one."""
+        """Return a partition, None when this shard has no such one."""
         known = self.topics.get(topic)
-        if known is None or not 0 <= number < len(known.partitions):
-            return None
-        return known.partitions[number]
+        return None if known is None else known.partitions.get(number)
+
+    def lists(self, topic: bytes, number: int) -> bool:
+        """Whether there is such a partition in any shard."""
+        return topic in self.topics and 0 <= number < self.topics[topic].count
+
+    def catalog(self) -> dict[str, Listing]:
+        """Return all topics by name."""
+        return {
+            name.decode("ascii"): Listing(topic.folder.name, topic.count, topic.settings)
+            for name, topic in self.topics.items()
+        }
 
     def each(self) -> Iterator[tuple[str, int, Partition]]:
-        """Yield topic, number and partition of all partitions."""
+        """Yield topic, number and partition of all partitions of this shard."""
         for name, topic in sorted(self.topics.items()):
-            for number, partition in enumerate(topic.partitions):
+            for number, partition in topic.partitions.items():
                 yield name.decode("ascii"), number, partition
 
     # --- snapshots ----------------------------------------------------------------------------------------
@@ -247,8 +302,10 @@ class StateMachine:
         return {
             "topics": {
                 topic.folder.name: [
-                    {**partition.state(), "producers": producers.state()}
-                    for partition, producers in zip(topic.partitions, topic.producers, strict=True)
+                    {**topic.partitions[number].state(), "producers": topic.producers[number].state()}
+                    if number in topic.partitions
+                    else None
+                    for number in range(topic.count)
                 ]
                 for topic in self.topics.values()
             },
@@ -257,6 +314,7 @@ class StateMachine:
                 for topic in self.topics.values()
             },
             "serial": self._serial,
+            **({"catalog": [self.catalog_version, self._deleted_in]} if self.shards > 1 else {}),
             "registers": {_text(key): _text(value) for key, value in self.registers.items()},
             "groups": self.consumers.state(),
             "transactions": self.transactions.state(),
@@ -269,14 +327,15 @@ class StateMachine:
             partition.close()
         self._touched.clear()
         self.topics, self.garbage, self._serial = {}, [], state.get("serial", 0)
+        self.catalog_version, self._deleted_in = state.get("catalog", (0, 0))
         for place, partitions in state["topics"].items():
             text, settings = state.get("folders", {}).get(place, (place, {}))
             name = text.encode("ascii")
             topic = self.topics[name] = self._topic(name, self.folder / place, len(partitions))
             topic.configure(settings)
-            for number, stored in enumerate(partitions):
-                topic.partitions[number].restore(stored)
-                topic.producers[number] = Producers(stored["producers"])
+            for number, partition in topic.partitions.items():
+                partition.restore(partitions[number])
+                topic.producers[number] = Producers(partitions[number]["producers"])
         if self.folder.is_dir():
             for folder in self.folder.iterdir():
                 if folder.name not in state["topics"]:

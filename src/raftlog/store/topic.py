@@ -41,12 +41,16 @@ SETTINGS: Final[Mapping[str, TopicSetting]] = {
 
 @dataclass(slots=True)
 class Topic:
-    """A topic. partitions, producers: by the partition's number. settings: those of SETTINGS that it has chosen."""
+    """A topic. count: of its partitions in all shards. partitions, producers: those of this shard, by number.
+
+    settings: those of SETTINGS that it has chosen.
+    """
 
     name: bytes
     folder: Path
-    partitions: list[Partition]
-    producers: list[Producers]
+    count: int = 0
+    partitions: dict[int, Partition] = field(default_factory=dict)
+    producers: dict[int, Producers] = field(default_factory=dict)
     settings: dict[str, int] = field(default_factory=dict)
 
     def configure(self, changes: Mapping[str, int | None]) -> None:
@@ -81,7 +85,7 @@ class Topic:
     def expired(self, now_ms: int) -> Iterator[tuple[Partition, int]]:
         """Yield each partition that holds records beyond the retention, with the first offset to keep. O(files)."""
         kept_ms, kept_bytes = (self.settings.get(name, UNLIMITED) for name in (RETENTION_MS, RETENTION_BYTES))
-        for partition in self.partitions if self.settings and self.has_policy("delete") else ():
+        for partition in self.partitions.values() if self.settings and self.has_policy("delete") else ():
             by_time = 0 if kept_ms == UNLIMITED else partition.start_by_time(now_ms - kept_ms)
             by_size = 0 if kept_bytes == UNLIMITED else partition.start_by_size(kept_bytes)
             if (start := max(by_time, by_size)) > partition.start:

@@ -263,7 +263,7 @@ class Transactions:
         """Count new parts of a transaction; return why they are refused instead, if they are."""
         for name, number in places:
             topic = self._topics.get(name.encode())
-            if topic is None or not 0 <= number < len(topic.partitions):
+            if topic is None or number not in topic.partitions:
                 return "UNKNOWN_TOPIC_OR_PARTITION"
         if self._included + len(places) + groups > INCLUDED_MAX:
             return "POLICY_VIOLATION"

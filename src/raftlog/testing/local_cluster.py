@@ -252,7 +252,7 @@ class LocalCluster:
 
         def look() -> list[dict[str, Any]] | None:
             states = [node.status() for node in self.nodes.values() if node.running]
-            applied = {state["applied_index"] for state in states}
+            applied = {tuple(shard["applied_index"] for shard in state["shards"]) for state in states}
             contents = {json.dumps(state["partitions"]) for state in states}
             return states if len(applied) == len(contents) == 1 else None
 

@@ -1,21 +1,22 @@
 """Reading one segment back: what is sound, what is a torn tail, and what is damage that must not be papered over.
 
-    HEADER  then batches:  BATCH number │ ENTRY … │ STATE term, vote, commit
+    HEADER  then batches:  BATCH number │ a part for each shard that had something to write
+    part:                  SHARD number, unless it is 0 │ ENTRY … │ STATE term, vote, commit
 
-A batch is what one sync made durable, and it counts whole or not at all: its STATE ends it. (Were its entries
+A batch is what one sync made durable. Each part counts whole or not at all: its STATE ends it. (Were its entries
 kept without its commit index, a node could come back with two membership changes that it does not know to be
 committed, and two majorities need not overlap then. The simulator found that.) A BATCH record is written only
 after the batch before was synced, and nothing is acknowledged before its own sync. Hence:
 
-    an unsound record and no later BATCH behind it    the last batch is torn, was never acknowledged, and is
-    cut an unsound record and a later BATCH behind it     that part was synced once: damage, refused
+    an unsound record and no later BATCH behind it    the last batch is torn, was never acknowledged, and is cut
+    an unsound record and a later BATCH behind it     that part was synced once: damage, refused
 """
 
 from __future__ import annotations
 
 import struct
-from dataclasses import dataclass, field
-from typing import Final
+from dataclasses import astuple, dataclass
+from typing import Final, NamedTuple
 from uuid import UUID
 
 from raftlog.core.types import Entry, HardState
@@ -23,40 +24,56 @@ from raftlog.errors import CorruptError
 from raftlog.records import HEAD, RecordKind, decode_entry, encode, read
 
 FORMAT: Final = 1
-_HEADER: Final = struct.Struct(">4sH16sQQQQQQQ")
+_HEADER: Final = struct.Struct(">4sH16sQQ")
+_LOG_HEAD: Final = struct.Struct(">QQQQQ")
+_SHARD: Final = struct.Struct(">H")
 _MAGIC: Final = b"RLOG"
 _BATCH: Final = struct.Struct(">8sQ")
 _BATCH_MAGIC: Final = b"\xb5batch\x0a\x7f"
 _STATE: Final = struct.Struct(">QQQ")
 
 
+class LogHead(NamedTuple):
+    """Where a shard stood when a segment was begun.
+
+    reset: index and term of a received snapshot that stands for its entries in all earlier segments, (0, 0) for none.
+    """
+
+    hard: HardState
+    reset: tuple[int, int] = (0, 0)
+
+
 @dataclass(frozen=True, slots=True)
 class Header:
-    """How a segment begins. sequence: its place among segments, from 1. hard: the hard state when it was begun."""
+    """How a segment begins. sequence: its place among segments, from 1. heads: by shard."""
 
     store: UUID
     node: int
     sequence: int
-    hard: HardState
-    reset: tuple[int, int] = (0, 0)
-    """Index and term of a received snapshot that stands for all earlier segments, (0, 0) for none."""
+    heads: tuple[LogHead, ...]
 
     def encode(self) -> bytes:
         """Return the header's record."""
-        hard = self.hard
-        fields = (self.node, self.sequence, hard.term, hard.vote, hard.commit, *self.reset)
-        body = _HEADER.pack(_MAGIC, FORMAT, self.store.bytes, *fields)
-        return encode(RecordKind.HEADER, body)
+        body = _HEADER.pack(_MAGIC, FORMAT, self.store.bytes, self.node, self.sequence)
+        heads = (_LOG_HEAD.pack(*astuple(hard), *reset) for hard, reset in self.heads)
+        return encode(RecordKind.HEADER, body + b"".join(heads))
 
     @classmethod
     def decode(cls, body: bytes) -> Header:
         """Return the header in a record's body. Raises CorruptError for another format."""
-        if len(body) != _HEADER.size or body[:4] != _MAGIC:
+        rest = body[_HEADER.size :]
+        if not rest or len(rest) % _LOG_HEAD.size or body[:4] != _MAGIC:
             raise CorruptError("not a raftlog segment")
-        _, version, store, node, sequence, term, vote, commit, *reset = _HEADER.unpack(body)
+        _, version, store, node, sequence = _HEADER.unpack_from(body)
         if version != FORMAT:
             raise CorruptError(f"written in format {version}; this version reads format {FORMAT}")
-        return cls(UUID(bytes=store), node, sequence, HardState(term, vote, commit), (reset[0], reset[1]))
+        heads = (LogHead(HardState(*head[:3]), (head[3], head[4])) for head in _LOG_HEAD.iter_unpack(rest))
+        return cls(UUID(bytes=store), node, sequence, tuple(heads))
+
+
+def encode_shard(number: int) -> bytes:
+    """Return what begins a shard's part of a batch."""
+    return encode(RecordKind.SHARD, _SHARD.pack(number)) if number else b""
 
 
 def encode_batch(number: int) -> bytes:
@@ -71,12 +88,14 @@ def encode_state(hard: HardState) -> bytes:
 
 @dataclass(slots=True)
 class Segment:
-    """What a scan found. entries with the offset of their record; end: where sound records end; torn: bytes
-    cut off."""
+    """What a scan found. entries, hard: by shard; each entry with the offset of its record.
+
+    end: where sound records end. torn: bytes cut off.
+    """
 
     header: Header
-    entries: list[tuple[int, Entry]] = field(default_factory=list)
-    hard: HardState = field(default_factory=HardState)
+    entries: list[list[tuple[int, Entry]]]
+    hard: list[HardState]
     last_batch: int = 0
     end: int = 0
     torn: int = 0
@@ -91,23 +110,25 @@ def scan(data: bytes, name: str, *, last: bool) -> Segment | None:
     first = read(data, 0)
     if first is None or first[0] != RecordKind.HEADER:
         if last and not data.strip(b"\0"):
-            return None  # a header lies within one sector, which a disk writes whole or not at all
+            return None  # an earlier version gave a segment its name before its header
         raise CorruptError(f"{name}: its header is damaged", hint=_HINT)
     _, body, at = first
-    segment = Segment(Header.decode(data[body:at]))
-    segment.hard = segment.header.hard
-    segment.end = at
-    batch: list[tuple[int, Entry]] = []
+    header = Header.decode(data[body:at])
+    segment = Segment(header, [[] for _ in header.heads], [head.hard for head in header.heads], end=at)
+    shard = 0
+    part: list[tuple[int, Entry]] = []
     while (record := read(data, at)) is not None:
         kind, body, end = record
         if kind == RecordKind.ENTRY:
-            batch.append((at, decode_entry(data, at, body, end)))
+            part.append((at, decode_entry(data, at, body, end)))
         elif kind == RecordKind.BATCH:
             segment.last_batch = _BATCH.unpack_from(data, body)[1]
+        elif kind == RecordKind.SHARD:
+            (shard,) = _SHARD.unpack_from(data, body)
         elif kind == RecordKind.STATE:
-            segment.hard = HardState(*_STATE.unpack_from(data, body))
-            segment.entries += batch
-            segment.end, batch = end, []
+            segment.hard[shard] = HardState(*_STATE.unpack_from(data, body))
+            segment.entries[shard] += part
+            segment.end, shard, part = end, 0, []
         at = end
     if at == segment.end and not any(data[at:]):
         return segment

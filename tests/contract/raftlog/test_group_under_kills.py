@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
-from message_log import make_topic
+from message_log import QUICK_SNAPSHOTS, make_topic
 from waiting import until
 
 from outlast.pace import scaled
@@ -87,7 +87,8 @@ def kill_with_batches_in_doubt(cluster: LocalCluster) -> None:
 
     def is_in_doubt() -> bool:
         status = leader.status()
-        return bool(status["last_index"] > status["commit_index"] + MEMBERS or status["role"] != "leader")
+        led = [shard for shard in status["shards"] if shard["role"] == "leader"]
+        return sum(shard["last_index"] - shard["commit_index"] for shard in led) > MEMBERS or not led
 
     for follower in followers:
         follower.send_signal(signal.SIGSTOP)
@@ -97,7 +98,7 @@ def kill_with_batches_in_doubt(cluster: LocalCluster) -> None:
         follower.send_signal(signal.SIGCONT)
     cluster.leader()
     leader.start()
-    wait_for("the killed node to follow", lambda: leader.status()["leader"])
+    wait_for("the killed node to follow", lambda: leader.ask("GET", "/health")[0] == 200)
 
 
 def duplicates(cluster: LocalCluster, kills: int) -> list[bytes]:
@@ -115,7 +116,7 @@ def duplicates(cluster: LocalCluster, kills: int) -> list[bytes]:
             clients.wait_for_progress()
             clients.stop_producing.set()
             list(producers)
-            stored = sum(partition["end_offset"] for partition in cluster.leader().status()["partitions"])
+            stored = sum(partition["end_offset"] for partition in cluster.wait_equal()[0]["partitions"])
             until(lambda: sum(map(len, clients.read)) >= stored, "the group to read everything")
         finally:
             clients.stop_producing.set()
@@ -131,6 +132,16 @@ def duplicates(cluster: LocalCluster, kills: int) -> list[bytes]:
 def test_six_leader_kills_lose_and_duplicate_nothing(tmp_path: Path) -> None:
     with LocalCluster(tmp_path, profile="default").start() as cluster:
         assert duplicates(cluster, kills=6) == []
+
+
+def test_kills_of_the_leaders_of_six_shards_lose_and_duplicate_nothing(tmp_path: Path) -> None:
+    with LocalCluster(
+        tmp_path, profile="default", top="shards = 6", settings=QUICK_SNAPSHOTS
+    ).start() as cluster:
+        assert duplicates(cluster, kills=6) == []
+        assert {one["shard"] for one in cluster.wait_equal()[0]["partitions"] if one["end_offset"]} == set(
+            range(6)
+        )
 
 
 def test_broker_that_appends_a_resent_batch_again_is_found(tmp_path: Path) -> None:

@@ -13,25 +13,25 @@ from raftlog.core.storage import MemoryStorage
 from raftlog.core.types import Entry, HardState, LogCompacted, Membership, SnapshotPoint
 from raftlog.errors import CorruptError, StorageError
 from raftlog.records import BODY_MAX, HEAD
-from raftlog.wal.wal import Wal
+from raftlog.wal.wal import ShardWrite, Wal
 
 STORE = UUID(int=7)
 
 
-def open_wal(folder: Path, **options: object) -> Wal:
-    return Wal(folder, store=STORE, node=1, **options)  # type: ignore[arg-type]
+def open_wal(folder: Path, point: SnapshotPoint | None = None, **options: object) -> Wal:
+    return Wal(folder, store=STORE, node=1, points=[point or SnapshotPoint()], **options)  # type: ignore[arg-type]
 
 
 def batch(wal: Wal, start: int, count: int, term: int = 1, commit: int = 0, size: int = 20) -> None:
     made = [Entry(term, index, bytes([index % 251]) * size) for index in range(start, start + count)]
-    wal.write(wal.stage(made, HardState(term, 1, commit)))
+    wal.write(wal.stage([ShardWrite(0, made, HardState(term, 1, commit))]))
 
 
 def contents(wal: Wal) -> list[tuple[int, int, bytes]]:
     found: list[tuple[int, int, bytes]] = []
-    low = wal.first_index
-    while low <= wal.last_index:
-        page = wal.entries(low, wal.last_index + 1, 1 << 20)
+    low = wal.logs[0].first_index
+    while low <= wal.logs[0].last_index:
+        page = wal.logs[0].entries(low, wal.logs[0].last_index + 1, 1 << 20)
         found += [(entry.term, entry.index, entry.data) for entry in page]
         low += len(page)
     return found
@@ -48,9 +48,9 @@ def test_everything_written_is_there_after_a_crash(tmp_path: Path) -> None:
     before = contents(wal)
     again = open_wal(tmp_path)  # without close(): as after SIGKILL
     assert contents(again) == before
-    assert again.hard == HardState(2, 1, 9)
-    assert again.term(10) == 1
-    assert again.term(11) == 2
+    assert again.logs[0].hard == HardState(2, 1, 9)
+    assert again.logs[0].term(10) == 1
+    assert again.logs[0].term(11) == 2
 
 
 def test_conflicting_entries_replace_their_tail_for_good(tmp_path: Path) -> None:
@@ -82,7 +82,7 @@ def test_torn_tail_is_cut_and_whole_batches_stay(tmp_path: Path, seed: int) -> N
     path.write_bytes(data)
     again = open_wal(tmp_path)
     assert contents(again) == acked
-    assert again.hard == HardState(1, 1, 3)
+    assert again.logs[0].hard == HardState(1, 1, 3)
     batch(again, 9, 2, term=3)
     assert len(contents(open_wal(tmp_path))) == 10
 
@@ -135,7 +135,7 @@ def test_log_that_lost_committed_entries_is_refused(tmp_path: Path) -> None:
     wal.close()
     newest(tmp_path).unlink()
     fresh = open_wal(tmp_path)
-    fresh.write(fresh.stage([], HardState(1, 1, 8)))
+    fresh.write(fresh.stage([ShardWrite(0, [], HardState(1, 1, 8))]))
     with pytest.raises(CorruptError, match="committed"):
         open_wal(tmp_path)
 
@@ -151,9 +151,9 @@ def test_missing_segment_is_refused(tmp_path: Path) -> None:
 def test_log_of_another_store_or_node_is_refused(tmp_path: Path) -> None:
     batch(open_wal(tmp_path), 1, 1)
     with pytest.raises(CorruptError, match="belongs to node 1"):
-        Wal(tmp_path, store=STORE, node=2)
+        Wal(tmp_path, store=STORE, node=2, points=[SnapshotPoint()])
     with pytest.raises(CorruptError, match="belongs to node 1"):
-        Wal(tmp_path, store=UUID(int=8), node=1)
+        Wal(tmp_path, store=UUID(int=8), node=1, points=[SnapshotPoint()])
 
 
 def test_absurd_length_is_damage_and_not_an_allocation(tmp_path: Path) -> None:
@@ -170,9 +170,9 @@ def test_old_entries_are_read_back_from_disk(tmp_path: Path) -> None:
     wal = open_wal(tmp_path, cache_bytes=2000, segment_bytes=5000)
     for start in range(1, 400, 4):
         batch(wal, start, 4, size=50)
-    assert len(wal._cache) < 100
+    assert len(wal.logs[0]._cache) < 100
     assert [index for _, index, _ in contents(wal)] == list(range(1, 401))
-    assert len(wal.entries(1, 300, 120)) == 2
+    assert len(wal.logs[0].entries(1, 300, 120)) == 2
     assert len(list(tmp_path.glob("*.wal"))) > 3
 
 
@@ -184,18 +184,18 @@ def test_log_behaves_as_the_model_does(tmp_path: Path) -> None:
         low = max(model.first_index, model.last_index + 1 - rng.randrange(6))
         term += rng.random() < 0.2
         made = [Entry(term, index, rng.randbytes(20)) for index in range(low, low + rng.randrange(1, 8))]
-        wal.write(wal.stage(made, HardState(term, 0, 0)))
+        wal.write(wal.stage([ShardWrite(0, made, HardState(term, 0, 0))]))
         model.append(made)
         if rng.random() < 0.1 and model.last_index > model.first_index:
             index = rng.randrange(model.first_index, model.last_index)
-            wal.point = SnapshotPoint(index, model.term(index), Membership())
-            model.compact(wal.point)
-            wal.compact(index)
+            wal.logs[0].point = SnapshotPoint(index, model.term(index), Membership())
+            model.compact(wal.logs[0].point)
+            wal.compact(0, index)
         if rng.random() < 0.05:
-            wal = open_wal(tmp_path, point=wal.point, cache_bytes=600, segment_bytes=3000)
-        assert (wal.first_index, wal.last_index) == (model.first_index, model.last_index)
+            wal = open_wal(tmp_path, point=wal.logs[0].point, cache_bytes=600, segment_bytes=3000)
+        assert (wal.logs[0].first_index, wal.logs[0].last_index) == (model.first_index, model.last_index)
         for index in range(model.first_index - 1, model.last_index + 1):
-            assert wal.term(index) == model.term(index)
+            assert wal.logs[0].term(index) == model.term(index)
         expected = model.entries(model.first_index, model.last_index + 1, 1 << 30)
         assert contents(wal) == [(entry.term, entry.index, entry.data) for entry in expected]
 
@@ -205,21 +205,25 @@ def test_compaction_gives_the_disk_back(tmp_path: Path) -> None:
     for start in range(1, 20_000, 1000):
         batch(wal, start, 1000, size=300)
     before = wal.bytes_on_disk
-    wal.point = SnapshotPoint(20_000, 1, Membership(voters=(1,)))
-    freed = wal.compact(20_000)
+    wal.logs[0].point = SnapshotPoint(20_000, 1, Membership(voters=(1,)))
+    freed = wal.compact(0, 20_000)
     assert freed > 0.95 * before
     assert wal.bytes_on_disk < 0.05 * before
     with pytest.raises(LogCompacted):
-        wal.term(19_999)
-    again = open_wal(tmp_path, point=wal.point)
-    assert (again.first_index, again.last_index, again.term(20_000)) == (20_001, 20_000, 1)
+        wal.logs[0].term(19_999)
+    again = open_wal(tmp_path, point=wal.logs[0].point)
+    assert (again.logs[0].first_index, again.logs[0].last_index, again.logs[0].term(20_000)) == (
+        20_001,
+        20_000,
+        1,
+    )
 
 
 def test_received_snapshot_replaces_a_log_that_disagrees(tmp_path: Path) -> None:
     wal = open_wal(tmp_path)
     batch(wal, 1, 9)
     point = SnapshotPoint(5, 4, Membership(voters=(1, 2, 3)))
-    wal.install(point)
+    wal.install(0, point)
     batch(wal, 6, 2, term=4, commit=6)
     again = open_wal(tmp_path, point=point)
     assert [(term, index) for term, index, _ in contents(again)] == [(4, 6), (4, 7)]
@@ -229,15 +233,22 @@ def test_crash_between_snapshot_and_reset_drops_the_stale_log(tmp_path: Path) ->
     batch(open_wal(tmp_path), 1, 9)
     point = SnapshotPoint(5, 4, Membership(voters=(1, 2, 3)))
     again = open_wal(tmp_path, point=point)
-    assert (again.first_index, again.last_index) == (6, 5)
-    assert again.initial()[0].commit == 5
+    assert (again.logs[0].first_index, again.logs[0].last_index) == (6, 5)
+    assert again.logs[0].initial()[0].commit == 5
+
+
+def test_log_that_went_on_after_such_a_crash_opens_again(tmp_path: Path) -> None:
+    batch(open_wal(tmp_path), 1, 9)
+    point = SnapshotPoint(50, 4, Membership(voters=(1, 2, 3)))
+    batch(open_wal(tmp_path, point=point), 51, 1, term=4)
+    assert [index for _, index, _ in contents(open_wal(tmp_path, point=point))] == [51]
 
 
 def test_log_without_its_snapshot_is_refused(tmp_path: Path) -> None:
     wal = open_wal(tmp_path)
     batch(wal, 1, 9)
-    wal.point = SnapshotPoint(9, 1, Membership())
-    wal.compact(9)
+    wal.logs[0].point = SnapshotPoint(9, 1, Membership())
+    wal.compact(0, 9)
     batch(wal, 10, 1)
     with pytest.raises(CorruptError, match="starts after 9, but the newest snapshot ends at 0"):
         open_wal(tmp_path)

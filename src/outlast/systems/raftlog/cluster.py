@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -21,8 +22,12 @@ KEY_TIMEOUT_S: Final = 12.0
 """raftlog itself gives up after 10 s."""
 
 
+def _total(status: Mapping[str, Any], index: str) -> int:
+    return sum(int(shard[index]) for shard in status["shards"])
+
+
 class RaftlogCluster(ConsensusCluster):
-    """Members of one Raft group that serve the Kafka protocol."""
+    """Members that serve the Kafka protocol. Leader and term are shard 0's; a position is the sum over all shards."""
 
     process: ClassVar[str] = settings.PROCESS
     port: ClassVar[int] = settings.KAFKA_PORT
@@ -35,15 +40,29 @@ class RaftlogCluster(ConsensusCluster):
         """Ask for a member's status."""
         status = await self._status(node)
         leader = self._names.get(int(status["leader"]), "")
-        failure = status["failure"]
+        has_leaders = all(shard["leader"] for shard in status["shards"])
         return MemberLook(
             leader,
             int(status["term"]),
-            int(status["commit_index"]),
-            int(status["applied_index"]),
+            _total(status, "commit_index"),
+            _total(status, "applied_index"),
             str(status["role"]).replace("_", "-"),
-            str(failure) if failure else "" if leader else "it knows no leader",
+            str(status["failure"] or ("" if has_leaders else "it knows no leader")),
         )
+
+    async def position(self) -> int:
+        """Return the sum of the shards' commit indices, each by its leader. Raises ClusterError while one has none."""
+        answers = await asyncio.gather(*map(self._shards_of, self.spec.nodes))
+        replicas = list(zip(*filter(None, answers), strict=True))
+        if not replicas or not all(any(one["role"] == "leader" for one in shard) for shard in replicas):
+            raise ClusterError("no member leads")
+        return sum(max(int(one["commit_index"]) for one in shard) for shard in replicas)
+
+    async def _shards_of(self, node: NodeSpec) -> list[Mapping[str, Any]]:
+        try:
+            return list((await self._status(node))["shards"]) if self.lab.hosts[node.name].is_on else []
+        except (OSError, ValueError):
+            return []
 
     async def start_server(self, node: NodeSpec) -> None:
         """Start raftlog, as a fork of its host's init, which has imported it already."""
@@ -82,7 +101,7 @@ class RaftlogCluster(ConsensusCluster):
             status = await self._status(self.node(node), "/status?registers=1")
         except (OSError, ValueError):
             return None
-        if int(status["applied_index"]) < position:
+        if _total(status, "applied_index") < position:
             return None
         hashes, counts = {"registers": str(status["registers_crc"])}, {"registers": int(status["registers"])}
         for partition in status["partitions"]:
@@ -91,7 +110,7 @@ class RaftlogCluster(ConsensusCluster):
                 f"{partition['start_offset']}-{partition['end_offset']}:{','.join(partition['crc'])}"
             )
             counts[name] = int(partition["end_offset"]) - int(partition["start_offset"])
-        return NodeContent(node, int(status["applied_index"]), hashes, counts)
+        return NodeContent(node, _total(status, "applied_index"), hashes, counts)
 
     async def put_key(self, node: str, key: str, value: str) -> None:
         """Write a register: ask a member, and if it says who leads, that one."""

@@ -38,6 +38,7 @@ def config(spec: ClusterSpec, node: NodeSpec, published: Mapping[str, int]) -> s
         f'cluster = "{spec.name}"',
         f"node_id = {ids[node.name]}",
         'data_dir = "data"',
+        f"shards = {spec.shards}",
         "allow_plaintext = true",  # the lab's network is its own, and its ports are published on loopback
         f'profile = "{PROFILES[spec.profile]}"',
     ]

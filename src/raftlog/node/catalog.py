@@ -1,0 +1,69 @@
+"""Topics across shards: shard 0 decides which there are, and each other shard copies that into its own log.
+
+Every change counts the catalog's version up. A shard's leader that sees a later version in its own replica of shard 0
+proposes the difference, which applies only to the version that it was made from. So a shard only moves forward,
+whoever leads it, and a change that a crash has interrupted needs no recovery.
+
+A client is told that a change is done once every shard has it. And a topic is made only once every shard has
+removed those deleted before: a message for a new topic never reaches an old one of the same name.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
+
+from raftlog.node.shard import Shard
+from raftlog.placement import CONTROLLER
+from raftlog.store import commands
+
+_POLL_S: Final = 0.01
+
+
+async def comes_true(condition: Callable[[], bool], timeout_s: float) -> bool:
+    """Wait for a condition; return whether it came true in time."""
+    for _ in range(int(timeout_s / _POLL_S)):
+        if condition():
+            break
+        await asyncio.sleep(_POLL_S)
+    return condition()
+
+
+class Catalog:
+    """The topics of all shards, as this node has applied them."""
+
+    def __init__(self, shards: Sequence[Shard]) -> None:
+        self._source, self._copies = shards[CONTROLLER].machine, shards[CONTROLLER + 1 :]
+        self._proposing: set[Shard] = set()
+
+    def tick(self) -> None:
+        """Bring the shards that this node leads up to date."""
+        for shard in self._copies:
+            is_behind = shard.machine.catalog_version < self._source.catalog_version
+            if is_behind and shard.core.leads and shard not in self._proposing:
+                self._propose(shard)
+
+    def _propose(self, shard: Shard) -> None:
+        old, new = shard.machine.catalog(), self._source.catalog()
+        changes = {name: new.get(name) for name in old | new if old.get(name) != new.get(name)}
+        command = commands.follow_catalog(
+            shard.machine.catalog_version, self._source.catalog_version, changes
+        )
+        self._proposing.add(shard)
+        shard.ready_loop.propose(command, lambda _outcome: self._proposing.discard(shard))
+
+    def creation(self, name: bytes, partitions: int, settings: Mapping[str, int | None]) -> bytes:
+        """Return the command for shard 0 that makes a topic."""
+        if not self._copies:
+            return commands.create_topic(name, partitions, settings)
+        settled = min(shard.machine.catalog_version for shard in self._copies)
+        return commands.create_sharded_topic(name, partitions, settings, settled)
+
+    async def settle(self, timeout_s: float = 10.0) -> str:
+        """Wait until every shard has the changes that shard 0 has applied here; return the error, "" for none."""
+        version = self._source.catalog_version
+        is_settled = await comes_true(
+            lambda: all(shard.machine.catalog_version >= version for shard in self._copies), timeout_s
+        )
+        return "" if is_settled else "REQUEST_TIMED_OUT"

@@ -1,0 +1,135 @@
+"""The members of the cluster: where they are found, and how they are added, removed and replaced.
+
+A change is made in shard 0. Each other shard has a configuration of its own and follows, one step at a time (thesis
+§4.1). Any such step is safe by itself, so who proposes it, and how often, matters only for progress.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Sequence
+from typing import Any, Final
+
+from raftlog.config import NodeConfig
+from raftlog.core.config_change import Change, ConfigChange, Op
+from raftlog.core.types import EntryKind, Membership
+from raftlog.errors import RaftlogError
+from raftlog.node.catalog import comes_true
+from raftlog.node.peers import Peers
+from raftlog.node.ready_loop import NOT_LEADER, UNKNOWN, ask
+from raftlog.node.shard import Shard
+from raftlog.placement import CONTROLLER
+from raftlog.store.commands import Outcome
+
+_READ_S: Final = 2.0
+_RETRY_S: Final = 0.5
+
+
+def next_change(have: Membership, want: Membership) -> Change | None:
+    """Return the next step from one membership towards another; None when there is none, or either is not known yet."""
+    old, new = dict(have.stores), dict(want.stores)
+    if not old or not new:
+        return None
+    steps = [Change(Op.REMOVE, node) for node in old if new.get(node, old[node]) != old[node]]
+    steps += [Change(Op.ADD_VOTER, node, new[node]) for node in want.voters if node not in have.voters]
+    steps += [Change(Op.ADD_LEARNER, node, new[node]) for node in want.learners if node not in have.learners]
+    steps += [Change(Op.REMOVE, node) for node in sorted(have.nodes - want.nodes)]
+    return steps[0] if steps else None
+
+
+def _entry(change: Change, address: dict[str, Any] | None) -> bytes:
+    return ConfigChange((change,), context=json.dumps(address).encode() if address else b"").encode()
+
+
+class Members:
+    """The members, as this node's shards know them."""
+
+    def __init__(self, config: NodeConfig, shards: Sequence[Shard], peers: Peers) -> None:
+        self._own, self._shards, self._peers = config.node_id, shards, peers
+        self._controller = shards[CONTROLLER]
+        self._configured = {peer.id: peer.model_dump(exclude={"id"}) for peer in config.peers}
+        self._following: dict[Shard, asyncio.Task[None]] = {}
+
+    def addresses(self) -> dict[int, dict[str, Any]]:
+        """Return where each member of any shard is found: what add-node was told, else what the config file says."""
+        known, members = dict(self._configured), set[int]()
+        for shard in reversed(self._shards):
+            known |= shard.machine.addresses
+            members |= shard.core.progress().keys()
+        return {node: known[node] for node in sorted(members or known) if node in known}
+
+    def tick(self) -> None:
+        """Keep links to all members; have a shard follow shard 0 if this node leads either.
+
+        Shard 0's leader does it too, because a removed node may never hear of its removal, and go on leading.
+        """
+        want = self._controller.core.membership
+        others = {node: address["peer"] for node, address in self.addresses().items() if node != self._own}
+        self._peers.know(others, dict(want.stores))
+        for shard in self._shards[CONTROLLER + 1 :]:
+            is_idle = shard not in self._following or self._following[shard].done()
+            leads = shard.core.leads or self._controller.core.leads
+            if is_idle and leads and next_change(shard.core.membership, want):
+                self._following[shard] = asyncio.create_task(self._follow(shard))
+
+    async def _follow(self, shard: Shard) -> None:
+        for replica in (shard, self._controller):  # a replica that lags would undo the latest change
+            if (await ask(replica.ready_loop.read, _READ_S)).error:
+                return
+        before = shard.core.membership
+        if change := next_change(before, self._controller.core.membership):
+            shard.ready_loop.forward(_entry(change, self.addresses().get(change.node)), EntryKind.CONFIG)
+            await comes_true(lambda: shard.core.membership != before, _RETRY_S)
+
+    def _agree(self) -> bool:
+        want = self._controller.core.membership
+        return all(
+            shard.core.membership == want and not want.founding for shard in self._shards[CONTROLLER + 1 :]
+        )
+
+    async def change(self, op: Op, node: int, address: dict[str, Any] | None, timeout_s: float) -> Outcome:
+        """Add, demote or remove one node; done once the change is in force in every shard.
+
+        The outcome has neither error nor value while another change is in progress.
+        """
+        core, store = self._controller.core, ""
+        if not core.leads:
+            return NOT_LEADER
+        if op == Op.REMOVE and node == self._own and len(self._shards) > 1:
+            return Outcome(
+                f"node {node} leads shard 0, which sees the removal through: run raftlog transfer first"
+            )
+        if address and core.membership.stores:
+            try:
+                store = await self._peers.store_of(node, address["peer"], timeout_s)
+            except RaftlogError as error:
+                return Outcome(error.message)
+        if not await comes_true(self._agree, timeout_s):
+            return Outcome()
+        entry = _entry(Change(op, node, store), address)
+        outcome = await self._controller.ready_loop.commit(entry, timeout_s, EntryKind.CONFIG)
+        return outcome if not outcome.value or await comes_true(self._agree, timeout_s) else UNKNOWN
+
+    async def replace(self, node: int, timeout_s: float) -> Outcome:
+        """Take a member's new, empty data folder in place of the one that is gone: remove the node, then add it."""
+        members, address = self._controller.core.membership, self.addresses().get(node)
+        if not self._controller.core.leads:
+            return NOT_LEADER
+        if node not in members.nodes or address is None:
+            return Outcome(f"node {node} is not a member; add it with add-node")
+        try:
+            if await self._peers.store_of(node, address["peer"], timeout_s) == dict(members.stores).get(node):
+                return Outcome(f"node {node} still has the data folder that the cluster knows")
+        except RaftlogError as error:
+            return Outcome(error.message)
+        removed = await self.change(Op.REMOVE, node, None, timeout_s)
+        if removed.error or not removed.value:
+            return removed
+        op = Op.ADD_LEARNER if node in members.learners else Op.ADD_VOTER
+        return await self.change(op, node, address, timeout_s)
+
+    def close(self) -> None:
+        """Stop following."""
+        for task in self._following.values():
+            task.cancel()

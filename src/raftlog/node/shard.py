@@ -1,0 +1,269 @@
+"""One Raft group on this node: its core, its state, its snapshots, and its leader's chores."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import random
+import secrets
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from raftlog.config import NodeConfig
+from raftlog.core.rawnode import RawNode
+from raftlog.core.settings import Settings
+from raftlog.core.types import NOBODY, Kind, Membership, Message, ProgressState, SnapshotPoint
+from raftlog.errors import RaftlogError, StorageError
+from raftlog.node.compactor import compact_all
+from raftlog.node.log_writer import LogWriter
+from raftlog.node.peers import Peers
+from raftlog.node.ready_loop import NOT_LEADER, ReadyLoop
+from raftlog.snapshot.bucket import Bucket, Uploader
+from raftlog.snapshot.files import Snapshot, SnapshotFolder
+from raftlog.snapshot.snapshotter import Snapshotter
+from raftlog.snapshot.transfer import SnapshotFetcher, SnapshotServer
+from raftlog.store.commands import Outcome, expire_records
+from raftlog.store.state_machine import StateMachine
+from raftlog.wal.wal import sync_folder
+
+log = logging.getLogger("raftlog")
+
+_SNAPSHOT_PATIENCE_S: Final = 60.0
+_APPEND_BYTES_MAX: Final = 512 << 10
+_FIRST: Final = 1
+"""The index of the snapshot that every founding node begins with: the first membership."""
+
+
+@dataclass(frozen=True, slots=True)
+class ShardFiles:
+    """A shard's folder, restored. point: where its newest snapshot stands, which machine holds."""
+
+    folder: Path
+    machine: StateMachine
+    snapshots: SnapshotFolder
+    point: SnapshotPoint
+
+
+def restore_shard(config: NodeConfig, number: int, files_open_max: int) -> ShardFiles:
+    """Restore a shard's newest snapshot, or give a founder its first. Raises RaftlogError. O(bytes of messages)."""
+    folder = config.data_dir / "shards" / str(number) if number else config.data_dir
+    machine = StateMachine(folder / "topics", files_open_max, number, config.shards)
+    snapshots = SnapshotFolder(
+        folder / "snapshots", keep=config.snapshot.retention_count, codec=config.snapshot.compression
+    )
+    for made in (folder, folder.parent) if number else ():
+        sync_folder(made)
+    newest = snapshots.newest()
+    if newest is None:
+        if config.join:
+            return ShardFiles(folder, machine, snapshots, SnapshotPoint())
+        founders = Membership(voters=tuple(sorted(peer.id for peer in config.peers)), founding=True)
+        newest = Snapshot(SnapshotPoint(_FIRST, 1, founders), machine.state())
+        snapshots.save(newest)
+    try:
+        machine.restore(newest.state)
+    except (KeyError, TypeError, ValueError) as error:
+        raise StorageError(
+            f"the snapshot at {newest.point.index} in {folder} is not valid: {error}"
+        ) from error
+    return ShardFiles(folder, machine, snapshots, newest.point)
+
+
+class Shard:
+    """A running shard. writer, peers, pulls: shared by all of a node. fail: stops the node."""
+
+    def __init__(
+        self,
+        config: NodeConfig,
+        files: ShardFiles,
+        writer: LogWriter,
+        peers: Peers,
+        pulls: asyncio.Semaphore,
+        fail: Callable[[RaftlogError], None],
+    ) -> None:
+        self.machine, self.number = files.machine, files.machine.shard
+        self._config, self._snapshots, self._peers, self._fail = config, files.snapshots, peers, fail
+        self.core = self._core(writer)
+        self.may_reach = self.core.may_reach
+        self.ready_loop = ReadyLoop(
+            self.core,
+            writer,
+            self.machine,
+            partial(peers.send, self.number),
+            install=self._install,
+            fail=fail,
+        )
+        settings = config.snapshot
+        self.uploader: Uploader | None = None
+        if config.object_store.backend == "s3":
+            bucket = Bucket(config.object_store, settings.compression)
+            self.uploader = Uploader(bucket, self.machine.folder, settings.retention_count)
+        self.snapshotter = Snapshotter(
+            self.ready_loop, files.snapshots, settings, fail=fail, saved=self._saved
+        )
+        self.snapshot_fetcher = SnapshotFetcher(
+            peers, self.machine, files.folder / "incoming", settings.compression, self._snapshot_fetched
+        )
+        self.snapshot_server = SnapshotServer(files.snapshots, self.machine, settings.compression, pulls)
+        self.snapshotter.is_read = lambda index: (
+            self.snapshot_server.is_busy or bool(self.uploader and self.uploader.reading < index)
+        )
+        self._compaction: asyncio.Task[None] | None = None
+        self._next_expiry = 0.0
+        self._snapshot_since: dict[int, float] = {}
+
+    def _core(self, writer: LogWriter) -> RawNode:
+        config, storage = self._config, writer.wal.logs[self.number]
+        # What is under way to a follower is what it must work through before it hears of anything else.
+        window = max(_APPEND_BYTES_MAX, (4 << 20) // config.shards)
+        return RawNode(
+            Settings(
+                config.node_id,
+                storage,
+                random.Random(secrets.randbits(64)),
+                election_ticks=config.tick("election_ticks"),
+                heartbeat_ticks=config.tick("heartbeat_ticks"),
+                append_bytes_max=_APPEND_BYTES_MAX,
+                inflight_max=256,
+                inflight_bytes_max=window,
+                uncommitted_bytes_max=32 * window,
+                applying_bytes_max=window,
+                applied=storage.point.index,
+                store=self._peers.identity["store"],
+                eager_commit=False,
+            )
+        )
+
+    def in_sync(self) -> list[int]:
+        """Return the members that are heard from; a follower knows only of itself and the leader."""
+        core = self.core
+        if core.leads:
+            return sorted(
+                node for node, member in core.progress().items() if member.active or node == core.id
+            )
+        return sorted({core.id, core.leader} - {NOBODY})
+
+    # --- peers --------------------------------------------------------------------------------------------
+
+    def receive(self, messages: list[Message]) -> None:
+        """Take messages from a peer; a snapshot is first fetched."""
+        plain: list[Message] = []
+        for message in messages:
+            if message.kind == Kind.SNAPSHOT and message.snapshot is not None:
+                self.snapshot_fetcher.offered(message.snapshot, message)
+            elif message.to == self._config.node_id:
+                plain.append(message)
+        self.ready_loop.receive(plain)
+
+    def unreachable(self, node: int) -> None:
+        """Note that a message to a peer was lost."""
+        self.core.report_unreachable(node)
+        progress, link = self.core.progress().get(node), self._peers.links.get(node)
+        if (
+            progress is not None
+            and progress.state == ProgressState.SNAPSHOT
+            and not (link and link.connected)
+        ):
+            self.snapshot_lost(node)
+
+    # --- time ---------------------------------------------------------------------------------------------
+
+    def tick(self) -> None:
+        """Let a tick pass."""
+        self.ready_loop.tick()
+        if self.ready_loop.stopped:
+            return
+        try:
+            self.machine.flush()
+        except RaftlogError as error:
+            self._fail(error)
+            return
+        self.snapshotter.tick()
+        self._expire_records()
+        self._watch_snapshots()
+
+    def _expire_records(self) -> None:
+        """Now and then, have all members delete what is beyond its retention by the leader's clock, and compact."""
+        if self.core.leads and time.monotonic() >= self._next_expiry:
+            self._next_expiry = time.monotonic() + self._config.kafka.retention_check_s
+            now_ms = int(time.time() * 1000)
+            if any(self.machine.expired(now_ms)) and not self._peers.outdated():
+                self.ready_loop.propose(expire_records(now_ms), lambda _outcome: None)
+            if self._compaction is None or self._compaction.done():
+                self._compaction = asyncio.create_task(self._compact(self.core.term))
+
+    async def _compact(self, term: int) -> None:
+        async def commit(command: bytes) -> Outcome:
+            if outdated := self._peers.outdated("compacts"):
+                return Outcome(f"node {outdated[0]} runs a version without compaction: upgrade it")
+            if self.core.term != term:  # another leader may have compacted meanwhile
+                return NOT_LEADER
+            return await self.ready_loop.commit(command)
+
+        await compact_all(self.machine, commit, lambda: int(time.time() * 1000))
+
+    # --- snapshots ----------------------------------------------------------------------------------------
+
+    def _watch_snapshots(self) -> None:
+        """Report a snapshot as lost that a follower has not answered for long, so that it is sent again."""
+        now = time.monotonic()
+        if not self.core.leads:
+            self._snapshot_since.clear()
+            return
+        for node, progress in self.core.progress().items():
+            if progress.state != ProgressState.SNAPSHOT:
+                self._snapshot_since.pop(node, None)
+            elif now - self._snapshot_since.setdefault(node, now) > _SNAPSHOT_PATIENCE_S:
+                self.snapshot_lost(node)
+
+    def snapshot_lost(self, node: int) -> None:
+        """Note that a follower did not get the snapshot that it was offered."""
+        self._snapshot_since.pop(node, None)
+        self.core.report_snapshot(node, sent=False)
+
+    def _install(self, point: SnapshotPoint) -> None:
+        """Become what a received snapshot says: its files, then the snapshot itself, then the log's new beginning."""
+        snapshot = self.snapshot_fetcher.install(self.machine.folder)
+        self._snapshots.save(snapshot)
+        self.machine.restore(snapshot.state)  # only now: it removes files that the snapshot before names
+        self.ready_loop.wal.install(self.number, point)
+        self.snapshotter.newest = point
+        log.info("installed the snapshot at %d of shard %d", point.index, self.number)
+
+    def _snapshot_fetched(self, message: Message) -> None:
+        """Offer the core a snapshot whose messages are here; if it takes it, _install follows at once."""
+
+        def offer() -> None:
+            self.ready_loop.receive([message])
+            self.snapshot_fetcher.pending = None
+
+        self.ready_loop.between_writes(offer)
+
+    def _saved(self, snapshot: Snapshot) -> None:
+        if self.uploader is not None and self.core.leads:
+            self.uploader.offer(snapshot)
+
+    # --- stopping -----------------------------------------------------------------------------------------
+
+    def step_aside(self) -> bool:
+        """Begin to hand leadership to the follower that is furthest; return whether there is anything to wait for."""
+        others = [
+            (progress.match, node)
+            for node, progress in self.core.progress().items()
+            if node != self.core.id and progress.active and not progress.learner
+        ]
+        if not self.core.leads or not others:
+            return False
+        self.core.transfer(max(others)[1])
+        self.ready_loop.drive()
+        return True
+
+    def halt(self) -> None:
+        """Take, write and answer nothing more."""
+        if self._compaction is not None:
+            self._compaction.cancel()
+        self.ready_loop.close()

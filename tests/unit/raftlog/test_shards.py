@@ -1,0 +1,100 @@
+"""The rules that hold shards together: placement, the catalog of topics, members, and the number of shards."""
+
+from __future__ import annotations
+
+from collections import Counter
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from raftlog.config import NodeConfig, parse
+from raftlog.core.config_change import Change, Op
+from raftlog.core.types import Entry, Membership
+from raftlog.errors import ConfigError
+from raftlog.node.data_folder import DataFolder, format_fields
+from raftlog.node.members import next_change
+from raftlog.node.peers import Peers
+from raftlog.placement import preference, shard_of
+from raftlog.store import commands
+from raftlog.store.commands import Listing
+from raftlog.store.state_machine import StateMachine
+
+
+def config(folder: Path, **settings: Any) -> NodeConfig:
+    peer = {"id": 1, "kafka": "127.0.0.1:1", "peer": "127.0.0.1:2", "admin": "127.0.0.1:3"}
+    return parse({"cluster": "c", "node_id": 1, "data_dir": folder, "peers": [peer], **settings}, "f")
+
+
+def error_of(machine: StateMachine, command: bytes) -> str:
+    return machine.apply(Entry(1, 1, command)).error
+
+
+def test_a_partitions_shard_never_changes() -> None:
+    assert [shard_of(b"123456789", number, 7) for number in range(3)] == [5, 6, 0]  # CRC-32 0xCBF43926
+
+
+@pytest.mark.parametrize("controller", [2, 5, 9, 11])
+def test_leaders_are_spread_evenly_also_without_any_one_node(controller: int) -> None:
+    voters = [2, 5, 9, 11]
+    orders = [preference(shard, voters, controller) for shard in range(12)]
+    assert orders[0][0] == controller
+    for dead in (None, *voters):
+        led = Counter(next(node for node in order if node != dead) for order in orders)
+        assert set(led.values()) == {4 if dead else 3}
+
+
+def test_shard_takes_a_change_of_the_catalog_only_at_the_version_it_was_made_for(tmp_path: Path) -> None:
+    machine = StateMachine(tmp_path, shard=1, shards=3)
+    create = commands.follow_catalog(0, 1, {"t": Listing("t", 6, {"retention.ms": 5})})
+    assert not error_of(machine, create)
+    assert [shard_of(b"t", number, 3) for _, number, _ in machine.each()] == [1, 1]
+    again = {"t": Listing("t~2", 9, {})}
+    assert not error_of(machine, commands.follow_catalog(1, 3, again))
+    assert machine.garbage == [tmp_path / "t"]
+    restored = StateMachine(tmp_path, shard=1, shards=3)
+    restored.restore(machine.state())
+    for one in (machine, restored):
+        assert error_of(one, create)
+        assert (one.catalog(), one.catalog_version) == (again, 3)
+
+
+def test_topic_is_not_made_again_while_a_shard_may_still_have_the_deleted_one(tmp_path: Path) -> None:
+    before = StateMachine(tmp_path, shards=3)
+    assert not error_of(before, commands.create_sharded_topic(b"t", 3, {}, settled=0))
+    assert not error_of(before, commands.delete_topic(b"t"))
+    machine = StateMachine(tmp_path, shards=3)
+    machine.restore(before.state())
+    assert "yet to remove" in error_of(machine, commands.create_sharded_topic(b"t", 3, {}, settled=1))
+    assert not error_of(machine, commands.create_sharded_topic(b"t", 3, {}, settled=2))
+
+
+def test_shard_follows_the_members_of_shard_0_one_step_at_a_time() -> None:
+    have = Membership((1, 2), stores=((1, "a"), (2, "b")))
+    assert next_change(have, have) is None
+    assert next_change(Membership((1, 2), founding=True), have) is None
+    assert next_change(have, Membership()) is None
+    assert next_change(have, Membership((1, 2), stores=((1, "a"), (2, "new")))) == Change(Op.REMOVE, 2)
+    assert next_change(have, Membership((1, 3), stores=((1, "a"), (3, "c")))) == Change(Op.ADD_VOTER, 3, "c")
+    assert next_change(have, Membership((1,), learners=(2,), stores=have.stores)) == Change(
+        Op.ADD_LEARNER, 2, "b"
+    )
+
+
+@pytest.mark.parametrize(("made", "now"), [(1, 4), (4, 1), (4, 5)])
+def test_another_number_of_shards_is_refused_by_the_folder_and_by_peers(
+    tmp_path: Path, made: int, now: int
+) -> None:
+    DataFolder(config(tmp_path, shards=made)).close()
+    with pytest.raises(ConfigError, match=f"made with shards = {made}, but the config file says {now}"):
+        DataFolder(config(tmp_path, shards=now))
+    own, other = (
+        {"cluster": "c", "node": node, "store": "s", **format_fields(config(tmp_path, shards=shards))}
+        for node, shards in ((1, made), (2, now))
+    )
+    assert f"node 2 has shards = {now}, node 1 has {made}" in Peers(own, None).greet(other)
+
+
+def test_bucket_is_refused_with_shards(tmp_path: Path) -> None:
+    with pytest.raises(ConfigError, match="object_store needs shards = 1"):
+        config(tmp_path, shards=2, object_store={"backend": "s3", "s3_bucket": "b"})
