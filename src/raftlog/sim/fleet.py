@@ -1,0 +1,271 @@
+"""A fleet of nodes with thousands of shards, each on three of them:  python -m raftlog.sim.fleet [--seed N]
+
+Elections and heartbeats are the real core's. Placement on some of the nodes exists only here: a real node holds every
+shard. A node is one processor that works in turns, as the event loop does, at the costs below; no client writes.
+
+    all nodes start at once ─▶ every shard has a leader ─▶ at rest ─▶ a zone dies ─▶ every shard has one again
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import gc
+import heapq
+import itertools
+import json
+import random
+from collections import Counter, defaultdict
+from dataclasses import asdict, dataclass, field, replace
+from typing import Final, Literal
+
+from raftlog.config import PROFILES
+from raftlog.core.rawnode import RawNode, UnknownPeer
+from raftlog.core.settings import Settings
+from raftlog.core.storage import MemoryStorage
+from raftlog.core.types import HardState, Membership, Message, SnapshotPoint
+from raftlog.placement import shard_of
+from raftlog.sim.invariants import Violation
+
+REPLICAS: Final = 3
+TICK_S: Final = PROFILES["default"]["tick_ms"] / 1000
+MESSAGE_S: Final = 15e-6
+"""Processor time to make a message, and again to take it."""
+PACKET_S: Final = 30e-6
+"""The same for a write to a socket, and a read from one."""
+SYNC_S: Final = 0.5e-3
+LATENCY_S: Final = (0.5e-3, 1.5e-3)
+REST_S: Final = 10 * TICK_S
+PATIENCE_S: Final = 4.0
+TOPIC_PARTITIONS: Final = 100
+
+Packet = list[tuple[int, Message]]
+
+
+@dataclass(frozen=True, slots=True)
+class FleetPlan:
+    """What is simulated. Node n is in zone n % zones; nodes must be a multiple of zones.
+
+    placement: `cells` keeps a shard within a fixed set of nodes, one of each zone; `scattered` takes any nodes of three
+    zones; `blind` any three nodes. batched: whether the shards of a node share packets and syncs.
+    """
+
+    nodes: int = 1_000
+    zones: int = 5
+    partitions: int = 100_000
+    shards: int = 5_000
+    placement: Literal["cells", "scattered", "blind"] = "cells"
+    batched: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class FleetReport:
+    """What happened. Rates are of one node at rest, on average; busy is the share of its processor.
+
+    start_s, failover_s: until every shard that has a majority was led, None if not within PATIENCE_S. elections: won in
+    the whole run. leaders_lost: with the zone. partitions_down: without a leader at the end.
+    """
+
+    partitions_per_node: tuple[int, int]
+    start_s: float | None
+    messages_per_s: int
+    packets_per_s: int
+    busy: float
+    leaders_lost: int
+    failover_s: float | None
+    elections: int
+    partitions_down: int
+
+
+def place(plan: FleetPlan, shard: int, rng: random.Random) -> list[int]:
+    """Return the nodes, numbered from 1, that hold a shard."""
+    cells = plan.nodes // plan.zones
+    if plan.placement == "blind":
+        return rng.sample(range(1, plan.nodes + 1), REPLICAS)
+    turn, cell = divmod(shard, cells)
+    return [
+        1
+        + (cell if plan.placement == "cells" else rng.randrange(cells)) * plan.zones
+        + (turn + replica) % plan.zones
+        for replica in range(REPLICAS)
+    ]
+
+
+@dataclass(slots=True)
+class FleetNode:
+    """A node's replicas by shard, the packets that wait for it, and when its present turn ends."""
+
+    next_tick_s: float
+    replicas: dict[int, tuple[RawNode, MemoryStorage]] = field(default_factory=dict)
+    inbox: list[Packet] = field(default_factory=list)
+    busy_until_s: float = 0.0
+
+
+class Fleet:
+    """One seeded run. About 50 µs of real time for each replica and tick."""
+
+    def __init__(self, plan: FleetPlan, seed: int) -> None:
+        self._plan, self._rng = plan, random.Random(seed)
+        self._now_s = 0.0
+        self._events: list[tuple[float, int, int, Packet | None]] = []
+        self._order = itertools.count()
+        self._nodes = {number: FleetNode(self._rng.uniform(0, TICK_S)) for number in range(1, plan.nodes + 1)}
+        self._voters = [place(plan, shard, self._rng) for shard in range(plan.shards)]
+        self._partitions = Counter(
+            shard_of(b"topic-%d" % (number // TOPIC_PARTITIONS), number % TOPIC_PARTITIONS, plan.shards)
+            for number in range(plan.partitions)
+        )
+        self._elected: dict[tuple[int, int], int] = {}
+        """The leader of each shard and term."""
+        self._serving: set[tuple[int, int]] = set()
+        """Shard and node of the leaders that have committed in their term."""
+        self._messages = self._packets = 0
+        self._busy_s = 0.0
+        for shard, voters in enumerate(self._voters):
+            for number in voters:
+                storage = MemoryStorage()
+                storage.install(SnapshotPoint(1, 1, Membership(tuple(voters))))
+                storage.hard = HardState(1, 0, 1)
+                ticks = PROFILES["default"]["election_ticks"]
+                settings = Settings(number, storage, self._rng, ticks, applied=1, eager_commit=False)
+                self._nodes[number].replicas[shard] = (RawNode(settings), storage)
+        for number, node in self._nodes.items():
+            self._at(node.next_tick_s, number)
+
+    def run(self) -> FleetReport:
+        """Start, rest, and lose a zone. Raises Violation when a shard has two leaders in one term."""
+        held = [sum(self._partitions[shard] for shard in node.replicas) for node in self._nodes.values()]
+        start_s = self._until_led()
+        self._messages, self._packets, self._busy_s = 0, 0, 0.0
+        self._pass(REST_S)
+        node_s = self._plan.nodes * REST_S
+        rest = (
+            round(self._messages / node_s),
+            round(self._packets / node_s),
+            round(self._busy_s / node_s, 3),
+        )
+        self._nodes = {number: node for number, node in self._nodes.items() if number % self._plan.zones}
+        lost = {leader for leader in self._serving if leader[1] not in self._nodes}
+        self._serving -= lost
+        failover_s = self._until_led()
+        led = {shard for shard, _ in self._serving}
+        down = sum(count for shard, count in self._partitions.items() if shard not in led)
+        return FleetReport(
+            (min(held), max(held)), start_s, *rest, len(lost), failover_s, len(self._elected), down
+        )
+
+    def _until_led(self) -> float | None:
+        """Run until exactly the shards that have a majority are led; return how long that took."""
+        viable = {
+            shard
+            for shard, voters in enumerate(self._voters)
+            if 2 * sum(number in self._nodes for number in voters) > REPLICAS
+        }
+        for tick in range(1, int(PATIENCE_S / TICK_S) + 1):
+            self._pass(TICK_S)
+            if {shard for shard, _ in self._serving} == viable:
+                return round(tick * TICK_S, 2)
+        return None
+
+    def _at(self, when_s: float, number: int, packet: Packet | None = None) -> None:
+        heapq.heappush(self._events, (when_s, next(self._order), number, packet))
+
+    def _pass(self, seconds: float) -> None:
+        end_s = self._now_s + seconds
+        while self._events and self._events[0][0] < end_s:
+            self._now_s, _, number, packet = heapq.heappop(self._events)
+            node = self._nodes.get(number)
+            if node is None:
+                continue
+            if packet is not None:
+                node.inbox.append(packet)
+            if self._now_s >= node.busy_until_s and (node.inbox or self._now_s >= node.next_tick_s):
+                self._turn(number, node)
+        self._now_s = end_s
+
+    def _turn(self, number: int, node: FleetNode) -> None:
+        """Take what has arrived, tick if it is time, and send what follows once all that is paid for."""
+        inbox, node.inbox = node.inbox, []
+        touched: dict[int, None] = {}
+        for shard, message in itertools.chain.from_iterable(inbox):
+            with contextlib.suppress(UnknownPeer):
+                node.replicas[shard][0].step(message)
+            touched[shard] = None
+        if self._now_s >= node.next_tick_s:
+            node.next_tick_s = max(
+                node.next_tick_s + TICK_S, self._now_s + TICK_S / 2
+            )  # as node/node.py has it
+            self._at(node.next_tick_s, number)
+            for core, _ in node.replicas.values():
+                core.tick()
+            touched = dict.fromkeys(node.replicas)
+        out: defaultdict[int, Packet] = defaultdict(list)
+        syncs = sum(self._drive(shard, *node.replicas[shard], out) for shard in touched)
+        packets = list(out.items())
+        if self._plan.batched:
+            syncs = min(syncs, 1)
+        else:
+            packets = [(to, [one]) for to, packet in packets for one in packet]
+        sent = sum(map(len, out.values()))
+        cost_s = (
+            MESSAGE_S * (sent + sum(map(len, inbox)))
+            + PACKET_S * (len(packets) + len(inbox))
+            + SYNC_S * syncs
+        )
+        self._messages, self._packets, self._busy_s = (
+            self._messages + sent,
+            self._packets + len(packets),
+            self._busy_s + cost_s,
+        )
+        node.busy_until_s = self._now_s + cost_s
+        self._at(node.busy_until_s, number)
+        arrival_s = {to: node.busy_until_s + self._rng.uniform(*LATENCY_S) for to in out}
+        for to, packet in packets:
+            self._at(arrival_s[to], to, packet)
+
+    def _drive(self, shard: int, core: RawNode, storage: MemoryStorage, out: dict[int, Packet]) -> int:
+        """Do what a replica wants done; return the syncs that it needs."""
+        syncs = 0
+        while core.has_ready():
+            ready = core.ready()
+            storage.append(ready.entries)
+            syncs += ready.must_sync
+            for message in ready.messages:
+                out[message.to].append((shard, message))
+            core.advance(ready)
+            if core.leads and self._elected.setdefault((shard, core.term), core.id) != core.id:
+                raise Violation(f"shard {shard} has two leaders in term {core.term}")
+            if ready.soft is not None:
+                self._serving.discard((shard, core.id))
+            if core.leads and ready.committed and ready.committed[-1].term == core.term:
+                self._serving.add((shard, core.id))
+        return syncs
+
+
+_GROUP_A_PARTITION: Final = FleetPlan(nodes=10, partitions=1_000, shards=1_000)
+"""Two cells, which share nothing with the other 198, of a fleet that has as many shards as partitions."""
+PLANS: Final = {
+    "cells": FleetPlan(),
+    "cells-unbatched": FleetPlan(batched=False),
+    "scattered": FleetPlan(placement="scattered"),
+    "blind": FleetPlan(placement="blind"),
+    "shard-a-partition": _GROUP_A_PARTITION,
+    "shard-a-partition-unbatched": replace(_GROUP_A_PARTITION, batched=False),
+    "twice-that": replace(_GROUP_A_PARTITION, nodes=5),
+    "twice-that-unbatched": replace(_GROUP_A_PARTITION, nodes=5, batched=False),
+}
+
+
+def main() -> None:
+    """Run plans; print a line of JSON for each."""
+    parser = argparse.ArgumentParser(prog="python -m raftlog.sim.fleet", description=__doc__.splitlines()[0])
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--plan", choices=PLANS, action="append", help="all when none is named")
+    options = parser.parse_args()
+    gc.disable()  # it would walk all replicas again and again, and there are no cycles
+    for name in options.plan or PLANS:
+        print(json.dumps({"plan": name, **asdict(Fleet(PLANS[name], options.seed).run())}), flush=True)
+
+
+if __name__ == "__main__":
+    main()
