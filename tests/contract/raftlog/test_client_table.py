@@ -3,7 +3,8 @@
 Each client is a small program in ``clients/``, since a group's members are processes that come, go and are killed. All
 clients go through the same scenario at the same time, and the leader dies once for all of them.
 
-Kafka's Java client takes part if KAFKA_CLASSPATH names the jars kafka-clients and slf4j-api.
+Kafka's Java client takes part if KAFKA_CLASSPATH names the jars kafka-clients and slf4j-api, and node-rdkafka, which
+must be compiled, if NODE_RDKAFKA names its folder.
 """
 
 from __future__ import annotations
@@ -42,7 +43,8 @@ OPERATIONS = (
 PATIENCE_S = 90.0
 """kafkajs can retry a dead coordinator for 45 s before it looks for another."""
 CLASSPATH = os.environ.get("KAFKA_CLASSPATH", "")
-NAMES = ("confluent-kafka", "kcat", "kafka-python", "aiokafka", "kafkajs", *(["Java"] if CLASSPATH else []))
+OPTIONAL = {"Java": CLASSPATH, "node-rdkafka": os.environ.get("NODE_RDKAFKA")}
+NAMES = ("confluent-kafka", "kcat", "kafka-python", "aiokafka", "kafkajs", *filter(OPTIONAL.get, OPTIONAL))
 
 
 class Client:
@@ -224,6 +226,7 @@ def clients(cluster: LocalCluster, kafkajs: str) -> Iterator[dict[str, Client]]:
         "kafka-python": program(sys.executable, HERE / "of_kafka_python.py"),
         "aiokafka": program(sys.executable, HERE / "of_aiokafka.py"),
         "kafkajs": program("node", HERE / "of_kafkajs.js"),
+        "node-rdkafka": program("node", HERE / "of_node_rdkafka.js"),
         "Java": program("java", "-XX:TieredStopAtLevel=1", "-cp", f"{CLASSPATH}:{folder}", "OfJava"),
     }
     there = [
