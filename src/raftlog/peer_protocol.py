@@ -37,6 +37,9 @@ class FrameKind(IntEnum):
     SHARD_MESSAGE = 7
 
 
+_FRAME_KINDS: Final = {int(kind): kind for kind in FrameKind}
+
+
 def frame(kind: FrameKind, body: bytes) -> bytes:
     """Return a frame. Raises ProtocolError when it would be too long for the other side."""
     if len(body) + 1 > FRAME_MAX:
@@ -63,10 +66,8 @@ class FrameReader:
                 raise ProtocolError(f"a frame has {length} bytes; 1 to {self._frame_max} are allowed")
             if len(buffer) - at < 4 + length:
                 break
-            try:
-                kind = FrameKind(buffer[at + 4])
-            except ValueError as error:
-                raise ProtocolError(f"unknown frame kind {buffer[at + 4]}") from error
+            if (kind := _FRAME_KINDS.get(buffer[at + 4])) is None:
+                raise ProtocolError(f"unknown frame kind {buffer[at + 4]}")
             frames.append((kind, bytes(memoryview(buffer)[at + 5 : at + 4 + length])))
             at += 4 + length
         if at:
@@ -92,9 +93,9 @@ def encode_message(message: Message) -> bytes:
         len(m.entries),
         len(snapshot),
     )
-    if not m.entries:
-        return head + m.context + snapshot
-    return b"".join((head, m.context, snapshot, *map(encode_entry, m.entries)))
+    return b"".join(
+        [head, m.context, snapshot, *[entry.record or encode_entry(entry) for entry in m.entries]]
+    )
 
 
 def frame_of(shard: int, message: Message) -> tuple[FrameKind, bytes]:

@@ -21,6 +21,7 @@ HEAD: Final = struct.Struct(">IIB")
 _TAIL_OF_HEAD: Final = struct.Struct(">IB")
 _ENTRY: Final = struct.Struct(">QQB")
 _ENTRY_RECORD: Final = struct.Struct(">IBQQB")
+_WHOLE_ENTRY: Final = struct.Struct(">IIBQQB")
 BODY_MAX: Final = 128 << 20
 """No record is longer: a length beyond it is damage, not data."""
 
@@ -81,13 +82,23 @@ def decode_entry(buffer: bytes, at: int, body: int, end: int) -> Entry:
 
 
 def decode_entries(buffer: bytes, at: int, count: int) -> tuple[list[Entry], int]:
-    """Return count entries that lie one behind the other, and where they end. Raises ProtocolError."""
+    """Return count entries that lie one behind the other, and where they end. Raises ProtocolError.
+
+    This is read() and decode_entry() in one step, since a follower does it for every message.
+    """
     entries: list[Entry] = []
-    for _ in range(count):
-        record = read(buffer, at)
-        if record is None or record[0] != RecordKind.ENTRY:
-            raise ProtocolError(f"the entry at byte {at} is damaged")
-        _, body, end = record
-        entries.append(decode_entry(buffer, at, body, end))
-        at = end
-    return entries, at
+    is_entry, data_at = int(RecordKind.ENTRY), _WHOLE_ENTRY.size
+    try:
+        for _ in range(count):
+            crc, length, record_kind, term, index, kind = _WHOLE_ENTRY.unpack_from(buffer, at)
+            size = HEAD.size + length
+            record = buffer[at : at + size]
+            if record_kind != is_entry or not data_at <= size == len(record) or crc32(record[4:]) != crc:
+                break
+            entries.append(Entry(term, index, record[data_at:], _KINDS[kind], record))
+            at += size
+        else:
+            return entries, at
+    except (struct.error, IndexError):
+        pass
+    raise ProtocolError(f"the entry at byte {at} is damaged, or of an unknown kind")

@@ -31,8 +31,9 @@ def _propose(raft: Raft, message: Message) -> None:
             f"leadership is being transferred to node {raft.transferee}"
         )  # thesis §3.10, step 1
     entries = list(message.entries)
+    normal = EntryKind.NORMAL
     for offset, entry in enumerate(entries):
-        if entry.kind != EntryKind.NORMAL:
+        if entry.kind != normal:
             if config_change_allowed(raft, ConfigChange.decode(entry.data)):
                 raft.pending_config_index = raft.log.last_index + offset + 1
             else:

@@ -27,7 +27,7 @@ def majority_committed(voters: Iterable[int], matched: Mapping[int, int]) -> int
 
     O(n log n) in the voters. Source: Raft §5.3, §5.4.
     """
-    indices = sorted(matched.get(voter, 0) for voter in voters)
+    indices = sorted([matched.get(voter, 0) for voter in voters])
     if not indices:
         return INFINITE
     return indices[(len(indices) - 1) // 2]

@@ -26,6 +26,7 @@ from raftlog.core.membership import Changer, Configuration, ProgressMap
 from raftlog.core.progress import Inflight, Progress
 from raftlog.core.reads import PendingReads
 from raftlog.core.settings import Counters, Settings
+from raftlog.core.storage import data_bytes
 from raftlog.core.types import (
     FORCE,
     NOBODY,
@@ -251,7 +252,7 @@ class Raft:
 
     def append_entries(self, entries: list[Entry]) -> None:
         """Give entries of our own their places. Raises ProposalDropped when too much waits to be committed."""
-        size = sum(len(entry.data) for entry in entries)
+        size = data_bytes(entries)
         bound = self.settings.uncommitted_bytes_max
         if bound and size and self.uncommitted_bytes and self.uncommitted_bytes + size > bound:
             raise ProposalDropped("too many uncommitted bytes")
@@ -292,7 +293,7 @@ class Raft:
         )
         self.send(message)
         self.counters.appends_sent += 1
-        progress.on_sent(len(entries), sum(len(entry.data) for entry in entries))
+        progress.on_sent(len(entries), data_bytes(entries))
         progress.sent_commit = self.log.committed
         return True
 

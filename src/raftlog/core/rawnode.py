@@ -18,6 +18,7 @@ from raftlog.core import candidate, follower, leader  # noqa: F401 - importing t
 from raftlog.core.config_change import ConfigChange
 from raftlog.core.raft import Raft
 from raftlog.core.settings import Counters, Settings
+from raftlog.core.storage import data_bytes
 from raftlog.core.types import (
     Entry,
     EntryKind,
@@ -31,6 +32,7 @@ from raftlog.core.types import (
 )
 
 LOCAL = frozenset(kind for kind in Kind if kind < Kind.LOCAL_LAST)
+_LEADER = Role.LEADER  # an enum's member takes longer to look up than all else that `leads` does
 _LEADS = frozenset((Kind.APPEND, Kind.HEARTBEAT, Kind.SNAPSHOT))
 _ANSWERS = frozenset((Kind.APPEND_REPLY, Kind.HEARTBEAT_REPLY, Kind.VOTE_REPLY, Kind.PRE_VOTE_REPLY))
 
@@ -63,7 +65,7 @@ class RawNode:
     @property
     def leads(self) -> bool:
         """Whether this node believes that it leads; only a quorum can confirm it (see read_index)."""
-        return self._raft.role == Role.LEADER
+        return self._raft.role is _LEADER
 
     @property
     def leader(self) -> int:
@@ -244,18 +246,20 @@ class RawNode:
     def ready(self) -> Ready:
         """Return what is to be done; call advance once it is."""
         raft = self._raft
-        soft, hard = (raft.soft_state, raft.hard_state) if self._state_changed() else (self._soft, self._hard)
-        ready = Ready(entries=raft.log.unstable(), snapshot=raft.log.pending)
-        ready.committed = list(raft.log.to_apply())
-        ready.must_sync = needs_sync(hard, self._hard, ready.entries)
-        if soft != self._soft:
-            ready.soft = self._soft = soft
-        if hard != self._hard:
-            ready.hard = self._hard = hard
-        ready.reads, raft.read_states = raft.read_states, []
-        self._when_advanced = [m for m in raft.outbox_when_durable if m.to == raft.id]
-        ready.messages = raft.outbox + [m for m in raft.outbox_when_durable if m.to != raft.id]
-        raft.outbox, raft.outbox_when_durable = [], []
+        log, before = raft.log, self._hard
+        soft = hard = None
+        if raft.leader != self._soft.leader or raft.role != self._soft.role:
+            soft = self._soft = raft.soft_state
+        if log.committed != before.commit or raft.term != before.term or raft.vote != before.vote:
+            hard = self._hard = raft.hard_state
+        entries, messages, self._when_advanced = log.unstable(), raft.outbox, []
+        for message in raft.outbox_when_durable:
+            (self._when_advanced if message.to == raft.id else messages).append(message)
+        must_sync = needs_sync(self._hard, before, entries)
+        ready = Ready(
+            soft, hard, entries, log.pending, list(log.to_apply()), messages, raft.read_states, must_sync
+        )
+        raft.outbox, raft.outbox_when_durable, raft.read_states = [], [], []
         return ready
 
     def advance(self, ready: Ready) -> None:
@@ -270,7 +274,7 @@ class RawNode:
         for message in to_self:
             raft.step(message)
         if ready.committed:
-            raft.applied_to(ready.committed[-1].index, sum(len(entry.data) for entry in ready.committed))
+            raft.applied_to(ready.committed[-1].index, data_bytes(ready.committed))
 
 
 def needs_sync(now: HardState, before: HardState, entries: list[Entry]) -> bool:

@@ -41,8 +41,15 @@ class Storage(Protocol):
         ...
 
 
+def data_bytes(entries: Sequence[Entry]) -> int:
+    """Return the size of the entries' data."""
+    return sum([len(entry.data) for entry in entries])
+
+
 def limit_bytes(entries: Sequence[Entry], bytes_max: int) -> Sequence[Entry]:
     """Return the longest prefix whose data fits bytes_max; at least one entry, so that a large one still moves."""
+    if len(entries) == 1:
+        return entries
     size = 0
     for count, entry in enumerate(entries):
         size += len(entry.data)

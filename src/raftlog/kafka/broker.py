@@ -15,7 +15,7 @@ from raftlog.kafka.fetches import FetchService
 from raftlog.kafka.group_service import GroupService
 from raftlog.kafka.transaction_service import TransactionService
 from raftlog.node.node import Node
-from raftlog.node.ready_loop import NOT_LEADER, UNKNOWN, Answer, ask
+from raftlog.node.ready_loop import NOT_LEADER, UNKNOWN, ask
 from raftlog.node.shard import Shard
 from raftlog.security.users import User
 from raftlog.store import commands, record_batch, transactions
@@ -134,14 +134,10 @@ class KafkaBroker:
             shard.ready_loop.propose(command, partial(answered, position))
         return finish
 
-    def produce_one(self, user: User, acks: int, asked: produce_fetch.PartitionData, answer: Answer) -> None:
-        """Propose one batch."""
+    def admit(self, user: User, acks: int, asked: produce_fetch.PartitionData) -> Shard | None:
+        """Return the shard to which a batch may be proposed, and count it as traffic; None if it is refused."""
         shard = self.node.shard_of(asked.topic, asked.partition)
-        outcome = self._refusal(shard, acks) or self._check(shard, user, asked, 0, {})
-        if outcome is not None:
-            answer(outcome)
-        else:
-            shard.ready_loop.propose(commands.append(*asked), answer)
+        return None if self._refusal(shard, acks) or self._check(shard, user, asked, 0, {}) else shard
 
     def _refusal(self, shard: Shard, acks: int) -> Outcome | None:
         if not shard.core.leads:

@@ -21,6 +21,7 @@ from raftlog.node.node import Node
 from raftlog.node.shard import Shard
 from raftlog.security.users import User
 from raftlog.store.commands import Outcome
+from raftlog.store.partition import Partition
 
 _RESPONSE_BYTES_MAX: Final = 50 << 20
 _WAIT_MS_MAX: Final = 60_000
@@ -41,6 +42,7 @@ class PendingFetch:
     by_shard: dict[Shard, list[PartitionFetch]] = field(default_factory=dict)
     refused: set[Shard] = field(default_factory=set)
     """The shards that this node does not serve, or not until it has made sure that it is up to date."""
+    awaited: set[Partition] = field(default_factory=set)
 
 
 class FetchService:
@@ -52,6 +54,8 @@ class FetchService:
         self._settings = node.config.kafka
         self._confirming: set[PendingFetch] = set()
         self._waiting: dict[Shard, set[PendingFetch]] = {shard: set() for shard in node.shards}
+        self._waiting_for: dict[Partition, set[PendingFetch]] = {}
+        self._changed: dict[Shard, set[Partition]] = {shard: set() for shard in node.shards}
         self._confirmed_at = dict.fromkeys(node.shards, -math.inf)
         """All that a shard committed before this monotonic time is applied here."""
         for shard in node.shards:
@@ -121,8 +125,13 @@ class FetchService:
             return
         wait_s = min(fetch.wait_ms, _WAIT_MS_MAX) / 1000
         pending.timer = asyncio.get_running_loop().call_later(wait_s, self._end_wait, pending)
-        for shard in pending.by_shard:
+        for shard, all_wanted in pending.by_shard.items():
             self._waiting[shard].add(pending)
+            for wanted in all_wanted:
+                if (partition := shard.machine.partition(wanted.topic, wanted.partition)) is not None:
+                    partition.on_change = self._changed[shard].add
+                    pending.awaited.add(partition)
+                    self._waiting_for.setdefault(partition, set()).add(pending)
 
     def _closer_replica(self, shard: Shard, rack: str) -> int:
         """Return the follower to which the leader sends a consumer of another rack, if one there keeps up."""
@@ -154,8 +163,12 @@ class FetchService:
         return not self._may_serve(shard)
 
     def _wake(self, shard: Shard) -> None:
-        """Entries were applied: answer the fetches that have something now."""
-        for pending in [one for one in self._waiting[shard] if self._has_news(one, shard)]:
+        """Entries were applied: answer the fetches that have something now. Those of idle partitions cost nothing."""
+        changed, woken = self._changed[shard], self._waiting[shard]
+        if woken and self._may_serve(shard):
+            woken = {pending for partition in changed for pending in self._waiting_for.get(partition, ())}
+        changed.clear()
+        for pending in [one for one in woken if self._has_news(one, shard)]:
             self._end_wait(pending)
 
     def _end_wait(self, pending: PendingFetch) -> None:
@@ -167,6 +180,11 @@ class FetchService:
         self._confirming.discard(pending)
         for shard in pending.by_shard:
             self._waiting[shard].discard(pending)
+        while pending.awaited:
+            partition = pending.awaited.pop()
+            self._waiting_for[partition].discard(pending)
+            if not self._waiting_for[partition]:
+                del self._waiting_for[partition]
 
     def _answer(self, pending: PendingFetch, replicas: dict[Shard, int]) -> None:
         left = min(pending.fetch.bytes_max, _RESPONSE_BYTES_MAX)

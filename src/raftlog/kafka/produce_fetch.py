@@ -76,8 +76,9 @@ class RequestReader:
 
 _ONE_HEAD: Final = struct.Struct(">hhiih")
 _ONE_PARTITION: Final = struct.Struct(">iii")
-_ONE_ANSWER: Final = struct.Struct(">iihqqqi")
-_ONE_ANSWER_OLD: Final = struct.Struct(">iihqqi")
+_ONE_ANSWER: Final = struct.Struct(">iihqqqihi")
+_ONE_ANSWER_V5: Final = struct.Struct(">iihqqqi")
+_ONE_ANSWER_V3: Final = struct.Struct(">iihqqi")
 
 
 def read_produce_of_one(data: bytes, at: int) -> tuple[int, int, PartitionData] | None:
@@ -98,11 +99,14 @@ def read_produce_of_one(data: bytes, at: int) -> tuple[int, int, PartitionData] 
 
 
 def write_produce_of_one(version: int, asked: PartitionData, error: int, offset: int) -> bytes:
-    """Return the response to a Produce of one batch, versions 3 to 7."""
+    """Return the response to a Produce of one batch."""
     topic = b"\0\0\0\1" + _I16.pack(len(asked.topic)) + asked.topic
-    if version < 5:
-        return topic + _ONE_ANSWER_OLD.pack(1, asked.partition, error, offset, -1, 0)
-    return topic + _ONE_ANSWER.pack(1, asked.partition, error, offset, -1, -1 if error else 0, 0)
+    start = -1 if error else 0
+    if version >= 8:
+        return topic + _ONE_ANSWER.pack(1, asked.partition, error, offset, -1, start, 0, -1, 0)
+    if version >= 5:
+        return topic + _ONE_ANSWER_V5.pack(1, asked.partition, error, offset, -1, start, 0)
+    return topic + _ONE_ANSWER_V3.pack(1, asked.partition, error, offset, -1, 0)
 
 
 def read_produce(data: bytes, at: int) -> Produce:

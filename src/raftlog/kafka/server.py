@@ -27,6 +27,7 @@ from raftlog.kafka.schemas import refusal
 from raftlog.node.ready_loop import UNKNOWN
 from raftlog.security.listener import Listener, listen
 from raftlog.security.users import ANONYMOUS, UNAUTHENTICATED
+from raftlog.store import commands
 from raftlog.store.commands import Outcome
 from raftlog.store.transactions import Origin
 
@@ -67,9 +68,14 @@ class PendingProduce(PendingResponse):
     __slots__ = ("asked", "connection", "head", "version")
 
     def __init__(
-        self, connection: ClientConnection, head: bytes, version: int, asked: produce_fetch.PartitionData
+        self,
+        connection: ClientConnection,
+        head: bytes,
+        version: int,
+        asked: produce_fetch.PartitionData,
+        deadline: float,
     ) -> None:
-        super().__init__()
+        self.answer, self.deadline, self.late = None, deadline, self.time_out
         self.connection, self.head, self.version, self.asked = connection, head, version, asked
 
     def answered(self, outcome: Outcome) -> None:
@@ -259,16 +265,16 @@ class ClientConnection(asyncio.Protocol):
         return self._credentials is not None and not self._credentials.users.is_current(self.user)
 
     def _produce(self, version: int, head: bytes, request: bytes, at: int) -> None:
-        single = produce_fetch.read_produce_of_one(request, at) if version < 8 else None
-        if single is not None and single[0] != 0:
+        single = produce_fetch.read_produce_of_one(request, at)
+        if single is not None:
             acks, timeout_ms, asked = single
-            slot = PendingProduce(self, head, version, asked)
-            self._slots.append(slot)
-            slot.deadline = time.monotonic() + self._bounded(timeout_ms)
-            slot.late = slot.time_out
-            self._broker.produce_one(self.user, acks, asked, slot.answered)
-        else:
-            self._produce_many(version, head, request, at)
+            if acks and (shard := self._broker.admit(self.user, acks, asked)) is not None:
+                deadline = time.monotonic() + self._bounded(timeout_ms)
+                slot = PendingProduce(self, head, version, asked, deadline)
+                self._slots.append(slot)
+                shard.ready_loop.propose(commands.append(*asked), slot.answered)
+                return
+        self._produce_many(version, head, request, at)  # which also says why a batch is refused
 
     def _bounded(self, timeout_ms: int) -> float:
         return min(max(timeout_ms, 1), self._broker.settings.produce_timeout_ms_max) / 1000

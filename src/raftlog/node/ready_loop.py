@@ -45,6 +45,7 @@ WAITING_BYTES_MAX: Final = 64 << 20
 SLICE_S: Final = 0.01
 """So long is driven at a time."""
 _READ_PATIENCE_TICKS: Final = 10
+_IGNORING_REFUSALS: Final = contextlib.suppress(UnknownPeer, ProposalDropped, ValueError)
 
 NOT_LEADER: Final = Outcome("NOT_LEADER_OR_FOLLOWER")
 """Certainly not done."""
@@ -156,7 +157,7 @@ class ReadyLoop:
             return
         try:
             for message in messages:
-                with contextlib.suppress(UnknownPeer, ProposalDropped, ValueError):
+                with _IGNORING_REFUSALS:
                     self.core.step(message)
         except Exception as error:  # noqa: BLE001 - see _stop
             self._stop(error)
@@ -294,14 +295,13 @@ class ReadyLoop:
     def _apply(self, entries: list[Entry]) -> None:
         machine, waiting = self.machine, self._waiting
         told: list[tuple[Answer, Outcome]] = []
+        normal, now = EntryKind.NORMAL, time.perf_counter()
         for entry in entries:
-            outcome = (
-                machine.apply(entry) if entry.kind == EntryKind.NORMAL else self._change_membership(entry)
-            )
+            outcome = machine.apply(entry) if entry.kind == normal else self._change_membership(entry)
             while waiting and waiting[0][0] <= entry.index:
                 index, term, since, answer = waiting.popleft()
                 mine = index == entry.index and term == entry.term
-                self.commit_seconds.observe(time.perf_counter() - since)
+                self.commit_seconds.observe(now - since)
                 told.append((answer, outcome if mine else NOT_LEADER))
         self.applied, self.applied_term = entries[-1].index, entries[-1].term
         for answer, outcome in told:

@@ -58,13 +58,14 @@ class Listing(NamedTuple):
 
 
 _APPEND: Final = struct.Struct(">BHi")
+_APPEND_CODE: Final = int(CommandCode.APPEND)
 _TOPIC: Final = struct.Struct(">BHi")
 _KV: Final = struct.Struct(">BHi")
 
 
 def append(topic: bytes, partition: int, batch: bytes) -> bytes:
     """Append a record batch to a partition."""
-    return _APPEND.pack(CommandCode.APPEND, len(topic), partition) + topic + batch
+    return _APPEND.pack(_APPEND_CODE, len(topic), partition) + topic + batch
 
 
 def read_append(data: bytes) -> tuple[bytes, int, memoryview]:

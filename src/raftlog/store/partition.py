@@ -11,6 +11,7 @@ from __future__ import annotations
 import os
 from array import array
 from bisect import bisect_left, bisect_right
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -117,6 +118,8 @@ class Partition:
         self.end = 0
         self.compacted = Compacted()
         self.transactions = TransactionIndex()
+        self.on_change: Callable[[Partition], None] | None = None
+        """Told when it has taken a batch or was closed."""
         self._sealed = 0
         """The files before this offset take no more batches."""
         self._staged: list[_File] = []
@@ -149,6 +152,8 @@ class Partition:
         self.end = file.end = base + last_delta + 1
         if self._buffered >= _BUFFER_BYTES:
             self.flush()
+        if self.on_change is not None:
+            self.on_change(self)
         return base
 
     def flush(self) -> None:
@@ -399,6 +404,8 @@ class Partition:
         self._let_go(self._files)
         self.unstage()
         self._files, self._buffer, self._buffered = [], [], 0
+        if self.on_change is not None:
+            self.on_change(self)
 
 
 def _index_chunk(file: _File, data: bytes, place: int, transactions: TransactionIndex | None) -> bytes:

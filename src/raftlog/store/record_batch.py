@@ -17,7 +17,6 @@ HEAD: Final = struct.Struct(">qiibIhiqqqhii")
 HEAD_BYTES: Final = HEAD.size
 TRANSACTIONAL: Final = 0x10
 CONTROL: Final = 0x20
-_LENGTH: Final = struct.Struct(">i")
 _PLACE: Final = struct.Struct(">qii")
 _CHECKED_FROM: Final = 21
 _MAGIC: Final = 2
@@ -79,8 +78,7 @@ def with_flags(batch: bytes, flags: int) -> bytes:
 
 def place(data: memoryview, offset: int, epoch: int) -> tuple[bytes, memoryview]:
     """Return the batch with its base offset and leader epoch set, in two parts, the second not copied."""
-    (length,) = _LENGTH.unpack_from(data, 8)
-    return _PLACE.pack(offset, length, epoch & 0x7FFFFFFF), data[16:]
+    return _PLACE.pack(offset, len(data) - 12, epoch & 0x7FFFFFFF), data[16:]
 
 
 def what_appending_needs(data: memoryview) -> tuple[int, int, int]:

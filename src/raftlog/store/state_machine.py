@@ -36,6 +36,7 @@ ALL_PARTITIONS_MAX: Final = 10_000
 _FOLDER_CHARS: Final = 200
 REGISTERS_MAX: Final = 10_000
 VALUE_MAX: Final = 64 << 10
+_APPEND: Final = int(CommandCode.APPEND)
 
 
 class StateMachine:
@@ -70,7 +71,7 @@ class StateMachine:
             return Outcome()
         code = data[0]
         try:
-            if code == CommandCode.APPEND:
+            if code == _APPEND:
                 return self._append(data, entry.term)
             if code in (CommandCode.KV_SET, CommandCode.KV_CAS):
                 return self._write(code, *commands.read_kv(data))

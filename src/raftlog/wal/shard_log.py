@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from raftlog.core.storage import limit_bytes
+from raftlog.core.storage import data_bytes, limit_bytes
 from raftlog.core.types import Entry, HardState, LogCompacted, Membership, SnapshotPoint
 from raftlog.errors import CorruptError
 from raftlog.records import BODY_MAX, HEAD, RecordKind, decode_entry, read
@@ -63,6 +63,8 @@ class ShardLog:
             return self._start_term
         if index < self._start:
             raise LogCompacted(index)
+        if index >= self._term_starts[-1][0]:
+            return self._term_starts[-1][1]
         return self._term_starts[bisect_right(self._term_starts, index, key=lambda run: run[0]) - 1][1]
 
     def entries(self, low: int, high: int, bytes_max: int) -> Sequence[Entry]:
@@ -104,7 +106,7 @@ class ShardLog:
         """Take an entry that a scan has found. The segments before may be gone, with the beginning of the log."""
         if not self._start_term and (not self._places or entry.index <= self._start):
             self.forget_before(entry.index - 1, 0)
-        self.put(entry, sequence, offset)
+        self.put([entry], sequence, offset)
 
     def meet_snapshot(self) -> bool:
         """Bring log and newest snapshot together; return whether the snapshot has replaced what the log held.
@@ -140,31 +142,38 @@ class ShardLog:
         """The sequence number of the first segment that it needs, None when it has no entries."""
         return self._places[0] >> 32 if self._places else None
 
-    def put(self, entry: Entry, sequence: int, offset: int) -> None:
-        """Note where an entry lies; it replaces those at and behind its index."""
-        index = entry.index
-        if index <= self._start:
-            return  # a snapshot covers it
-        if index > self.last_index + 1:
-            raise CorruptError(
-                f"entry {index} follows {self.last_index}: the entries between them are missing"
-            )
-        if index <= self.last_index:
-            self._truncate(index)
-        self._places.append(sequence << 32 | offset)
-        if not self._term_starts or self._term_starts[-1][1] != entry.term:
-            self._term_starts.append((index, entry.term))
-        self._cache.append(entry)
-        self._cache_bytes += len(entry.data)
-        if self._cache_bytes > self._cache_bytes_max:
+    def put(self, entries: Sequence[Entry], sequence: int, offset: int) -> int:
+        """Note that encoded entries lie one behind the other from offset on; return where they end.
+
+        They replace those at and behind their indices.
+        """
+        places, term_starts = self._places, self._term_starts
+        for entry in entries:
+            index, place = entry.index, sequence << 32 | offset
+            offset += len(entry.record)
+            if index != self._start + len(places) + 1:
+                if index <= self._start:
+                    continue  # a snapshot covers it
+                if index > self.last_index:
+                    raise CorruptError(
+                        f"entry {index} follows {self.last_index}: the entries between them are missing"
+                    )
+                self._truncate(index)
+            places.append(place)
+            if not term_starts or term_starts[-1][1] != entry.term:
+                term_starts.append((index, entry.term))
+            self._cache.append(entry)
+            self._cache_bytes += len(entry.data)
+        while self._cache_bytes > self._cache_bytes_max and len(self._cache) > 1:
             self._evict()
+        return offset
 
     def _truncate(self, index: int) -> None:
         """Forget index and all behind it (Raft §5.3)."""
         gone = self.last_index - index + 1
         del self._places[len(self._places) - gone :]
         dropped = self._cache[-gone:] if gone < len(self._cache) else self._cache
-        self._cache_bytes -= sum(len(entry.data) for entry in dropped)
+        self._cache_bytes -= data_bytes(dropped)
         del self._cache[max(0, len(self._cache) - gone) :]
         while self._term_starts and self._term_starts[-1][0] >= index:
             self._term_starts.pop()
@@ -172,7 +181,7 @@ class ShardLog:
     def _evict(self) -> None:
         """Drop the older half of the cache; what it held is read back from disk when it is asked for."""
         half = len(self._cache) // 2
-        self._cache_bytes -= sum(len(entry.data) for entry in self._cache[:half])
+        self._cache_bytes -= data_bytes(self._cache[:half])
         del self._cache[:half]
 
     def forget_before(self, index: int, term: int) -> None:
@@ -188,7 +197,7 @@ class ShardLog:
         del self._places[: index - self._start]
         if index >= cached_from:
             dropped = self._cache[: index - cached_from + 1]
-            self._cache_bytes -= sum(len(entry.data) for entry in dropped)
+            self._cache_bytes -= data_bytes(dropped)
             del self._cache[: len(dropped)]
         keep = bisect_right(self._term_starts, index + 1, key=lambda run: run[0]) - 1
         self._term_starts = self._term_starts[max(0, keep) :]

@@ -25,7 +25,8 @@ from raftlog.wal.shard_log import ShardLog
 
 SEGMENT_BYTES = 16 << 20
 GROW_BYTES = 256 << 10
-"""Segments grow by zeros in steps: a sync of bytes inside the file need not sync its size as well."""
+"""Segments grow in steps: a sync of bytes inside the file need not sync its size as well."""
+_SMALL_BATCH_BYTES = 32 << 10
 CACHE_BYTES = 32 << 20
 
 
@@ -144,11 +145,8 @@ class Wal:
             log = self.logs[shard]
             records.append(encode_shard(shard))
             offset += len(records[-1])
-            for entry in entries:
-                record = encode_entry(entry)
-                log.put(entry, self._sequence, offset)
-                records.append(record)
-                offset += len(record)
+            records += [entry.record or encode_entry(entry) for entry in entries]
+            offset = log.put(entries, self._sequence, offset)
             log.hard = hard
             records.append(encode_state(hard))
             offset += len(records[-1])
@@ -159,8 +157,7 @@ class Wal:
         try:
             end = self._offset + len(data)
             while end > self._allocated:
-                os.posix_fallocate(self._file, self._allocated, GROW_BYTES)
-                self._allocated += GROW_BYTES
+                self._grow(with_zeros=len(data) < _SMALL_BATCH_BYTES)
             view = memoryview(data)
             while view:
                 written = os.pwrite(self._file, view, self._offset)
@@ -170,6 +167,17 @@ class Wal:
                 os.fdatasync(self._file)
         except OSError as error:
             raise storage_error("cannot write the log", error) from error
+
+    def _grow(self, *, with_zeros: bool) -> None:
+        """Reserve more of the open segment.
+
+        The first write to a block that is only reserved changes metadata, which its sync must then write as well.
+        Writing zeros does that for all blocks at once; for large batches it would only double the bytes.
+        """
+        os.posix_fallocate(self._file, self._allocated, GROW_BYTES)
+        if with_zeros:
+            os.pwrite(self._file, bytes(GROW_BYTES), self._allocated)
+        self._allocated += GROW_BYTES
 
     # --- segments -----------------------------------------------------------------------------------------
 

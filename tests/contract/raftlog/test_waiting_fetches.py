@@ -1,0 +1,65 @@
+"""A fetch that waits is woken by what happens to its own partitions, long before its time is up."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import timedelta
+from socket import socket
+from typing import Any
+
+import pytest
+from kafka_requests import ask, connect, errors, found, receive, request
+from message_log import make_topic
+from waiting import until
+
+from outlast.workloads.kafka_wire import record_batch
+from raftlog.testing.local_cluster import LocalCluster
+
+MINUTE = timedelta(minutes=1)
+
+
+@pytest.fixture(scope="module")
+def single(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+    with LocalCluster(tmp_path_factory.mktemp("single"), 1).start() as local:
+        yield local
+
+
+@contextmanager
+def waiting_fetch(cluster: LocalCluster, topic: str) -> Iterator[tuple[socket, list[Any]]]:
+    """Give a second connection while a fetch waits for a new topic; its response is in the list afterwards."""
+    make_topic(cluster, topic)
+    node = cluster.leader()
+
+    def fetches() -> str:
+        return str(re.findall(r"^raftlog_fetches_total.*", node.ask("GET", "/metrics")[1].decode(), re.M))
+
+    sizes = {"min_bytes": 1, "max_bytes": 1 << 20, "partition_max_bytes": 1 << 20}
+    sent, before = request("fetch", topic=topic, max_wait=MINUTE, **sizes), fetches()
+    responses: list[Any] = []
+    with connect(node.kafka) as waiting, connect(node.kafka) as other:
+        waiting.sendall(sent)
+        until(lambda: fetches() != before, "the fetch to arrive")
+        yield other, responses
+        waiting.settimeout(MINUTE.total_seconds() / 2)
+        responses.append(receive(waiting, sent))
+
+
+@pytest.mark.parametrize("version", [3, 5, 8])
+def test_a_record_wakes_it_and_one_of_another_topic_does_not(single: LocalCluster, version: int) -> None:
+    make_topic(single, "elsewhere")
+    with waiting_fetch(single, f"t{version}") as (other, responses):
+        for topic in ("elsewhere", f"t{version}"):
+            batch = record_batch(topic.encode(), 1)
+            produced = ask(other, "produce", version, name=topic, acks=-1, timeout=MINUTE, records=batch)
+            assert not errors(produced)
+        assert found(produced, "base_offset") == [0]
+    [records] = found(responses[0], "records")
+    assert f"t{version}".encode() in records
+
+
+def test_the_deletion_of_its_topic_wakes_it(single: LocalCluster) -> None:
+    with waiting_fetch(single, "doomed") as (other, responses):
+        assert not errors(ask(other, "delete_topics", topic_names=("doomed",), timeout=MINUTE))
+    assert errors(responses[0]) == {"UNKNOWN_TOPIC_OR_PARTITION"}
