@@ -74,17 +74,17 @@ async def test_a_logical_upgrade_refuses_what_it_would_lose_survives_a_cut_and_c
             await journal.inject(kind, cluster, ("pg-node-1",), params, rng)
         await ask("ALTER TABLE kept ADD PRIMARY KEY (id)")
 
-        upgrading = asyncio.create_task(journal.inject(kind, cluster, ("pg-node-1",), params, rng))
-        await until_async((cluster.lab.hosts["pg-node-1"].folder / ASIDE).exists, "the switch to begin", 120)
-        upgrading.cancel()
-        await asyncio.wait([upgrading])
-        assert upgrading.cancelled() and await ask(STATE) == [(16, 100)]
-        assert await ask(LEFT) == []
-
-        await journal.inject(kind, cluster, ("pg-node-1",), params, rng)
-        assert await ask(STATE) == [(18, 100)]
+        # The primary is marked as the switch begins, the subscriber at the point of no return.
+        for marked, version in (("pg-node-1", 16), ("pg-node-2", 18)):
+            upgrading = asyncio.create_task(journal.inject(kind, cluster, ("pg-node-1",), params, rng))
+            await until_async(
+                (cluster.lab.hosts[marked].folder / ASIDE).exists, f"{marked} to be marked", 120
+            )
+            upgrading.cancel()
+            await asyncio.wait([upgrading])
+            assert upgrading.cancelled() and await ask(STATE) == [(version, 100)]
+            assert await ask(LEFT) == []
         assert await ask("SELECT nextval('kept_id_seq') > 100") == [(True,)]
-        assert await ask(LEFT) == []
 
 
 def test_debians_patroni_is_replaced_node_by_node() -> None:

@@ -51,7 +51,7 @@ def _cells(node: NodeView) -> tuple[str, ...]:
         _lags(node),
         node.sync or "",
         "" if node.slot_active is None else "active" if node.slot_active else "inactive",
-        f"{node.address}:{node.port}",
+        f"{node.address}:{node.port}" if node.port else node.address,
         f"127.0.0.1:{node.published_port}" if node.published_port else "",
     )
 
