@@ -13,6 +13,34 @@ from outlast.history.history import History
 from outlast.units import NS_PER_S
 
 
+def _first_seen(history: History) -> dict[tuple[str, int], int]:
+    """Return when each node was first seen as the primary of each timeline, ns; the earliest first."""
+    first: dict[tuple[str, int], int] = {}
+    for seen in sorted(history.observations, key=lambda seen: seen.at_ns):
+        if seen.source == "node" and seen.role == "primary":
+            first.setdefault((seen.node, seen.timeline), seen.at_ns)
+    return first
+
+
+@dataclass(frozen=True, slots=True)
+class Promotions:
+    """Counts all promotions, also those during a fault: for faults that must not cost a failover."""
+
+    limit: int = 0
+
+    name: ClassVar[str] = "promotions"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return their number as value; UNKNOWN when no primary was observed. O(observations log observations)."""
+        first = _first_seen(history)
+        if not first:
+            return Finding(self.name, Verdict.UNKNOWN, "no primary was observed", limit=self.limit)
+        later = [f"{node} at {seconds_in(history, at_ns):.3f} s" for (node, _), at_ns in first.items()][1:]
+        said = f"promoted: {', '.join(later[:EVIDENCE_MAX])}" if later else "nobody was promoted"
+        verdict = Verdict.FAIL if len(later) > self.limit else Verdict.PASS
+        return Finding(self.name, verdict, said, value=len(later), limit=self.limit)
+
+
 @dataclass(frozen=True, slots=True)
 class UnplannedPromotions:
     """Counts the nodes that took writes on a timeline of their own while no fault or act of ours was under way.
@@ -28,10 +56,7 @@ class UnplannedPromotions:
     def check(self, history: History, deadline: int) -> Finding:
         """Return their number as value; UNKNOWN when no primary was observed. O(observations + faults)."""
         windows = fault_windows(history)
-        first: dict[tuple[str, int], int] = {}
-        for seen in sorted(history.observations, key=lambda seen: seen.at_ns):
-            if seen.source == "node" and seen.role == "primary":
-                first.setdefault((seen.node, seen.timeline), seen.at_ns)
+        first = _first_seen(history)
         if not first:
             return Finding(self.name, Verdict.UNKNOWN, "no primary was observed", limit=self.limit)
         began_ns = min(first.values())
@@ -78,10 +103,7 @@ class LeaderChanges:
 
         A node that leads again on a later timeline, with nobody in between, is no change. O(observations).
         """
-        led: dict[tuple[int, str], int] = {}
-        for seen in sorted(history.observations, key=lambda seen: seen.at_ns):
-            if seen.source == "node" and seen.role == "primary":
-                led.setdefault((seen.timeline, seen.node), seen.at_ns)
+        led = {(timeline, node): at_ns for (node, timeline), at_ns in _first_seen(history).items()}
         if not led:
             return Finding(
                 self.name, Verdict.UNKNOWN, "no leader was observed", limit=self.limit, at_least=True

@@ -49,6 +49,7 @@ BY_TIME: Final = frozenset(
         "replay_lag",
         "success",
         "throughput",
+        "promotions",
         "unplanned_promotions",
         "validations",
         "writable_again",

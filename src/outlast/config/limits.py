@@ -76,6 +76,7 @@ LIMITS: Final[Mapping[str, LimitDefinition]] = {
         LimitDefinition(
             "write_errors", LimitKind.COUNT, "writes not acknowledged while no fault was under way"
         ),
+        LimitDefinition("promotions", LimitKind.COUNT, "promotions for whatever reason, at most"),
         LimitDefinition(
             "unplanned_promotions",
             LimitKind.COUNT,

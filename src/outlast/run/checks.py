@@ -28,7 +28,7 @@ from outlast.checkers.long_fork import LongFork
 from outlast.checkers.lost_writes import LostWrites
 from outlast.checkers.outage import Outage
 from outlast.checkers.priorities import Priorities
-from outlast.checkers.promotions import LeaderChanges, UnplannedPromotions
+from outlast.checkers.promotions import LeaderChanges, Promotions, UnplannedPromotions
 from outlast.checkers.quorum import NoMajority, WritableAgain
 from outlast.checkers.rejoin import Rejoin
 from outlast.checkers.replay_lag import ReplayLag
@@ -231,6 +231,9 @@ CHECKS: Final[tuple[CheckDefinition, ...]] = (
     ),
     CheckDefinition(
         "replay_lag", lambda terms: ReplayLag(terms.number("replay_lag_s")), Per.DRILL, "replay_lag_s"
+    ),
+    CheckDefinition(
+        "promotions", lambda terms: Promotions(terms.count("promotions")), Per.DRILL, "promotions"
     ),
     CheckDefinition(
         "unplanned_promotions",

@@ -15,7 +15,7 @@ from histories import s
 
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.errors_outside import ErrorsOutside
-from outlast.checkers.promotions import UnplannedPromotions
+from outlast.checkers.promotions import Promotions, UnplannedPromotions
 from outlast.checkers.replay_lag import ReplayLag
 from outlast.checkers.rows_as_acked import RowsAsAcked
 from outlast.checkers.too_busy import excused
@@ -223,6 +223,10 @@ def test_a_promotion_that_nobody_asked_for_is_named() -> None:
     asked = [leads(1, "n1", 1), leads(12, "n2", 2), leads(20, "n2", 2)]
     faults = (failover(10, 15),)
     assert UnplannedPromotions().check(history(*asked, faults=faults), FAR_NS).verdict is Verdict.PASS
+    all_counted = [
+        Promotions(limit).check(history(*asked, faults=faults), FAR_NS).verdict for limit in (0, 1)
+    ]
+    assert all_counted == [Verdict.FAIL, Verdict.PASS]
     strange = UnplannedPromotions().check(history(*asked, leads(30, "n3", 3), faults=faults), FAR_NS)
     assert strange.verdict is Verdict.FAIL
     assert "n3 took writes on timeline 3" in strange.evidence[0].message
