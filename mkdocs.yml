@@ -72,6 +72,7 @@ nav:
       - checkers.md
       - track-record.md
       - pitfalls.md
+      - pgpool.md
       - pg_auto_failover.md
       - peers.md
       - repmgr.md

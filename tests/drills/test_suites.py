@@ -111,7 +111,7 @@ def test_every_known_defect_is_found_and_every_control_is_clean() -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("name", ["sites", "cdc", "pitfalls", "tls"])
+@pytest.mark.parametrize("name", ["sites", "cdc", "pitfalls", "tls", "watchdog"])
 def test_drills_pass_and_their_controls_are_found(name: str) -> None:
     done = outlast("suite", name, "--json", timeout_s=1800)
     assert done.code == 0, done.out or done.err

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from outlast.systems.pgpool.pcp import NodeInfo, PcpError
+from outlast.systems.pgpool.pcp import NodeInfo, PcpError, WatchdogInfo
 from outlast.systems.pgpool.rest.balancer import ServerState
 
 
@@ -71,9 +71,9 @@ class FakePool:
         self._answer(f"stats {number}")
         return {"Total Count": "3"}
 
-    async def watchdog_info(self) -> dict[str, str]:
+    async def watchdog_info(self) -> WatchdogInfo:
         self._answer("watchdog")
-        return {"Quorum state": "QUORUM EXIST"}
+        return WatchdogInfo({"Quorum state": "QUORUM EXIST"}, ({"Status Name": "LEADER"},))
 
     async def reload(self) -> None:
         self._answer("reload")
@@ -81,6 +81,22 @@ class FakePool:
     async def stop(self, mode: str = "fast") -> None:
         self._answer(f"stop {mode}")
         self.alive = False
+
+    # what is done to its processes
+
+    def has_peers(self) -> bool:
+        return False
+
+    async def pids(self) -> list[int]:
+        return [7] if self.alive else []
+
+    async def restart(self, *, watchdog: bool) -> None:
+        self._answer(f"restart {watchdog}")
+        self.settings["use_watchdog"] = "1" if watchdog else "0"
+
+    async def rotate_log(self) -> str:
+        self._answer("rotate")
+        return "log/pgpool.log.1"
 
     # what the servers say
 

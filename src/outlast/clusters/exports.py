@@ -22,7 +22,6 @@ from outlast.systems.etcd.member import CLIENT_PORT
 from outlast.systems.patroni import settings as patroni
 from outlast.systems.pgpool import settings as pgpool
 from outlast.systems.postgres.seed import SUPERUSER
-from outlast.systems.postgres.server import quote
 from outlast.systems.postgres.settings import POSTGRES_PORT, REPLICATOR, hba_lines
 
 DATA_DIR: Final = "/var/lib/postgresql/data"
@@ -52,7 +51,7 @@ def configurations(
             f"{node.name}.patroni.yml": _patroni_yml(spec, node, patroni_defaults or {})
             for node in spec.nodes
         }
-    if spec.system == "pgpool" and pgpool.balancer(spec) is not None:
+    if spec.system == "pgpool" and pgpool.balancers(spec):
         note = f"# A lab's own {' and '.join(_COMMANDS)} run inside the lab only: put yours here."
         files["pgpool.conf"] = f"{note}\n{pgpool_conf(spec, {})}"
     for at, service in enumerate(services_of(spec, "haproxy")):
@@ -136,9 +135,19 @@ def _haproxy_cfg(spec: ClusterSpec, at: int, *, metrics: bool) -> str:
 
 
 def pgpool_conf(spec: ClusterSpec, own: Mapping[str, str]) -> str:
-    """Return pgpool.conf without a lab's own commands. own: settings instead of a lab's."""
-    left_out = {*_COMMANDS, *own}
-    lines = [line for line in pgpool.pgpool_conf(spec).splitlines() if line.split(" ", 1)[0] not in left_out]
-    return "".join(
-        f"{line}\n" for line in (*lines, *(f"{name} = {quote(value)}" for name, value in own.items()))
-    )
+    """Return pgpool.conf without a lab's own commands. own: settings instead of a lab's.
+
+    Raises UnavailableError for what needs a lab's agents.
+    """
+    if pgpool.uses_watchdog(spec):
+        raise UnavailableError(
+            "Pgpool-II's watchdog cannot be exported: its commands need a lab's agents",
+            hint="export a cluster with one Pgpool-II, such as the preset pgpool",
+        )
+    if spec.pgpool.get(pgpool.LEASE):
+        raise UnavailableError(
+            f"pgpool.{pgpool.LEASE} cannot be exported: a lab's agents keep the lease",
+            hint=f"--set pgpool.{pgpool.LEASE}=0",
+        )
+    given = {name: value for name, value in pgpool.own_parameters(spec).items() if name not in _COMMANDS}
+    return pgpool.conf_text({**pgpool.parameters(spec), **given, **own})

@@ -49,9 +49,21 @@ def check_address(subnet: str, address: str, path: Path) -> None:
         raise problem(f"{address} is kept for the network, the lab or broadcast", *path)
 
 
-def place_members(subnet: str, members: Sequence[Member]) -> dict[str, str]:
+def virtual_address(subnet: str, given: object, members: Sequence[Member], path: Path) -> str:
+    """Return the address that moves between members: the one given at path, else the subnet's second. Checks it."""
+    try:
+        address = str(IPv4Address(str(given)) if given else IPv4Network(subnet)[2])
+    except ValueError:
+        raise problem(f"{given} is not an IPv4 address", *path) from None
+    check_address(subnet, address, path)
+    if owner := next((member.name for member in members if member.address == address), None):
+        raise problem(f"the virtual address {address} is taken by {owner}", *path)
+    return address
+
+
+def place_members(subnet: str, members: Sequence[Member], reserved: str | None) -> dict[str, str]:
     """Return the address of each member by name: the one it was given, else the next spare one in order."""
-    spare = spare_addresses(subnet, members)
+    spare = spare_addresses(subnet, members, reserved)
     placed: dict[str, str] = {}
     for member in members:
         address = member.address or next(spare, None)
@@ -61,13 +73,13 @@ def place_members(subnet: str, members: Sequence[Member]) -> dict[str, str]:
     return placed
 
 
-def spare_addresses(subnet: str, members: Sequence[Member]) -> Iterator[str]:
+def spare_addresses(subnet: str, members: Sequence[Member], reserved: str | None) -> Iterator[str]:
     """Yield addresses that no member has: upwards from the 11th, then those below it.
 
-    The first address is left to the lab's bridge.
+    The first address is left to the lab's bridge. reserved: one more that nobody gets.
     """
     network = IPv4Network(subnet)
-    taken = {member.address for member in members}
+    taken = {reserved, *(member.address for member in members)}
     last = network.num_addresses - 1
     for offset in chain(range(_FIRST, last), range(2, min(_FIRST, last))):
         address = str(network.network_address + offset)

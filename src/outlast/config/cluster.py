@@ -16,7 +16,7 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, BeforeValidator, Field, JsonValue, PlainValidator, ValidationInfo
 from pydantic.dataclasses import dataclass
 
-from outlast.config.addressing import check_addresses, place_members, spare_addresses
+from outlast.config.addressing import check_addresses, place_members, spare_addresses, virtual_address
 from outlast.config.document import did_you_mean, kind_of
 from outlast.config.fields import (
     STRICT,
@@ -346,7 +346,7 @@ class ClusterSpec:
             return  # where its nodes are is not for us to say
         check_addresses(self.subnet, located)
         ports = _published(self.ports, located)
-        addresses = place_members(self.subnet, self.members())
+        addresses = place_members(self.subnet, self.members(), self.virtual_address())
         for group in _GROUPS:
             placed = tuple(
                 dataclasses.replace(member, address=addresses[member.name], port=ports.get(member.name))
@@ -368,7 +368,14 @@ class ClusterSpec:
 
     def spare_addresses(self) -> Iterator[str]:
         """Yield the subnet's addresses that no member has, in order: for clients, proxies and added nodes."""
-        return spare_addresses(self.subnet, self.members())
+        return spare_addresses(self.subnet, self.members(), self.virtual_address())
+
+    def virtual_address(self) -> str | None:
+        """Return the address that the leader of several Pgpool-II holds for clients; None with fewer than two."""
+        if self.system != "pgpool" or sum(service.kind == "pgpool" for service in self.services) < 2:
+            return None
+        given = self.pgpool.get("delegate_ip", self.pgpool.get("delegate_IP"))
+        return virtual_address(self.subnet, given, self.members(), ("pgpool", "delegate_ip"))
 
 
 def with_node(spec: ClusterSpec, node: NodeSpec) -> ClusterSpec:

@@ -29,6 +29,10 @@ from outlast.config.zones import zone_targets
 from outlast.errors import ConfigError
 from outlast.units import parse_duration_s
 
+WATCHDOG_LEADER = "watchdog-leader"
+WATCHDOG_STANDBY = "watchdog-standby"
+"""Targets that mean a balancer in the state of the same name."""
+
 SYMBOLIC_TARGETS = (
     "primary",
     "one-standby",
@@ -41,6 +45,8 @@ SYMBOLIC_TARGETS = (
     "dcs-majority",
     "dcs-all",
     "monitor",
+    WATCHDOG_LEADER,
+    WATCHDOG_STANDBY,
     "client",
 )
 """Targets that mean a node by what it is when its moment comes. Others name a node, a zone or a link."""

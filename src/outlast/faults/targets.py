@@ -7,6 +7,7 @@ from collections.abc import Mapping
 
 from outlast.clusters.zone_links import zone_hosts
 from outlast.config import SYMBOLIC_TARGETS
+from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
 from outlast.config.zones import LINK, ZONE, zones_of
 from outlast.errors import ClusterError, ConfigError
 from outlast.history.history import JSON
@@ -54,6 +55,9 @@ async def resolve(target: str, cluster: Cluster, rng: random.Random) -> tuple[st
     view = await cluster.view()
     if target == "primary":
         return _some((view.primary,) if view.primary else (), target)
+    if target in (WATCHDOG_LEADER, WATCHDOG_STANDBY):
+        balancers = [node.name for node in view.nodes if node.state == target]
+        return _some(tuple(rng.sample(balancers, 1)) if balancers else (), target)
     standbys = [node for node in view.nodes if node.role in (Role.STANDBY, Role.READ_ONLY)]
     # One that is down already is no target while others are up; without a leader nobody is healthy.
     up = [node for node in standbys if node.state != "unreachable"]

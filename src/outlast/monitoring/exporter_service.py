@@ -76,7 +76,9 @@ def config_for(spec: ClusterSpec, lab: str, address: str, passfile: Path) -> Exp
         monitor=ExporterTarget(monitor.name, monitor.address, POSTGRES_PORT) if monitor else None,
         monitor_database=MONITOR_DATABASE,
         monitor_user=MONITOR_USER,
-        balancer=ExporterTarget(pool.name, pool.address, MAIN_PORT) if pool else None,
+        balancer=ExporterTarget(pool.name, spec.virtual_address() or pool.address, MAIN_PORT)
+        if pool
+        else None,
         balancer_user=spec.user,
         database=spec.database,
         user=ROLE,

@@ -32,7 +32,7 @@ ROOT: Final = 0xFFFFFFFF
 LOOPBACK: Final = 1
 """The index of lo in every namespace."""
 
-_NEW_LINK, _DEL_LINK, _NEW_ADDRESS = 16, 17, 20
+_NEW_LINK, _DEL_LINK, _NEW_ADDRESS, _DEL_ADDRESS = 16, 17, 20, 21
 _NEW_QUEUE, _DEL_QUEUE, _NEW_CLASS, _DEL_CLASS = 36, 37, 40, 41
 _LINK: Final = struct.Struct("=BxHiII")  # family, type, index, flags, which flags change
 _ADDRESS: Final = struct.Struct("=BBBBI")  # family, length of the prefix, flags, scope, index
@@ -101,10 +101,13 @@ class RtNetlink(Netlink):
 
     def add_address(self, index: int, interface: ipaddress.IPv4Interface | ipaddress.IPv6Interface) -> None:
         """Give a device an address."""
-        family = socket.AF_INET if interface.version == 4 else socket.AF_INET6
-        body = _ADDRESS.pack(family, interface.network.prefixlen, 0, 0, index)
-        packed = interface.ip.packed
-        self._new(_NEW_ADDRESS, body, attribute(1, packed), attribute(2, packed))
+        self._new(_NEW_ADDRESS, _address(index, interface))
+
+    def remove_address(
+        self, index: int, interface: ipaddress.IPv4Interface | ipaddress.IPv6Interface
+    ) -> None:
+        """Take an address from a device."""
+        self._ask(_DEL_ADDRESS, _address(index, interface))
 
     # queues
 
@@ -161,6 +164,12 @@ def index_of(name: str) -> int | None:
         if error.errno not in (None, errno.ENODEV):  # Python raises it without a number
             raise
         return None
+
+
+def _address(index: int, interface: ipaddress.IPv4Interface | ipaddress.IPv6Interface) -> bytes:
+    family = socket.AF_INET if interface.version == 4 else socket.AF_INET6
+    body = _ADDRESS.pack(family, interface.network.prefixlen, 0, 0, index)
+    return body + attribute(1, interface.ip.packed) + attribute(2, interface.ip.packed)
 
 
 def _word(kind: int, value: int) -> bytes:

@@ -78,7 +78,15 @@ async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JS
     try:
         hit = ", ".join(await resolve(on, cluster, random.Random(0)))
         chosen = on if hit == on else f"{on} (now {hit})"
-        if on in ("one-standby", "sync-standby", "minority", "majority", "dcs-member", "dcs-majority"):
+        if on in (
+            "one-standby",
+            "sync-standby",
+            "minority",
+            "majority",
+            "dcs-member",
+            "dcs-majority",
+            "watchdog-standby",
+        ):
             chosen = f"{on} (drawn when it is injected, for example {hit})"
     except OutlastError as error:
         chosen = f"{on} ({error.message})"

@@ -21,6 +21,7 @@ from outlast.errors import ClusterError
 from outlast.systems.base import Role
 from outlast.systems.pgpool import settings
 from outlast.systems.pgpool.cluster import PgpoolCluster
+from outlast.systems.pgpool.pcp import Pcp
 from outlast.systems.pgpool.system import TOOLS
 from outlast.systems.streaming.cluster import StreamingCluster
 from outlast.systems.wait import wait_for, wait_until_ready
@@ -54,12 +55,16 @@ async def through(cluster: PgpoolCluster) -> psycopg.AsyncConnection[tuple[objec
     user = cluster.spec.user
     return await psycopg.AsyncConnection.connect(
         host="127.0.0.1",
-        port=cluster.published(cluster.balancer.name),
+        port=cluster.published(cluster.balancers.entrance),
         dbname=cluster.spec.database,
         user=user,
         password=cluster.credentials.password(user),
         autocommit=True,
     )
+
+
+def pcp(cluster: PgpoolCluster) -> Pcp:
+    return Pcp(cluster.lab.hosts["pgpool"])
 
 
 async def scans(cluster: PgpoolCluster) -> dict[str, int]:
@@ -104,7 +109,7 @@ def test_reads_are_spread_over_the_servers_as_they_count_them_themselves(cluster
 
 async def detached(cluster: PgpoolCluster) -> list[str]:
     """Return the nodes to which the balancer leads nobody, as it says itself."""
-    led_to = {one.address for one in await cluster.pcp.nodes() if one.attached}
+    led_to = {one.address for one in await pcp(cluster).nodes() if one.attached}
     return [node.name for node in cluster.spec.nodes if node.address not in led_to]
 
 
@@ -214,12 +219,14 @@ async def test_servers_rebuilt_later_have_the_settings_of_now_and_a_removed_one_
     primary = await cluster.primary()
     gone = next(node for node in settings.node_ids(cluster.spec) if node != primary)  # not the last
     await operate.remove_node(cluster, gone, print)
-    assert {one.address for one in await cluster.pcp.nodes()} == {node.address for node in cluster.spec.nodes}
+    assert {one.address for one in await pcp(cluster).nodes()} == {
+        node.address for node in cluster.spec.nodes
+    }
     for node in cluster.spec.nodes:
-        assert (await cluster.pcp.node(cluster.number(node.name))).address == node.address
+        assert (await pcp(cluster).node(cluster.number(node.name))).address == node.address
     await cluster.failover(None)  # with one standby left: it leads, and the old primary is waited for again
     await wait_until_ready(cluster, 30)
-    assert await operate.restart_all(cluster, [cluster.balancer.name], print) == [cluster.balancer.name]
+    assert await operate.restart_all(cluster, ["pgpool"], print) == ["pgpool"]
     await operate.add_node(cluster, gone, print)
     assert (await cluster.view()).missing == ""
 
@@ -234,16 +241,16 @@ def test_a_primary_that_dies_while_a_standby_is_attached_is_replaced(cluster: Pg
         old = await cluster.primary()
         assert old is not None
         standby = next(node.name for node in cluster.spec.nodes if node.name != old)
-        await cluster.pcp.detach(cluster.number(standby))
+        await pcp(cluster).detach(cluster.number(standby))
 
         async def detached() -> str:
-            state = (await cluster.pcp.node(cluster.number(standby))).status
+            state = (await pcp(cluster).node(cluster.number(standby))).status
             return "" if state == "down" else f"{standby} is {state}"
 
         await wait_for(detached, 10, "the standby to be detached")
         for pid in await cluster.server_pids(old):
             await cluster.lab.hosts[old].signal(9, pids=[pid])  # type: ignore[arg-type]
-        await cluster.pcp.attach(cluster.number(standby))
+        await pcp(cluster).attach(cluster.number(standby))
 
         async def unmet() -> str:
             return "" if await cluster.primary() not in (None, old) else "nobody new leads"

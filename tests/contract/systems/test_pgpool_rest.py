@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -14,16 +15,18 @@ import psycopg
 import pytest
 from labs import lab_up
 from skips import needs
+from waiting import until_async
 
 from outlast.clusters import lookup
 from outlast.clusters.service_registry import start_member
 from outlast.config import load_cluster
 from outlast.pace import scaled
 from outlast.systems.base import Cluster
+from outlast.systems.pgpool import settings
 from outlast.systems.pgpool.cluster import PgpoolCluster
 from outlast.systems.pgpool.rest import program as rest
 from outlast.systems.pgpool.system import TOOLS
-from outlast.systems.wait import wait_until_ready
+from outlast.systems.wait import wait_for, wait_until_ready
 
 pytestmark = [
     pytest.mark.lab,
@@ -34,7 +37,7 @@ pytestmark = [
 @pytest.fixture(scope="module")
 def _state(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     state = tmp_path_factory.mktemp("rest")
-    with lab_up(state, "rested", load_cluster("pgpool", ["profile=fast"])):
+    with lab_up(state, "rested", load_cluster("pgpool", ["profile=fast", "pgpool.memory_cache_enabled=on"])):
         yield state
 
 
@@ -49,7 +52,7 @@ def cluster(_state: Path, monkeypatch: pytest.MonkeyPatch) -> PgpoolCluster:
 @pytest.fixture
 def api(cluster: PgpoolCluster) -> Iterator[httpx.Client]:
     """A client that is signed in."""
-    port = cluster.published(f"{cluster.balancer.name}/rest")
+    port = cluster.published("pgpool/rest")
     with httpx.Client(base_url=f"http://127.0.0.1:{port}/api/v1", timeout=scaled(120)) as client:
         given = {"username": rest.REST_USER, "password": cluster.credentials.password(rest.REST_USER)}
         client.headers["Authorization"] = (
@@ -86,7 +89,7 @@ async def test_a_promotion_leaves_exactly_one_writable_node_and_bad_requests_cha
         (api.post(f"/nodes/{target['id']}/promote", headers={"Authorization": "Bearer no"}), 401),
         (api.post("/nodes/77/promote"), 404),
         (api.post(f"/nodes/{shown['primary']}/promote"), 409),
-        (api.post(f"/nodes/{target['id']}/recovery"), 501),
+        (api.post(f"/nodes/{shown['primary']}/recovery"), 409),
         (api.post("/control/stop", content=b"{", headers={"Content-Type": "application/json"}), 400),
     ):
         assert answer.status_code == code, answer.text
@@ -97,19 +100,86 @@ async def test_a_promotion_leaves_exactly_one_writable_node_and_bad_requests_cha
     assert await writable(cluster) == [target["name"]]
     await wait_until_ready(cluster, 60)  # and the old primary follows, attached
     for secret in (rest.CONFIG, "pcppass", "pool_passwd", "failover.json"):
-        assert (cluster.host.folder / secret).stat().st_mode & 0o077 == 0
+        assert (cluster.lab.hosts["pgpool"].folder / secret).stat().st_mode & 0o077 == 0
 
 
 async def test_a_stopped_pgpool_is_told_and_started_again(cluster: PgpoolCluster, api: httpx.Client) -> None:
     await wait_until_ready(cluster, 60)
     assert api.post("/control/stop").status_code == 200
-    assert await cluster.process_ids(cluster.balancer.name, "pgpool") == []
+    assert await cluster.process_ids("pgpool", "pgpool") == []
     assert api.get("/status").json()["running"] is False
     for answer in (api.get("/nodes"), api.post("/nodes/1/promote"), api.post("/control/stop")):
         assert answer.status_code == 503, answer.text
-    await start_member(cluster, cluster.balancer.name)
+    await start_member(cluster, "pgpool")
     await wait_until_ready(cluster, 60)
     assert api.get("/status").json()["running"] is True
+
+
+async def test_a_rotated_log_keeps_its_lines_and_pgpool_writes_a_new_one(
+    cluster: PgpoolCluster, api: httpx.Client
+) -> None:
+    folder = cluster.lab.hosts["pgpool"].folder
+    before = (folder / settings.LOG).read_text()
+    old = folder / api.post("/control/logrotate").json()["old_log"]
+    assert api.post("/control/reload").status_code == 200
+    await until_async(lambda: "reload config" in (folder / settings.LOG).read_text(), "a line in the new log")
+    assert "successfully started" in before
+    assert old.read_text().startswith(before)
+    assert "successfully started" not in (folder / settings.LOG).read_text()
+
+
+@pytest.mark.slow
+async def test_online_recovery_replaces_a_standbys_data_and_only_a_superuser_may_call_it(
+    cluster: PgpoolCluster, api: httpx.Client
+) -> None:
+    await wait_until_ready(cluster, 60)
+    standby = next(node for node in api.get("/nodes").json()["nodes"] if not node["writable"])
+    mark = cluster.lab.hosts[standby["name"]].folder / "data" / "of-the-old-data"
+    mark.touch()
+    done = await asyncio.to_thread(api.post, f"/nodes/{standby['id']}/recovery")
+    assert done.status_code == 200, done.text
+    assert done.json()["node"]["attached"]
+    assert not mark.exists()
+    assert "recovery done" in cluster.log_files("pgpool")["pgpool"].read_text()
+    await wait_until_ready(cluster, 60)
+    (primary,) = await writable(cluster)
+    async with await cluster.connect(primary, database="template1") as connection:
+        await connection.execute(f"SET ROLE {cluster.spec.user}")
+        with pytest.raises(psycopg.errors.InsufficientPrivilege):
+            await connection.execute("SELECT pgpool_recovery('', '', '', '', 0, '', '')")
+
+
+@pytest.mark.slow
+async def test_an_invalidated_cache_no_longer_hides_a_write_made_past_the_balancer(
+    cluster: PgpoolCluster, api: httpx.Client
+) -> None:
+    async def ask(way: str, sql: str) -> object:
+        async with await cluster.connect(
+            way, database=cluster.spec.database, user=cluster.spec.user, timeout_s=scaled(10)
+        ) as connection:
+            cursor = await connection.execute(sql, prepare=False)
+            return await cursor.fetchone() if cursor.description else None
+
+    read = "SELECT x FROM cached"
+    await wait_until_ready(cluster, 60)
+    (primary,) = await writable(cluster)
+
+    async def write(sql: str, value: int) -> None:
+        async def unmet() -> str:
+            with contextlib.suppress(psycopg.errors.UndefinedTable):
+                if [await ask(node.name, read) for node in cluster.spec.nodes] == [(value,)] * 3:
+                    return ""
+            return "a standby is behind"
+
+        await ask(primary, sql)
+        await wait_for(unmet, 10, "every server to have the write")
+
+    await write("CREATE TABLE cached AS SELECT 1 AS x", 1)
+    assert await ask("pgpool", read) == (1,)
+    await write("UPDATE cached SET x = 2", 2)
+    assert await ask("pgpool", read) == (1,)
+    assert api.post("/cache/invalidate").json()["changed"] is True
+    assert await ask("pgpool", read) == (2,)
 
 
 @pytest.mark.slow
@@ -129,7 +199,7 @@ async def test_it_keeps_to_its_own_description_whatever_is_asked(
 
 async def back(cluster: PgpoolCluster) -> None:
     """Start what was stopped: a primary that somebody detaches is replaced, and fenced until it is started again."""
-    for name in (cluster.balancer.name, *(node.name for node in cluster.spec.nodes)):
+    for name in ("pgpool", *(node.name for node in cluster.spec.nodes)):
         await start_member(cluster, name)
     await wait_until_ready(cluster, 120)
 

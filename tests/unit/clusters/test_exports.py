@@ -91,7 +91,9 @@ def test_pgpool_s_file_comes_back_as_the_same_settings(tmp_path: Path) -> None:
     spec = load_cluster("pgpool", ["pgpool={health_check_period: 3, max_pool: 2}"])
     found = again(spec, tmp_path)
     assert found.system == "pgpool"
-    assert sorted(pgpool.pgpool_conf(found).splitlines()) == sorted(pgpool.pgpool_conf(spec).splitlines())
+    assert pgpool.parameters(found) | pgpool.own_parameters(found) == pgpool.parameters(
+        spec
+    ) | pgpool.own_parameters(spec)
 
 
 def test_patroni_reads_the_words_that_the_lab_gives_it() -> None:

@@ -24,6 +24,7 @@ def test_the_presets_are_those_of_the_design():
         "patroni-3dcs",
         "pg_auto_failover",
         "pgpool",
+        "pgpool-watchdog",
         "raftlog",
         "repmgr",
         "repmgr-witness",

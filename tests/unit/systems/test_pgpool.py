@@ -51,7 +51,7 @@ Last Status Change     : 2026-11-20 23:49:46
 
 
 def conf(spec: ClusterSpec) -> str:
-    return settings.files(spec, WORDS, Path("/lab/hosts/pgpool"))[settings.CONF]
+    return settings.files(spec, settings.balancers(spec)[0], WORDS)[settings.CONF]
 
 
 def test_every_server_is_a_backend_with_the_number_it_was_given() -> None:
@@ -87,7 +87,8 @@ def test_a_persons_own_settings_come_last_and_the_model_follows_them() -> None:
 
 
 def test_passwords_stand_only_in_files_that_are_for_passwords() -> None:
-    files = settings.files(load_cluster("pgpool"), WORDS, Path("/lab"))
+    spec = load_cluster("pgpool")
+    files = settings.files(spec, settings.balancers(spec)[0], WORDS)
     for name, text in files.items():
         if name not in (settings.PASSWORDS, settings.PCP_PASSFILE):
             assert "secret-of" not in text, name

@@ -26,7 +26,9 @@ class Api:
 
     def __init__(self, pool: FakePool) -> None:
         self.pool = pool
-        self.http = TestClient(make_app(Balancer("lb", pool, pool), LOGIN), raise_server_exceptions=False)
+        self.http = TestClient(
+            make_app(Balancer("lb", pool, pool, pool), LOGIN), raise_server_exceptions=False
+        )
         given = {"username": LOGIN.user, "password": LOGIN.password}
         answer = self.http.post(f"{PREFIX}/auth/login", json=given)
         assert answer.status_code == 200, answer.text
@@ -103,21 +105,29 @@ def test_the_last_node_is_not_detached(api: Api) -> None:
     assert acted(api.pool) == before
 
 
-@pytest.mark.parametrize(
-    ("method", "path"),
-    [
-        ("POST", "/nodes/1/recovery"),
-        ("POST", "/control/logrotate"),
-        ("POST", "/cache/invalidate"),
-        ("GET", "/watchdog/info"),
-        ("POST", "/watchdog/start"),
-        ("POST", "/watchdog/stop"),
-    ],
-)
-def test_what_pgpool_cannot_do_is_501_with_the_reason(api: Api, method: str, path: str) -> None:
-    code, error = api.ask(method, path)
-    assert code == 501
-    assert error["error"]
+def test_only_a_cache_that_a_restart_empties_costs_a_restart_and_the_watchdog_stays_on(api: Api) -> None:
+    assert api.ask("POST", "/cache/invalidate")[1]["changed"] is False
+    api.pool.settings |= {"memory_cache_enabled": "1", "memqcache_method": "2", "use_watchdog": "1"}
+    assert api.ask("POST", "/cache/invalidate")[0] == 501
+    assert acted(api.pool) == []
+    api.pool.settings["memqcache_method"] = "1"
+    assert api.ask("POST", "/cache/invalidate")[1]["changed"] is True
+    assert acted(api.pool) == ["restart True"]
+
+
+def test_a_lone_balancer_has_no_watchdog_and_is_not_restarted_for_one(api: Api) -> None:
+    assert api.ask("GET", "/watchdog/info") == (200, {"enabled": False, "info": {}, "members": []})
+    assert api.ask("POST", "/watchdog/stop")[1]["changed"] is False
+    assert api.ask("POST", "/watchdog/start")[0] == 501
+    assert acted(api.pool) == []
+
+
+def test_a_recovery_that_cannot_succeed_detaches_nobody(api: Api) -> None:
+    assert api.ask("POST", "/nodes/1/recovery")[0] == 409  # no command
+    api.pool.settings["recovery_1st_stage_command"] = "script"
+    assert api.ask("POST", "/nodes/0/recovery")[0] == 409  # the primary
+    api.pool.down = {0}
+    assert api.ask("POST", "/nodes/1/recovery")[0] == 409  # nothing to copy
     assert acted(api.pool) == []
 
 
@@ -185,7 +195,7 @@ def test_a_token_of_another_secret_or_of_yesterday_is_none(api: Api) -> None:
 
 
 POOL = FakePool()
-HERE = make_app(Balancer("lb", POOL, POOL), LOGIN)
+HERE = make_app(Balancer("lb", POOL, POOL, POOL), LOGIN)
 SCHEMA = schemathesis.openapi.from_asgi("/openapi.json", HERE).exclude(path=f"{PREFIX}/control/stop")
 TOKEN = jwt.encode({"sub": LOGIN.user, "exp": 2**31}, LOGIN.secret, algorithm=ALGORITHM)
 

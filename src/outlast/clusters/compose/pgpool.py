@@ -43,7 +43,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         "server.conf": server_conf({**server_parameters(spec), **waits}),
         "server.pg_hba.conf": lines(hba_lines(spec)),
     }
-    balancer = settings.balancer(spec)
+    balancer = next(iter(settings.balancers(spec)), None)
     if balancer is not None:
         ports = {settings.MAIN_PORT: balancer.port, settings.PCP_PORT: spec.ports.get(f"{balancer.name}/pcp")}
         containers[balancer.name] = server(

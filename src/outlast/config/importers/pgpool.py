@@ -138,9 +138,9 @@ def _setting(draft: Draft, line: Assignment) -> None:
         draft.leave_out(at, "the lab's Pgpool-II logs in to its servers as the superuser")
     elif name == "use_watchdog":
         if line.value.lower() in ("on", "true", "yes", "1"):
-            draft.leave_out(at, "it needs several Pgpool-II, and a lab has one")
+            draft.leave_out(at, "an import has one Pgpool-II; the preset pgpool-watchdog has three")
         else:
-            draft.accept(at, "off, as in every lab")
+            draft.accept(at, "off, as with one Pgpool-II in a lab")
     elif name.startswith(
         ("wd_", "hostname", "pgpool_port", "heartbeat_", "other_", "delegate_", "if_", "arping_", "trusted_")
     ):

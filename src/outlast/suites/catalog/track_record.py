@@ -116,6 +116,16 @@ CASES: Final = (
         ),
     ),
     Case(
+        "pgpool-unfenced-primary",
+        "Pgpool-II without a lease: a primary that it cannot reach goes on beside the new one",
+        "balancer-loses-primary",
+        "pgpool",
+        ("pgpool.primary_lease=0", "recovery=15s"),
+        Expected(
+            (*_LOSS, "recovery"), "a failover command cannot stop a server that it cannot reach", must=True
+        ),
+    ),
+    Case(
         "repmgr-cut-off-primary",
         "repmgr by default: a primary that is cut off goes on beside the new one",
         "primary-partition",

@@ -1,25 +1,23 @@
 """The program on each node that does there what Pgpool-II's commands decide on the balancer's host.
 
-Pgpool-II brings no such program: its manual's examples log in over SSH. This one listens on the node's address in the
-lab and takes one JSON line a connection: {"token", "do": state | fence | promote | follow | …, …}.
-It answers with one line. It never decides anything.
+Pgpool-II brings no such program: its manual's examples log in over SSH. This one takes orders (orders.py):
+state, fence, promote, follow, … All that it does unasked is to stop a primary whose lease runs out (lease.py).
 """
 
 from __future__ import annotations
 
 import asyncio
-import hmac
 import json
-import signal
 import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.errors import ClusterError, OutlastError
-from outlast.hosts import certificates
+from outlast.clock import timestamp
+from outlast.errors import ClusterError
 from outlast.hosts.runtimes import host_here
-from outlast.systems.pgpool.settings import AGENT_PORT
+from outlast.systems import maintenance
+from outlast.systems.pgpool import lease, orders
 from outlast.systems.postgres import standby_server
 from outlast.systems.postgres.install import PostgresInstall
 from outlast.systems.postgres.server import PostgresServer
@@ -29,7 +27,6 @@ from outlast.systems.streaming.promotion import HELD_TIMELINE
 CONFIG: Final = "agent.json"
 PROCESS: Final = "agent"
 LOG: Final = "log/agent.log"
-LINE_BYTES_MAX: Final = 65536
 ASK_TIMEOUT_S: Final = 2.0
 STOP_TIMEOUT_S: Final = 3.0
 PROMOTE_TIMEOUT_S: Final = 30.0
@@ -43,55 +40,70 @@ _STATE: Final = (
 
 
 class Agent:
-    """One node's agent. config: what its file says, read anew for every order."""
+    """The agent of the node whose host has folder. Its file is read anew for every order."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._lock = asyncio.Lock()
+        self._lost_lease = False
+        self._resuming: asyncio.Task[None] | None = None
 
     async def serve(self) -> None:
-        """Answer for ever."""
-        config = self._config()
-        server = await asyncio.start_server(
-            self._on_connection,
-            config["address"],
-            AGENT_PORT,
-            limit=LINE_BYTES_MAX,
-            ssl=certificates.context(self._folder, server=True),
-        )
-        await server.serve_forever()
+        """Answer for ever, and keep the lease where the cluster has one."""
+        work = [orders.serve(self._folder, self._obey)]
+        if lease_s := orders.read_config(self._folder)["lease_s"]:
+            work.append(lease.keep(lease_s, self._needs_lease, self._renew, self._lose_lease))
+        await asyncio.gather(*work)
 
-    def _config(self) -> dict[str, Any]:
-        config: dict[str, Any] = json.loads((self._folder / CONFIG).read_text())
-        return config
-
-    async def _on_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        try:
-            order = json.loads(await reader.readline())
-            config = self._config()
-            if not hmac.compare_digest(str(order.get("token")), config["token"]):
-                answer: Mapping[str, object] = {"error": "the token is wrong"}
-            else:
-                answer = await self._obey(order, config)
-        except (OutlastError, OSError, TimeoutError, ValueError) as error:
-            answer = {"error": str(error)}
-        writer.write(json.dumps(answer).encode() + b"\n")
-        await writer.drain()
-        writer.close()
-
-    async def _obey(self, order: Mapping[str, Any], document: Mapping[str, Any]) -> Mapping[str, object]:
+    def _config(self, standby_names: str | None = None) -> ServerConfig:
+        document = json.loads((self._folder / CONFIG).read_text())
         host = host_here(self._folder, document["address"])
         install = PostgresInstall(document["version"], Path(document["bin_dir"]), document["source"])
         parameters = dict(document["parameters"])
-        if "standby_names" in order:
-            parameters["synchronous_standby_names"] = str(order["standby_names"])
-        config = ServerConfig(PostgresServer(host, install), parameters, document["hba"])
+        if standby_names is not None:
+            parameters["synchronous_standby_names"] = standby_names
+        return ServerConfig(PostgresServer(host, install), parameters, document["hba"])
+
+    async def _needs_lease(self) -> bool:
+        server = self._config().server
+        if server.is_standby:
+            self._lost_lease = False
+            return False
+        return self._lost_lease or bool(await server.pids())
+
+    async def _renew(self) -> bool:
+        renewed = await lease.is_renewed(self._folder)
+        if renewed and self._lost_lease and (self._resuming is None or self._resuming.done()):
+            self._resuming = asyncio.create_task(self._resume())  # renewals go on while it recovers
+        return renewed
+
+    async def _lose_lease(self) -> None:
+        server = self._config().server
+        if await server.pids():
+            await kill(server)
+            self._lost_lease = True
+            print(timestamp(), "the lease was not renewed: the server is stopped", flush=True)
+
+    async def _resume(self) -> None:
+        """Start a server that was stopped for want of its lease: nobody has replaced it."""
+        async with self._lock:
+            server, lost, self._lost_lease = self._config().server, self._lost_lease, False
+            if lost and not await server.pids():
+                print(timestamp(), "the lease is renewed: the server is started", flush=True)
+                try:
+                    await server.start(standby_server.START_TIMEOUT_S)
+                except (ClusterError, TimeoutError) as error:
+                    print(error, flush=True)
+
+    async def _obey(self, order: Mapping[str, Any]) -> Mapping[str, object]:
+        config = self._config(order.get("standby_names"))
         what = order.get("do")
         if what == "state":
             return await state(config.server)
         async with self._lock:
             match what:
                 case "fence":
+                    self._lost_lease = False
                     return {"was_running": await fence(config.server)}
                 case "promote":
                     await standby_server.configure(config, str(order["old"]))
@@ -99,6 +111,12 @@ class Agent:
                     await config.server.promote(PROMOTE_TIMEOUT_S)
                 case "follow":
                     await follow(config, str(order["primary"]))
+                case "reseed":
+                    if maintenance.is_out(config.server.host):
+                        raise ClusterError(f"{config.name} is in maintenance")
+                    await standby_server.reseed(
+                        config, str(order["primary"]), lambda line: print(line, flush=True)
+                    )
                 case "repoint":
                     await standby_server.repoint(config, str(order["primary"]))
                 case "catch-up":
@@ -128,11 +146,16 @@ async def fence(server: PostgresServer) -> bool:
             await server.stop(STOP_TIMEOUT_S)
         except (ClusterError, TimeoutError) as error:
             print(f"it does not stop in order: {error}", flush=True)
-    while await server.pids():
-        await server.host.signal(signal.SIGKILL, pids=await server.pids(), tree=True)
-        await asyncio.sleep(0.01)
+    await kill(server)
     print("the server is stopped: it is no primary any more", flush=True)
     return was_running
+
+
+async def kill(server: PostgresServer) -> None:
+    """End all processes of the server at once, and wait until they are gone."""
+    while await server.pids():
+        await server.kill()
+        await asyncio.sleep(0.01)
 
 
 async def follow(config: ServerConfig, primary: str) -> None:

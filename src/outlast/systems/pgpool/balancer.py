@@ -1,4 +1,4 @@
-"""Pgpool-II's process on its host: started, ended, and made to forget a backend.
+"""Pgpool-II's process on its host: started, ended, given a new log, and made to forget a backend.
 
 A reload takes in new backends, but none that it has goes or changes before a restart. Source: Pgpool-II manual,
 "Backend Connection Settings".
@@ -6,14 +6,15 @@ A reload takes in new backends, but none that it has goes or changes before a re
 
 from __future__ import annotations
 
+import contextlib
 import signal
+from datetime import UTC, datetime
+from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Program
-from outlast.systems.builds import program_of
-from outlast.systems.pgpool import settings
+from outlast.systems.pgpool import orders, settings
 from outlast.systems.pgpool.pcp import Pcp, PcpError
 from outlast.systems.postgres import server
 from outlast.systems.postgres.seed import POSTGRES_UID
@@ -24,13 +25,19 @@ READY_TIMEOUT_S: Final = 30.0
 STOP_TIMEOUT_S: Final = 10.0
 STATUS: Final = "pgpool_status"
 """Where it keeps, a line a backend, whether that was up, for its next start."""
+_LEFTOVERS: Final = (
+    "pgpool.pid",
+    f".s.PGSQL.{settings.MAIN_PORT}",
+    f".s.PGSQL.{settings.PCP_PORT}",
+    f".s.PGPOOLWD_CMD.{settings.WATCHDOG_PORT}",
+)
 
 
 class BalancerProcess:
-    """The Pgpool-II that runs, or is to run, on a host."""
+    """The Pgpool-II that runs, or is to run, on a host. program: the path of ``pgpool``."""
 
-    def __init__(self, host: Host, spec: ClusterSpec) -> None:
-        self._spec = spec
+    def __init__(self, host: Host, program: str) -> None:
+        self._program = program
         self._host = host
 
     async def pids(self) -> list[int]:
@@ -46,21 +53,21 @@ class BalancerProcess:
             for process in sorted(running, key=lambda process: (process.parent in known, process.pid))
         ]
 
-    async def start(self) -> None:
-        """Start it where it does not run, and wait until it knows its backends. Raises ClusterError."""
+    async def start(self, conf: str = settings.CONF) -> None:
+        """Start it with the file conf unless it runs, and wait until it knows its backends. Raises ClusterError."""
         host = self._host
         if await self.pids():
             return
-        left = [f"{server.SOCKET_DIR}/{name}" for name in ("pgpool.pid", ".s.PGSQL.9999", ".s.PGSQL.9898")]
+        left = [f"{server.SOCKET_DIR}/{name}" for name in _LEFTOVERS]
         await host.run(Program("rm", ["rm", "-f", *left], settings.LOG), timeout_s=10.0)
-        argv = [program_of(self._spec, PROCESS), "-n"]
-        for option, name in (("-f", settings.CONF), ("-F", settings.PCP_CONF), ("-a", settings.HBA)):
+        argv = [self._program, "-n"]
+        for option, name in (("-f", conf), ("-F", settings.PCP_CONF), ("-a", settings.HBA)):
             argv += [option, str(host.folder / name)]
         await host.spawn(Program(PROCESS, argv, settings.LOG, uid=POSTGRES_UID))
 
         async def unmet() -> str:
             if not await self.pids():
-                return "it has ended"
+                raise ClusterError(f"Pgpool-II on {host.name} has ended")
             try:
                 nodes = await Pcp(host).nodes()
             except PcpError as error:
@@ -86,9 +93,60 @@ class BalancerProcess:
             await self._host.signal(signal.SIGKILL, pids=await self.pids())
             await wait_for(unmet, STOP_TIMEOUT_S, f"Pgpool-II on {self._host.name} to end")
 
+    async def restart(self, *, watchdog: bool) -> None:
+        """End it and start it with its watchdog on or off. Raises ClusterError."""
+        await self.stop()
+        await self.start(settings.CONF if watchdog else settings.ALONE_CONF)
+
+    def has_peers(self) -> bool:
+        """Return whether its cluster has other balancers."""
+        return bool(orders.read_config(self._host.folder)["peers"])
+
+    async def rotate_log(self) -> str:
+        """Rename its log and have it begin a new one, without losing a line; returns the old one's new path.
+
+        Call it on the balancer's own host. The collector opens its file anew on SIGUSR1. Raises ClusterError.
+        """
+        collectors = [pid for pid in await self.pids() if _is_collector(pid)]
+        if not collectors:
+            raise ClusterError("its log collector does not run")
+        log = self._host.folder / settings.LOG
+        old = f"{settings.LOG}.{datetime.now(UTC):%Y%m%dT%H%M%S.%f}"
+        log.rename(self._host.folder / old)
+        await self._host.signal(signal.SIGUSR1, pids=collectors)
+
+        async def unmet() -> str:
+            return "" if log.exists() else f"there is no {settings.LOG}"
+
+        try:
+            await wait_for(unmet, STOP_TIMEOUT_S, "Pgpool-II to begin a new log")
+        except ClusterError:  # its settings name another file
+            (self._host.folder / old).rename(log)
+            raise
+        return old
+
+    def awaits_life_check(self) -> bool:
+        """Return whether its log says that its watchdog has started and does not act on missing heartbeats yet.
+
+        That begins ten wd_interval after it has heard every peer, and nothing but the log tells. O(size of the log).
+        """
+        with contextlib.suppress(FileNotFoundError):
+            log = (self._host.folder / settings.LOG).read_bytes()
+            return log.rfind(b"waiting for watchdog to initialize") > log.rfind(
+                b"watchdog: lifecheck started"
+            )
+        return False
+
     def forget(self, number: int) -> None:
         """Take a backend out of what a stopped Pgpool-II remembers; the later ones move up by one."""
         path = self._host.folder / STATUS
         if path.exists():
             lines = path.read_text().splitlines()
             path.write_text("".join(f"{line}\n" for at, line in enumerate(lines) if at != number))
+
+
+def _is_collector(pid: int) -> bool:
+    try:
+        return b"PgpoolLogger" in Path(f"/proc/{pid}/cmdline").read_bytes()
+    except OSError:
+        return False  # a child that has ended since

@@ -1,8 +1,10 @@
-"""Pgpool-II's failover_command and follow_primary_command, which run on the balancer's host.
+"""The commands that Pgpool-II runs: on its own host, and for online recovery on the primary's.
 
     failover FAILED NEW_MAIN OLD_PRIMARY    fence the old primary ─▶ choose ─▶ record ─▶ promote
     promote FAILED NEW_MAIN OLD_PRIMARY     promote and no more: what a first script of one's own does
     follow NODE NEW_PRIMARY                 have a node follow, rewound where it must be ─▶ attach it again
+    recover < NODE_ADDRESS PRIMARY_ADDRESS  have a node replace its data with a copy of the primary's
+    address-up, address-down, announce, ping ADDRESS        the watchdog's virtual address
 
 Pgpool-II itself only asks for some command that promotes; without the first step, and without a follow that really
 stops and rewinds an old primary, two servers take writes. Numbers are backend numbers; argv[1] is the host's folder.
@@ -13,25 +15,27 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
-import json
 import os
-import socket
 import subprocess
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
-from outlast.hosts import certificates
+from outlast.errors import ClusterError
+from outlast.systems.pgpool import lease, orders, virtual_address
+from outlast.systems.pgpool.balancer_agent import exchange
+from outlast.systems.pgpool.orders import CommandError
+from outlast.systems.streaming.leadership import Leadership, Record
+from outlast.systems.streaming.promotion import Held, choose, needs_catch_up, synchronous_standby_names
+from outlast.units import parse_lsn
 
-CONFIG: Final = "failover.json"
 TARGET: Final = "target"
 """A file that is there while Outlast moves the primary: the node that was asked for, or nothing for the best."""
 LOG: Final = "log/failover.log"
-CONNECT_TIMEOUT_S: Final = 1.0
 STATE_TIMEOUT_S: Final = 4.0
 FENCE_TIMEOUT_S: Final = 12.0
 PROMOTE_TIMEOUT_S: Final = 40.0
@@ -42,10 +46,6 @@ ATTACH_TIMEOUT_S: Final = 15.0
 ATTACH_TRIES: Final = 10
 UNKNOWN: Final = -1
 """Pgpool-II's number for a primary that it does not know."""
-
-
-class CommandError(Exception):
-    """What could not be done; its text goes to the log."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,13 +59,16 @@ class CommandNode:
 
 
 class Commands:
-    """One call. folder: the balancer's host's."""
+    """One call. folder: of the host that it runs on."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        config = json.loads((folder / CONFIG).read_text())
-        self._token = config["token"]
-        self._port = config["port"]
+        self._leadership = Leadership(folder)
+        config = orders.read_config(folder)
+        self._address = config["address"]
+        self._peers = config["peers"]
+        self._balancers = len(self._peers) + 1
+        self._lease_s = config["lease_s"]
         self._sync = config["sync"]
         self._pcp = config["pcp"]
         self._nodes = {
@@ -77,24 +80,14 @@ class Commands:
 
     def failover(self, failed: int, new_main: int, old_primary: int) -> None:
         """Promote a standby when it is the primary that was lost. Raises CommandError when no choice is safe."""
-        from outlast.systems.streaming.leadership import Leadership
-
-        leadership = Leadership(self._folder)
-        with (self._folder / "leadership.lock").open("w") as file:
-            self._lock(file.fileno())
-            record = leadership.read()
+        with self._record() as record:
             # Unknown: it looked for one while that was dead already, say because a standby was attached just then.
             if old_primary not in (failed, UNKNOWN) or self._nodes[failed].name != record.primary:
                 self._standby_lost(failed)
                 return
-            self._primary_lost(leadership, failed, new_main)
+            self._primary_lost(record, failed, new_main)
 
-    def _primary_lost(self, leadership: Any, failed: int, new_main: int) -> None:
-        from outlast.errors import ClusterError
-        from outlast.systems.streaming.leadership import Record
-        from outlast.systems.streaming.promotion import choose, needs_catch_up, synchronous_standby_names
-
-        record = leadership.read()
+    def _primary_lost(self, record: Record, failed: int, new_main: int) -> None:
         old = self._nodes[failed]
         ranks, target = dict(old.successors), ""
         try:
@@ -103,6 +96,8 @@ class Commands:
             say(f"{old.name} is fenced")
         except (CommandError, OSError) as error:
             say(f"{old.name} could not be fenced: {error}; Pgpool leads no client to it")
+            if self._lease_s:
+                self._wait_out_lease(old, record.term)
         with contextlib.suppress(FileNotFoundError):
             target = (self._folder / TARGET).read_text()
         if target in old.eligible:
@@ -122,7 +117,7 @@ class Commands:
         waits_for: Sequence[str] = new.eligible if self._sync != "off" else ()
         if self._sync == "on" and not any(other in held for other in waits_for):
             waits_for = ()
-        leadership.write(Record(name, record.term + 1, tuple(waits_for)))
+        self._write(Record(name, record.term + 1, tuple(waits_for)))
         say(f"{name} leads from now on (term {record.term + 1})")
         names = synchronous_standby_names(self._sync, waits_for)
         self._tell(new, {"do": "promote", "old": old.address, "standby_names": names}, PROMOTE_TIMEOUT_S)
@@ -135,6 +130,18 @@ class Commands:
                     (self._named(other) for other in held if other != name),
                 )
             )
+
+    def _wait_out_lease(self, old: CommandNode, term: int) -> None:
+        """Return once a primary that cannot be reached has lost its lease. Raises CommandError."""
+        lease.withhold(self._folder, term)
+        order = {"do": "withhold", "term": term}
+        agreed = 1 + len(orders.tell_all(self._folder, self._peers, order, STATE_TIMEOUT_S))
+        if 2 * agreed <= self._balancers:
+            raise CommandError(
+                f"nobody is promoted: only {agreed} of {self._balancers} balancers withhold the lease of {old.name}"
+            )
+        time.sleep(self._lease_s)
+        say(f"{old.name} is fenced: its lease has run out")
 
     def _catch_up(self, node: CommandNode, source: CommandNode, lsn: int) -> None:
         try:
@@ -186,15 +193,18 @@ class Commands:
             time.sleep(0.1 * (attempt + 1))
         raise CommandError(f"{node.name} could not be attached: {done.stderr.strip()}")
 
+    def recover(self, address: str, primary: str) -> None:
+        """Have the node at address replace its data with a copy of the primary's, and stream. Raises CommandError."""
+        orders.tell(self._folder, address, {"do": "reseed", "primary": primary}, FOLLOW_TIMEOUT_S)
+        say(f"{address} streams from a fresh copy of {primary}")
+
+    def move_address(self, what: str, address: str) -> None:
+        """Have this balancer's agent take, drop or announce the virtual address. Raises CommandError."""
+        orders.tell(self._folder, self._address, {"do": what, "address": address}, STATE_TIMEOUT_S)
+
     def _wait_for(self, node: CommandNode, primary: CommandNode) -> None:
         """Have commits wait for a standby too that follows again, where sync asks for that."""
-        from outlast.systems.streaming.leadership import Leadership
-        from outlast.systems.streaming.promotion import synchronous_standby_names
-
-        leadership = Leadership(self._folder)
-        with (self._folder / "leadership.lock").open("w") as file:
-            self._lock(file.fileno())
-            record = leadership.read()
+        with self._record() as record:
             if (
                 self._sync == "off"
                 or record.primary != primary.name
@@ -203,7 +213,7 @@ class Commands:
             ):
                 return
             both = (*record.waits_for, node.name)
-            leadership.write(replace(record, waits_for=both))  # it names at least those that are waited for
+            self._write(replace(record, waits_for=both))  # it names at least those that are waited for
             self._tell(
                 primary,
                 {"do": "waits", "standby_names": synchronous_standby_names(self._sync, both)},
@@ -211,10 +221,8 @@ class Commands:
             )
             say(f"commits on {primary.name} wait for {', '.join(both)}")
 
-    def _held(self, nodes: Sequence[CommandNode]) -> dict[str, Any]:
+    def _held(self, nodes: Sequence[CommandNode]) -> dict[str, Held]:
         """Return how much of the history each standby that answers holds."""
-        from outlast.systems.streaming.promotion import Held
-        from outlast.units import parse_lsn
 
         def ask(node: CommandNode) -> Mapping[str, Any]:
             try:
@@ -236,20 +244,19 @@ class Commands:
 
     def _tell(self, node: CommandNode, order: Mapping[str, object], timeout_s: float) -> Mapping[str, Any]:
         """Give a node's agent an order and return its answer. Raises CommandError, OSError."""
-        connection = socket.create_connection((node.address, self._port), CONNECT_TIMEOUT_S)
-        connection.settimeout(timeout_s)
-        if tls := certificates.context(self._folder):
-            connection = tls.wrap_socket(connection, server_hostname=node.address)
-        with connection:
-            connection.sendall(json.dumps({"token": self._token, **order}).encode() + b"\n")
-            with connection.makefile("r") as reader:
-                line = reader.readline()
-        if not line:
-            raise CommandError(f"the agent of {node.name} hung up")
-        answer: dict[str, Any] = json.loads(line)
-        if "error" in answer:
-            raise CommandError(f"{node.name}: {answer['error']}")
-        return answer
+        return orders.tell(self._folder, node.address, order, timeout_s)
+
+    @contextlib.contextmanager
+    def _record(self) -> Iterator[Record]:
+        """Hold the lock for a with block, and yield the newest record of this balancer and the peers that answer."""
+        with (self._folder / "leadership.lock").open("w") as file:
+            self._lock(file.fileno())
+            self._peers = exchange(self._folder, self._peers)  # a silent one costs its time-out only once
+            yield self._leadership.read()
+
+    def _write(self, record: Record) -> None:
+        self._leadership.write(record)
+        exchange(self._folder, self._peers)
 
     def _lock(self, handle: int) -> None:
         end = time.monotonic() + LOCK_TIMEOUT_S
@@ -269,22 +276,28 @@ def say(message: str) -> None:
 
 
 def main() -> int:
-    """Run one command; its words go to the log of the balancer's host."""
-    folder = Path(sys.argv[1])
+    """Run one command; its words go to the log of its host."""
+    folder, what, words = Path(sys.argv[1]), sys.argv[2], sys.argv[3:]
+    answer = os.dup(1)
     handle = os.open(folder / LOG, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
     os.dup2(handle, 1)
     os.dup2(handle, 2)
-    numbers = [int(word) for word in sys.argv[3:]]
     say(f"asked to {' '.join(sys.argv[2:])}")
     commands = Commands(folder)
     try:
-        match sys.argv[2]:
+        match what:
             case "failover":
-                commands.failover(*numbers)
+                commands.failover(*map(int, words))
             case "follow":
-                commands.follow(*numbers)
+                commands.follow(*map(int, words))
             case "promote":
-                commands.promote(*numbers)
+                commands.promote(*map(int, words))
+            case "recover":
+                commands.recover(*sys.stdin.read().split())
+            case "ping":
+                os.write(answer, f"{virtual_address.ping(words[-1])}\n".encode())
+            case _:
+                commands.move_address(what, *words)
     except (CommandError, OSError, subprocess.TimeoutExpired) as error:
         say(str(error))
         return 1

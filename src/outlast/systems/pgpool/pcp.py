@@ -43,6 +43,24 @@ class NodeInfo:
         return self.status in ("up", "waiting")
 
 
+@dataclass(frozen=True, slots=True)
+class WatchdogInfo:
+    """A watchdog as one member sees it, field by field as Pgpool-II names them. members: itself first."""
+
+    cluster: dict[str, str]
+    members: tuple[dict[str, str], ...]
+
+    @property
+    def status(self) -> str:
+        """What this member is: ``LEADER``, ``STANDBY``, ``JOINING``, …"""
+        return self.members[0].get("Status Name", "") if self.members else ""
+
+    @property
+    def has_quorum(self) -> bool:
+        """Whether its leader has enough members for a failover and the virtual address."""
+        return self.cluster.get("Quorum state") in ("QUORUM EXIST", "QUORUM IS ON THE EDGE")
+
+
 class PcpError(ClusterError):
     """Pgpool-II refused, or did not answer."""
 
@@ -100,9 +118,10 @@ class Pcp:
         """Return the counts and times of a backend's health checks, by name."""
         return _fields(await self._call("pcp_health_check_stats", "-n", str(number), "-v"))
 
-    async def watchdog_info(self) -> dict[str, str]:
+    async def watchdog_info(self) -> WatchdogInfo:
         """Return what the watchdog says of itself; it must be on."""
-        return _fields(await self._call("pcp_watchdog_info", "-v"))
+        cluster, *members = re.split(r"\n(?=Node Name)", await self._call("pcp_watchdog_info", "-v"))
+        return WatchdogInfo(_fields(cluster), tuple(map(_fields, members)))
 
     async def reload(self) -> None:
         """Have the configuration read again."""

@@ -43,14 +43,14 @@ _DROP_SLOT: Final = (
 class ReplicationCluster(OperableServers):
     """PostgreSQL nodes that stream from the one that a record names; who moves it is a subclass's business.
 
-    folder: where the record is kept.
+    folders: where the record is kept, a copy in each.
     """
 
     model: OutageModel
 
-    def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials, folder: Path) -> None:
+    def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials, *folders: Path) -> None:
         super().__init__(lab, spec, credentials)
-        self.leadership = Leadership(folder)
+        self.leadership = Leadership(*folders)
 
     # looking
 

@@ -9,17 +9,30 @@ import hmac
 import time
 from dataclasses import asdict, dataclass, field
 from http import HTTPStatus
-from typing import Annotated, Any, Final, Literal
+from typing import Annotated, Any, Final
 
 import jwt
 from fastapi import Depends, FastAPI, Path, Request
 from fastapi.exceptions import RequestValidationError
 from fastapi.responses import JSONResponse
 from fastapi.security import HTTPAuthorizationCredentials, HTTPBearer
-from pydantic import BaseModel, ConfigDict, Field
 from starlette.exceptions import HTTPException
 
 from outlast.systems.pgpool.rest.balancer import ApiError, Backend, Balancer
+from outlast.systems.pgpool.rest.bodies import (
+    BackendNode,
+    Done,
+    Error,
+    HealthStats,
+    LoginCredentials,
+    Nodes,
+    Processes,
+    Status,
+    Stop,
+    Token,
+    Watchdog,
+    WatchdogMembers,
+)
 
 PREFIX: Final = "/api/v1"
 ALGORITHM: Final = "HS256"
@@ -36,102 +49,6 @@ class Login:
     user: str
     password: str = field(repr=False)
     secret: str = field(repr=False)
-
-
-class _Strict(BaseModel):
-    model_config = ConfigDict(extra="forbid", strict=True)
-
-
-class LoginCredentials(_Strict):
-    """Of a login."""
-
-    username: str = Field(max_length=128)
-    password: str = Field(max_length=1024)
-
-
-class Stop(_Strict):
-    """How to end: smart waits for clients, fast ends their sessions, immediate does not clean up."""
-
-    mode: Literal["smart", "fast", "immediate"] = "fast"
-
-
-class Token(BaseModel):
-    """A token and how long it is good for."""
-
-    access_token: str
-    token_type: Literal["bearer"] = "bearer"
-    expires_in: int
-
-
-class Error(BaseModel):
-    """What was wrong, and what to do about it where there is something to do."""
-
-    error: str
-    hint: str | None = None
-
-
-class BackendNode(BaseModel):
-    """A node. status, role: Pgpool-II's word; running, writable, timeline, lsn: its server's own."""
-
-    id: int
-    name: str
-    address: str
-    port: int
-    status: str
-    attached: bool
-    role: str
-    weight: float
-    lag_bytes: int
-    running: bool
-    writable: bool | None
-    timeline: int | None
-    lsn: str | None
-
-
-class Status(BaseModel):
-    """The balancer as a whole. primary: the one node that takes writes, null when there is none or several."""
-
-    balancer: str
-    running: bool
-    primary: int | None
-    nodes: list[BackendNode]
-    processes: int | None
-    load_balance_mode: str | None
-
-
-class Done(BaseModel):
-    """An act that was done and seen to be. changed: false when it was so already."""
-
-    done: str
-    changed: bool
-    primary: int | None = None
-    took_s: float | None = None
-    node: BackendNode | None = None
-
-
-class Nodes(BaseModel):
-    """All nodes."""
-
-    nodes: list[BackendNode]
-
-
-class HealthStats(BaseModel):
-    """Figures of the health checks by node, named as Pgpool-II names them."""
-
-    nodes: dict[int, dict[str, str]]
-
-
-class Processes(BaseModel):
-    """What serves clients, field by field as Pgpool-II names them."""
-
-    processes: list[dict[str, str]]
-
-
-class Watchdog(BaseModel):
-    """The watchdog. info: what it says of itself while it is on."""
-
-    enabled: bool
-    info: dict[str, str]
 
 
 _ERRORS: Final = (
@@ -277,7 +194,7 @@ async def detach(_user: SignedIn, balancer: Asked, node_id: NodeId) -> Done:
 
 
 async def recovery(_user: SignedIn, balancer: Asked, node_id: NodeId) -> Done:
-    """Have a node rebuilt by online recovery, where that is set up."""
+    """Detach a node and have it rebuilt from the primary by online recovery; returns once it is attached again."""
     await balancer.recover(node_id)
     return await _done(balancer, "recovery", node_id, True)
 
@@ -301,9 +218,8 @@ async def reload(_user: SignedIn, balancer: Asked) -> Done:
 
 
 async def rotate_log(_user: SignedIn, balancer: Asked) -> Done:
-    """Begin a new log file, where Pgpool-II can."""
-    await balancer.rotate_log()
-    return Done(done="logrotate", changed=True)
+    """Rename the log and have Pgpool-II begin a new one."""
+    return Done(done="logrotate", changed=True, old_log=await balancer.rotate_log())
 
 
 async def processes(_user: SignedIn, balancer: Asked) -> Processes:
@@ -312,37 +228,32 @@ async def processes(_user: SignedIn, balancer: Asked) -> Processes:
 
 
 async def invalidate_cache(_user: SignedIn, balancer: Asked) -> Done:
-    """Empty the query cache, where Pgpool-II can."""
-    await balancer.invalidate_cache()
-    return Done(done="invalidate", changed=True)
+    """Empty the query cache, if there is one, by a restart that ends all sessions."""
+    return Done(done="invalidate", changed=await balancer.invalidate_cache())
 
 
-async def watchdog_info(_user: SignedIn, balancer: Asked) -> Watchdog:
-    """Return what the watchdog says of itself; 501 while it is off."""
+async def watchdog_info(_user: SignedIn, balancer: Asked) -> WatchdogMembers:
+    """Return what the watchdog says of itself and of each member."""
     info = await balancer.watchdog()
     if info is None:
-        raise ApiError(
-            501, "the watchdog is off", "set use_watchdog in Pgpool-II's configuration and restart it"
-        )
-    return Watchdog(enabled=True, info=info)
+        return WatchdogMembers(enabled=False, info={}, members=[])
+    return WatchdogMembers(enabled=True, info=info.cluster, members=list(info.members))
 
 
 async def watchdog_status(_user: SignedIn, balancer: Asked) -> Watchdog:
     """Return whether the watchdog is on, and what it says of itself."""
     info = await balancer.watchdog()
-    return Watchdog(enabled=info is not None, info=info or {})
+    return Watchdog(enabled=info is not None, info=info.cluster if info else {})
 
 
 async def watchdog_start(_user: SignedIn, balancer: Asked) -> Done:
-    """Answer 501: Pgpool-II cannot."""
-    await balancer.switch_watchdog(True)
-    return Done(done="watchdog start", changed=True)
+    """Restart Pgpool-II with its watchdog on, which ends all sessions."""
+    return Done(done="watchdog start", changed=await balancer.switch_watchdog(True))
 
 
 async def watchdog_stop(_user: SignedIn, balancer: Asked) -> Done:
-    """Answer 501: Pgpool-II cannot."""
-    await balancer.switch_watchdog(False)
-    return Done(done="watchdog stop", changed=True)
+    """Restart Pgpool-II without its watchdog, which ends all sessions; one of several then promotes nobody."""
+    return Done(done="watchdog stop", changed=await balancer.switch_watchdog(False))
 
 
 _ROUTES: Final = (

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import shutil
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Final, Protocol, TypeVar
@@ -16,7 +15,7 @@ from typing import Final, Protocol, TypeVar
 from outlast.clock import now_ns, seconds_between
 from outlast.errors import ClusterError, HostError
 from outlast.pace import scaled, scaled_deadline_ns
-from outlast.systems.pgpool.pcp import NodeInfo
+from outlast.systems.pgpool.pcp import NodeInfo, WatchdogInfo
 
 MOVE_TIMEOUT_S: Final = 60.0
 ATTACH_TIMEOUT_S: Final = 30.0
@@ -24,6 +23,7 @@ SETTLE_TIMEOUT_S: Final = 20.0
 STOP_TIMEOUT_S: Final = 20.0
 POLL_S: Final = 0.1
 _OFF: Final = ("", "off", "0")
+_MEMCACHED: Final = "2"  # as pcp_pool_status prints memqcache_method
 
 
 T = TypeVar("T")
@@ -93,7 +93,7 @@ class Administration(Protocol):
         """Return the figures of a backend's health check."""
         ...
 
-    async def watchdog_info(self) -> dict[str, str]:
+    async def watchdog_info(self) -> WatchdogInfo:
         """Return what its watchdog knows."""
         ...
 
@@ -114,17 +114,38 @@ class Servers(Protocol):
         ...
 
     async def states(self) -> Mapping[int, ServerState]:
-        """Return what each server says of itself now."""
+        """Return what each server that answers says of itself now."""
+        ...
+
+
+class Supervisor(Protocol):
+    """What Pgpool-II takes no PCP order for, done to its processes. Its errors are ClusterError and HostError."""
+
+    def has_peers(self) -> bool:
+        """Return whether its cluster has other balancers."""
+        ...
+
+    async def pids(self) -> list[int]:
+        """Return its processes."""
+        ...
+
+    async def restart(self, *, watchdog: bool) -> None:
+        """End it, and start it with its watchdog on or off."""
+        ...
+
+    async def rotate_log(self) -> str:
+        """Have it begin a new log; returns where the old one is."""
         ...
 
 
 class Balancer:
     """One Pgpool-II and its servers. Acts come one after another."""
 
-    def __init__(self, name: str, pcp: Administration, servers: Servers) -> None:
+    def __init__(self, name: str, pcp: Administration, servers: Servers, process: Supervisor) -> None:
         self.name = name
         self._pcp = pcp
         self._servers = servers
+        self._process = process
         self._acting = asyncio.Lock()
 
     # looking
@@ -169,7 +190,7 @@ class Balancer:
         nodes = await self._asked(self._pcp.nodes())
         return {node.number: await self._asked(self._pcp.health_check_stats(node.number)) for node in nodes}
 
-    async def watchdog(self) -> dict[str, str] | None:
+    async def watchdog(self) -> WatchdogInfo | None:
         """Return what the watchdog says of itself, None when it is off."""
         if (await self.settings()).get("use_watchdog", "off") in _OFF:
             return None
@@ -209,20 +230,16 @@ class Balancer:
                 return False
             if not any(other.pool.attached and other.pool.number != number for other in backends):
                 raise ApiError(409, f"{backend.name} is the last node that clients are led to")
+            if not backend.server.writable:
+                await self._detach_standby(backend)
+                return True
             await self._asked(self._pcp.detach(number))
-            if backend.server.writable:
-                await self._until(
-                    lambda: self._one_leads(lambda leader: leader != number),
-                    MOVE_TIMEOUT_S,
-                    "another node to lead",
-                )
-                await self._settle({other.pool.number for other in backends if other.pool.attached})
-            else:
-                await self._until(
-                    lambda: self._is_attached(number, False),
-                    ATTACH_TIMEOUT_S,
-                    f"{backend.name} to be detached",
-                )
+            await self._until(
+                lambda: self._one_leads(lambda leader: leader != number),
+                MOVE_TIMEOUT_S,
+                "another node to lead",
+            )
+            await self._settle({other.pool.number for other in backends if other.pool.attached})
             return True
 
     async def promote(self, number: int) -> float:
@@ -248,18 +265,22 @@ class Balancer:
             return took_s
 
     async def recover(self, number: int) -> None:
-        """Have a node rebuilt by Pgpool-II's online recovery, where it is set up."""
+        """Have a node rebuilt from the primary by Pgpool-II's online recovery, which takes only a detached one."""
         async with self._acting:
             backend = await self.backend(number)
             if (await self.settings()).get("recovery_1st_stage_command", "") in _OFF:
-                raise ApiError(
-                    501,
-                    "online recovery is not set up: it needs recovery_1st_stage_command and the pgpool_recovery "
-                    "extension on the servers",
-                    f"outlast reseed {backend.name}",
-                )
-            if backend.server.writable:
+                raise ApiError(409, "recovery_1st_stage_command is empty", f"outlast reseed {backend.name}")
+            leading = [
+                other
+                for other in await self.backends()
+                if other.pool.role == "primary" and other.server.writable
+            ]
+            if not leading:
+                raise ApiError(409, f"there is no primary to rebuild {backend.name} from")
+            if leading[0].pool.number == number:
                 raise ApiError(409, f"{backend.name} is the primary: it is what others are rebuilt from")
+            if backend.pool.attached:
+                await self._detach_standby(backend)
             await self._asked(self._pcp.recover(number))
             await self._until(
                 lambda: self._is_attached(number, True), ATTACH_TIMEOUT_S, f"{backend.name} to be attached"
@@ -272,40 +293,55 @@ class Balancer:
             await self._asked(self._pcp.nodes())
 
     async def stop(self, mode: str) -> None:
-        """End Pgpool-II; returns once it does not answer any more."""
+        """End Pgpool-II; returns once all its processes are gone."""
         async with self._acting:
             await self._asked(self._pcp.nodes())
             await self._asked(self._pcp.stop(mode))
 
             async def runs() -> str:
-                return "it answers" if await self.is_running() else ""
+                return f"{len(left)} processes run" if (left := await self._process.pids()) else ""
 
             await self._until(runs, STOP_TIMEOUT_S, "Pgpool-II to end")
 
-    async def rotate_log(self) -> None:
-        """Always refuses here: Pgpool-II takes that order by PCP from a later version on."""
-        await self._needs("pcp_log_rotate", "it writes to its host's log/pgpool.log and rotates nothing")
+    async def rotate_log(self) -> str:
+        """Have Pgpool-II begin a new log; returns where the old one is, below its host's folder."""
+        async with self._acting:
+            await self._asked(self._pcp.nodes())
+            return await self._asked(self._process.rotate_log())
 
-    async def invalidate_cache(self) -> None:
-        """Always refuses here: Pgpool-II takes that order by PCP from a later version on."""
-        await self._needs("pcp_invalidate_query_cache", "its query cache can only be emptied by a restart")
+    async def invalidate_cache(self) -> bool:
+        """Empty the query cache by a restart, the only way before Pgpool-II 4.6; returns whether there is a cache."""
+        async with self._acting:
+            settings = await self.settings()
+            if settings.get("memory_cache_enabled", "off") in _OFF:
+                return False
+            if settings.get("memqcache_method") == _MEMCACHED:
+                raise ApiError(
+                    501, "the cache is in memcached, which a restart leaves as it is", "flush memcached"
+                )
+            await self._asked(self._process.restart(watchdog=await self.watchdog() is not None))
+            return True
 
-    async def switch_watchdog(self, on: bool) -> None:
-        """Always refuses: the watchdog lives and dies with Pgpool-II."""
-        await self._asked(self._pcp.nodes())
-        what = "start" if on else "stop"
-        raise ApiError(
-            501,
-            f"Pgpool-II cannot {what} its watchdog while it runs",
-            "set use_watchdog in its configuration and restart it",
-        )
+    async def switch_watchdog(self, on: bool) -> bool:
+        """Restart Pgpool-II with its watchdog on or off, which it cannot change as it runs; returns whether it did."""
+        async with self._acting:
+            if (await self.watchdog() is not None) == on:
+                return False
+            if not self._process.has_peers():
+                raise ApiError(
+                    501, "Pgpool-II starts no watchdog without peers", "outlast up pgpool-watchdog has three"
+                )
+            await self._asked(self._process.restart(watchdog=on))
+            return True
 
     # parts
 
-    async def _needs(self, tool: str, otherwise: str) -> None:
-        await self._asked(self._pcp.nodes())
-        there = "is installed, and not used by this version" if shutil.which(tool) else "does not have it"
-        raise ApiError(501, f"there is no order for that: this Pgpool-II {there} ({tool}); {otherwise}")
+    async def _detach_standby(self, backend: Backend) -> None:
+        number = backend.pool.number
+        await self._asked(self._pcp.detach(number))
+        await self._until(
+            lambda: self._is_attached(number, False), ATTACH_TIMEOUT_S, f"{backend.name} to be detached"
+        )
 
     async def _asked(self, call: Awaitable[T]) -> T:
         """Return what Pgpool-II answers. Raises ApiError: 503 when it does not answer at all, 502 when it refuses."""

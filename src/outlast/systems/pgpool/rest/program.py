@@ -9,34 +9,31 @@ from __future__ import annotations
 import asyncio
 import json
 import secrets
-import ssl
 import sys
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from outlast import extras
+from outlast.config.cluster import ClusterSpec
 from outlast.errors import OutlastError
 from outlast.hosts import certificates
 from outlast.hosts.base import Host, Program
 from outlast.hosts.runtimes import host_here
+from outlast.systems.builds import program_of
+from outlast.systems.pgpool import orders, settings
+from outlast.systems.pgpool.balancer import BalancerProcess
 from outlast.systems.pgpool.pcp import Pcp
 from outlast.systems.pgpool.rest.balancer import ServerState
-from outlast.systems.pgpool.settings import REST_PORT
 from outlast.systems.postgres.seed import POSTGRES_UID
 
 PROCESS: Final = "rest"
 LOG: Final = "log/rest.log"
 CONFIG: Final = "rest.json"
-SERVERS: Final = "failover.json"
-"""What the failover commands know of the servers: the same is true for us. See systems/pgpool/command.py."""
-
 REST_USER: Final = "admin"
 STATE_TIMEOUT_S: Final = 4.0
-LINE_BYTES_MAX: Final = 65536
 CLIENTS_MAX: Final = 64
 IDLE_S: Final = 5
-_NOBODY: Final = ServerState(False, None, None, None)
 
 
 def unavailable() -> str | None:
@@ -45,10 +42,11 @@ def unavailable() -> str | None:
     return None if error is None else error.reason
 
 
-async def write_config(host: Host, password: str) -> None:
+async def write_config(host: Host, spec: ClusterSpec, password: str) -> None:
     """Write the program's file."""
     document = {
         "address": host.address,
+        "program": program_of(spec, settings.SERVICE),
         "user": REST_USER,
         "password": password,
         "secret": secrets.token_urlsafe(48),
@@ -68,45 +66,26 @@ class AgentServers:
     """The servers, asked through the agent on each node."""
 
     def __init__(self, folder: Path) -> None:
-        self._path = folder / SERVERS
-        self._tls = certificates.context(folder)
+        self._folder = folder
 
     def names(self) -> Mapping[int, str]:
         """Return the name of each backend, by number."""
-        return {int(number): node["name"] for number, node in self._config()["nodes"].items()}
+        return {
+            int(number): node["name"] for number, node in orders.read_config(self._folder)["nodes"].items()
+        }
 
     async def states(self) -> Mapping[int, ServerState]:
         """Return what each server says of itself now, all asked at once."""
-        config = self._config()
-        numbers = [int(number) for number in config["nodes"]]
-        states = await asyncio.gather(
-            *(
-                _state(node["address"], config["port"], config["token"], self._tls)
-                for node in config["nodes"].values()
-            )
+        nodes = orders.read_config(self._folder)["nodes"]
+        numbers = {node["address"]: int(number) for number, node in nodes.items()}
+        answers = await asyncio.to_thread(
+            orders.tell_all, self._folder, list(numbers), {"do": "state"}, STATE_TIMEOUT_S
         )
-        return dict(zip(numbers, states, strict=True))
-
-    def _config(self) -> dict[str, Any]:
-        config: dict[str, Any] = json.loads(self._path.read_text())
-        return config
-
-
-async def _state(address: str, port: int, token: str, tls: ssl.SSLContext | None) -> ServerState:
-    try:
-        async with asyncio.timeout(STATE_TIMEOUT_S):
-            reader, writer = await asyncio.open_connection(address, port, limit=LINE_BYTES_MAX, ssl=tls)
-            try:
-                writer.write(json.dumps({"token": token, "do": "state"}).encode() + b"\n")
-                await writer.drain()
-                said = json.loads(await reader.readline())
-            finally:
-                writer.close()
-    except (OSError, TimeoutError, ValueError):
-        return _NOBODY
-    if not said.get("running"):
-        return _NOBODY
-    return ServerState(True, not said["in_recovery"], said["timeline"], said["lsn"])
+        return {
+            numbers[address]: ServerState(True, not said["in_recovery"], said["timeline"], said["lsn"])
+            for address, said in answers.items()
+            if said["running"]
+        }
 
 
 async def _serve(folder: Path) -> None:
@@ -117,12 +96,13 @@ async def _serve(folder: Path) -> None:
 
     config = json.loads((folder / CONFIG).read_text())
     host = host_here(folder, config["address"])
-    balancer = Balancer(host.name, Pcp(host), AgentServers(folder))
+    process = BalancerProcess(host, config["program"])
+    balancer = Balancer(host.name, Pcp(host), AgentServers(folder), process)
     app = make_app(balancer, Login(config["user"], config["password"], config["secret"]))
-    settings = uvicorn.Config(
+    served = uvicorn.Config(
         app,
         host=config["address"],
-        port=REST_PORT,
+        port=settings.REST_PORT,
         ssl_certfile=folder / certificates.HOST_PEM if certificates.has_tls(folder) else None,
         log_level="warning",
         access_log=False,
@@ -130,7 +110,7 @@ async def _serve(folder: Path) -> None:
         limit_concurrency=CLIENTS_MAX,
         timeout_keep_alive=IDLE_S,
     )
-    await uvicorn.Server(settings).serve()
+    await uvicorn.Server(served).serve()
 
 
 def main() -> int:

@@ -1,0 +1,9 @@
+# Goal: a primary that Pgpool-II cannot reach, and so cannot stop, takes no writes beside its successor.
+# Method: only the link between the balancer and the primary is cut; one client is pinned to each server.
+title: Cut Pgpool-II off from a healthy primary
+cluster: {preset: pgpool, profile: fast, pgpool: {primary_lease: 5}}
+workload: {append: {clients: {follow: 4, pinned: on}, rate: 200/s}}
+timeline:
+  - {at: 3s, fault: net_partition, on: primary, heal: 22s, params: {peers: pgpool}}
+duration: 28s
+checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, leader_changes: 1}

@@ -1,0 +1,144 @@
+"""Three real Pgpool-II with their watchdog, and a primary that needs a lease."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Iterator
+from pathlib import Path
+
+import httpx
+import pytest
+from labs import lab_up
+from skips import needs
+
+from outlast.clusters import lookup
+from outlast.clusters import operation as operate
+from outlast.config import load_cluster
+from outlast.errors import UnavailableError
+from outlast.faults.host_state import bring_back
+from outlast.faults.registry import fault
+from outlast.faults.targets import resolve
+from outlast.hosts.base import Program
+from outlast.pace import scaled
+from outlast.systems.pgpool.cluster import PgpoolCluster
+from outlast.systems.pgpool.rest.program import REST_USER
+from outlast.systems.pgpool.system import TOOLS
+from outlast.systems.wait import wait_for, wait_until_ready
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow, needs(*TOOLS)]
+
+
+@pytest.fixture(scope="module")
+def _state(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+    state = tmp_path_factory.mktemp("watchdog")
+    with lab_up(
+        state, "guarded", load_cluster("pgpool-watchdog", ["profile=fast", "pgpool.primary_lease=6"])
+    ):
+        yield state
+
+
+@pytest.fixture
+def cluster(_state: Path, monkeypatch: pytest.MonkeyPatch) -> PgpoolCluster:
+    monkeypatch.setenv("OUTLAST_STATE", str(_state))
+    found = lookup.attach("guarded")
+    assert isinstance(found, PgpoolCluster)
+    asyncio.run(wait_until_ready(found, 90))
+    return found
+
+
+async def one(cluster: PgpoolCluster, target: str) -> str:
+    (name,) = await resolve(target, cluster, random.Random(0))
+    return name
+
+
+async def holders(cluster: PgpoolCluster) -> list[str]:
+    """Return the balancers whose kernel has the virtual address."""
+    read = Program("cat", ["cat", "/proc/net/fib_trie"], "log/test.log")
+    return [
+        host.name
+        for host in cluster.balancers.hosts
+        if f"-- {cluster.spec.virtual_address()}\n" in (await host.run(read, timeout_s=10)).stdout
+    ]
+
+
+def count(cluster: PgpoolCluster, log: str, words: str) -> int:
+    """Return how often all balancers together have written words to a log."""
+    paths = [cluster.log_files(name)[log] for name in cluster.balancers.names]
+    return sum(path.read_text().count(words) for path in paths if path.exists())
+
+
+async def test_the_balancers_vote_and_the_failover_command_runs_once(cluster: PgpoolCluster) -> None:
+    old = await one(cluster, "primary")
+    counted = [
+        ("pgpool", "we have got the consensus"),
+        ("failover", f"asked to failover {cluster.number(old)} "),
+    ]
+    before = [count(cluster, *what) for what in counted]
+    await cluster.lab.hosts[old].power_off()
+
+    async def unmet() -> str:
+        return "" if await cluster.primary() else "nobody leads"
+
+    await wait_for(unmet, 60, "a failover")
+    await bring_back(cluster, [old])
+    await wait_until_ready(cluster, 90)
+    votes, commands = (count(cluster, *what) - was for what, was in zip(counted, before, strict=True))
+    assert votes >= 1
+    assert commands == 1
+
+
+async def test_a_leader_that_stops_its_watchdog_hands_the_address_on_and_the_next_one_switches_over(
+    cluster: PgpoolCluster,
+) -> None:
+    old = await one(cluster, "watchdog-leader")
+    assert await holders(cluster) == [old]
+    url = f"http://127.0.0.1:{cluster.published(f'{old}/rest')}/api/v1"
+    async with httpx.AsyncClient(base_url=url, timeout=scaled(120)) as api:
+        given = {"username": REST_USER, "password": cluster.credentials.password(REST_USER)}
+        token = (await api.post("/auth/login", json=given)).json()["access_token"]
+        api.headers["Authorization"] = f"Bearer {token}"
+        assert len((await api.get("/watchdog/info")).json()["members"]) == 3
+        assert (await api.post("/watchdog/stop")).json()["changed"] is True
+        assert (await cluster.view()).node(old).state == "without watchdog"
+        assert (await api.post("/watchdog/start")).json()["changed"] is True
+    await wait_until_ready(cluster, 90)
+    assert await holders(cluster) == [await one(cluster, "watchdog-leader")] != [old]
+    target = await one(cluster, "one-standby")
+    assert await cluster.switchover(target) == target
+    await wait_until_ready(cluster, 90)
+
+
+async def test_a_node_joins_and_leaves_on_every_balancer(cluster: PgpoolCluster) -> None:
+    added = await operate.add_node(cluster, None, print)
+    await wait_until_ready(cluster, 90)
+    await operate.remove_node(cluster, added.name, print)
+    await wait_until_ready(cluster, 90)
+    assert [len(look.backends or ()) for look in await cluster.balancers.look()] == [3, 3, 3]
+
+
+async def test_a_primary_stops_without_most_balancers_and_leads_again_with_them(
+    cluster: PgpoolCluster,
+) -> None:
+    primary = await one(cluster, "primary")
+    gone = cluster.balancers.hosts[1:]
+    for host in gone:
+        await host.power_off()
+
+    async def runs() -> str:
+        return "it runs" if await cluster.server_pids(primary) else ""
+
+    await wait_for(runs, 20, "the primary to stop")
+    await bring_back(cluster, [host.name for host in gone])
+    await wait_until_ready(cluster, 90)
+    assert "the lease was not renewed" in cluster.log_files(primary)["agent"].read_text()
+
+
+async def test_a_fault_that_clients_of_the_virtual_address_would_pass_by_is_refused(
+    cluster: PgpoolCluster,
+) -> None:
+    await cluster.lab.add_host("client-1", next(cluster.spec.spare_addresses()))
+    params = {"kind": "isolate", "clients": "cut", "peers": "all"}
+    with pytest.raises(UnavailableError, match="virtual address"):
+        await fault("net_partition").prepare(cluster, ("pgpool-1",), params, random.Random(0))
+    await cluster.lab.remove_host("client-1")
