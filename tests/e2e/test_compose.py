@@ -22,7 +22,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.t
 @pytest.mark.parametrize("system", ["patroni", "pg_auto_failover", "pgpool"])
 def test_it_comes_up_is_watched_and_fails_over(system: str, tmp_path: Path) -> None:
     need_base_image()
-    settings = with_ports(system, ["sync=on"])
+    ranked = ["nodes=[{}, {priority: 10}, {priority: 90}]"] if system == "pgpool" else []
+    settings = with_ports(system, ["sync=on", *ranked])
     sets = [word for setting in settings for word in ("--set", setting)]
     done = outlast("export", "compose", system, "--with", "monitoring", *sets, "-o", str(tmp_path))
     assert done.code == 0, done.err
@@ -36,7 +37,8 @@ def test_it_comes_up_is_watched_and_fails_over(system: str, tmp_path: Path) -> N
         until(lambda: all(project.written(node) == [1] for node in others), "all standbys to follow", 60)
         until(lambda: "outlast" in project.watched(), "Prometheus to hear of the cluster", 30)
         project.ask("kill", first)
-        assert until(lambda: project.write(2, without=first), "a write after the failover", 90) in others
+        second = until(lambda: project.write(2, without=first), "a write after the failover", 90)
+        assert second in (others[-1:] if ranked else others)
         project.ask("start", first)
         until(lambda: project.written(first) == [1, 2], "the old primary to follow", 90)
     finally:

@@ -17,7 +17,7 @@ from outlast.clusters.compose.parts import (
     server_conf,
 )
 from outlast.clusters.exports import pgpool_conf
-from outlast.config.cluster import ClusterSpec
+from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.systems.pgpool import settings
 from outlast.systems.postgres.settings import POSTGRES_PORT, REPLICATOR, hba_lines, server_parameters
 
@@ -52,7 +52,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         own = {
             **dict.fromkeys(("socket_dir", "pcp_socket_dir", "wd_ipc_socket_dir"), "/tmp"),
             "pid_file_name": "/tmp/pgpool.pid",
-            "failover_command": f"sh {CONFIG}/failover.sh %d %P {' '.join(names)}",
+            "failover_command": f"sh {CONFIG}/failover.sh %d %P {' '.join(map(_ranked, spec.nodes))}",
             "auto_failback": "on",  # a server that has come back, and streams, is led to again
             "auto_failback_interval": "5",
         }
@@ -66,3 +66,9 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         passwords |= PCP_PASSWORD
     files = {f"config/{name}": text for name, text in texts.items()}
     return Parts(containers, files, passwords, ("pgpool2",) if balancer is not None else ())
+
+
+def _ranked(node: NodeSpec) -> str:
+    """Return a server as failover.sh takes it: NAME=PRIORITY, where 0 is never promoted."""
+    priority = 1 if node.priority is None else node.priority
+    return f"{node.name}={0 if node.role == 'read-only' else priority}"
