@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from http.client import HTTPConnection, HTTPSConnection
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 from raftlog.config import PROFILES
 from raftlog.errors import RaftlogError
@@ -41,13 +41,14 @@ def free_ports(count: int) -> list[int]:
             reserved.close()
 
 
-PACE: Final = float(os.environ.get("RAFTLOG_PACE", "1"))
-"""By how much every wait's bound is multiplied, on a machine that is slow or busy."""
+def _pace() -> float:
+    """Return by how much every wait's bound is multiplied, on a machine that is slow or busy."""
+    return float(os.environ.get("RAFTLOG_PACE", "1"))
 
 
 def wait_for(what: str, look: Callable[[], Any], timeout_s: float = 20.0, pause_s: float = 0.02) -> Any:
     """Return what look() returns once it is true. Raises WaitTimeout with what it returned or raised last."""
-    timeout_s *= PACE
+    timeout_s *= _pace()
     end = time.monotonic() + timeout_s
     last: object = None
     while time.monotonic() < end:
@@ -193,7 +194,7 @@ class LocalCluster:
                 f'admin = "{node.admin}"',
             ]
         # A busy machine keeps heartbeats waiting: nobody leads for long who is given up after the usual time.
-        patience = math.ceil(PROFILES[profile]["election_ticks"] * PACE)
+        patience = math.ceil(PROFILES[profile]["election_ticks"] * _pace())
         lines += ["[timing]", f"election_ticks = {patience}", settings]
         (self.nodes[number].folder / "node.toml").write_text("\n".join(lines) + "\n")
 
