@@ -10,7 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.base import Finding, Verdict, worst
+from outlast.checkers.too_busy import TOO_BUSY
 from outlast.config import ClusterSpec
 from outlast.history.history import JSON
 from outlast.report.findings import CheckResult
@@ -20,6 +21,7 @@ from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedRe
 FOUND: Final = "expected fail: found"
 NOT_FOUND: Final = "expected fail: not found"
 TOLD: Final = "expected outcome: found"
+UNPROVEN: Final = "this run proves nothing either way"
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,6 +157,15 @@ def _others(failed: Sequence[CheckResult], expected: Expected) -> list[str]:
     ]
 
 
+def _spoils_experiment(check: CheckResult) -> bool:
+    """Whether a check says that the faults were not as planned, or that the tool or its lab failed."""
+    return (
+        check.name in ("fault_effects", "experiment")
+        and check.verdict in (Verdict.INVALID, Verdict.UNKNOWN)
+        and not check.summary.startswith(TOO_BUSY)
+    )
+
+
 def expected_of(drill: str, spec: ClusterSpec) -> Expected | None:
     """Return what a drill is expected to find on a cluster; None: nothing."""
     for weakness in WEAKNESSES:
@@ -167,7 +178,8 @@ def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
     """Return a member's report as its suite tells it: unchanged where nothing is expected, and where it was skipped.
 
     Where what was expected is all that failed, the verdict is ``pass``, whatever a busy machine kept from being judged
-    beside it; ``expectation`` says why and has the run's own verdict and checks. Pure.
+    beside it; ``expectation`` says why and has the run's own verdict and checks. But where the experiment itself went
+    wrong, what failed may have another cause than the weakness, and the member has that check's verdict. Pure.
     """
     if expected is None or isinstance(member, SkippedReport):
         return member
@@ -181,14 +193,15 @@ def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
         return replace(member, expectation=Expectation(NOT_FOUND, _document(expected)))
     if member.verdict is Verdict.FAIL and wrong and not set(wrong) & set(others):
         figures = "; ".join(f"{check.name}: {check.summary}" for check in failed)
+        if spoilt := [check.verdict for check in failed if _spoils_experiment(check)]:
+            finding = Finding("expected_finding", worst(spoilt), f"{UNPROVEN}: {figures}")
+            return _judged_by(member, expected, finding, UNPROVEN)
         finding = Finding("expected_finding", Verdict.PASS, f"{FOUND}: {figures}", value=", ".join(wrong))
         return _judged_by(member, expected, finding, FOUND)
     if has_passed:
         summary = f"{NOT_FOUND}: {expected.why}, and this run did not show it"
         return _judged_by(member, expected, _not_found(member, summary), NOT_FOUND)
-    outcome = (
-        f"not what was expected: {', '.join(others)}" if others else "this run proves nothing either way"
-    )
+    outcome = f"not what was expected: {', '.join(others)}" if others else UNPROVEN
     return replace(member, expectation=Expectation(outcome, _document(expected)))
 
 

@@ -19,6 +19,7 @@ from outlast.suites.expected import (
     LONG_FORK,
     NOT_FOUND,
     TOLD,
+    UNPROVEN,
     WEAKNESSES,
     Expected,
     expected_of,
@@ -77,6 +78,16 @@ def test_what_a_busy_machine_kept_from_being_judged_makes_a_weakness_no_less_fou
 def test_a_run_that_proves_nothing_is_not_the_expected_finding() -> None:
     for verdict in ("invalid", "unknown"):
         assert tell(run(verdict, fault_effects=verdict), MUST).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("name", "verdict"),
+    [("fault_effects", "invalid"), ("fault_effects", "unknown"), ("experiment", "invalid")],
+)
+def test_a_weakness_is_not_found_by_an_experiment_that_went_wrong(name: str, verdict: str) -> None:
+    report = tell(run("fail", 0, lost_writes="fail", **{name: verdict}), MUST)
+    assert (report.verdict, outcome(report)) == (verdict, UNPROVEN)
+    assert f"{name} it was" in report.checks[0].summary
 
 
 def test_a_known_defect_that_is_not_found_fails_the_track_record_and_nothing_else() -> None:
