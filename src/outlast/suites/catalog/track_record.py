@@ -151,6 +151,39 @@ CASES: Final = (
         ),
     ),
     Case(
+        "repmgr-lone-standby",
+        "repmgr without a witness or locations: the only standby is cut off, and promotes itself",
+        "standby-cut-off",
+        "repmgr",
+        ("nodes=2",),
+        Expected(_LOSS, "a standby without siblings wins its election by default", must=True),
+    ),
+    Case(
+        "repmgr-lone-standby-of-three",
+        "The same with three nodes: since repmgr 4.0.6 a minority elects nobody",
+        "standby-cut-off",
+        "repmgr",
+        ("nodes=3",),
+    ),
+    Case(
+        "repmgr-location-lost",
+        "The price of locations: when the primary's whole location is lost, no standby takes over",
+        "standby-cut-off",
+        "repmgr",
+        ("timeline.0={at: 3s, fault: host_power_off, on: primary, heal: 30s}",),
+        Expected(("outage",), "repmgrd takes the loss of a location for a network split", must=True),
+    ),
+    Case(
+        "repmgr-old-primary-boots",
+        "repmgr with fencing: a former primary that boots takes writes again, and is not fenced",
+        "old-primary-boots",
+        "repmgr",
+        ("sync=off",),
+        Expected(
+            _LOSS, "repmgrd fences only when a standby leaves, and none has since it started", must=True
+        ),
+    ),
+    Case(
         "pg-auto-failover-cut-off-primary",
         "pg_auto_failover with its default time-outs: a primary that is cut off never gives up",
         "primary-partition",

@@ -16,6 +16,7 @@ from typing import Final
 
 import psycopg
 
+from outlast.clock import now_ns, seconds_between
 from outlast.config.cluster import NodeSpec, with_parameters, without_node
 from outlast.errors import ClusterError, HostError
 from outlast.hosts.base import Host
@@ -135,7 +136,14 @@ class RepmgrCluster(OperableServers):
     # starting and stopping
 
     async def start_node(self, node: str) -> None:
-        """Start a member's server and repmgrd. A former primary comes back as a standby, or stays stopped."""
+        """Start a member's server and repmgrd. A former primary comes back as a standby, or stays stopped.
+
+        With a ``rejoin_delay`` it starts as the primary that its data say it is, as on a machine that starts
+        PostgreSQL at boot.
+        """
+        await self._start(node, rejoin=not settings.rejoin_delay_s(self.spec))
+
+    async def _start(self, node: str, *, rejoin: bool) -> None:
         if maintenance.is_out(self.lab.hosts[node]):
             return
         member = self.member(node)
@@ -144,6 +152,8 @@ class RepmgrCluster(OperableServers):
                 await member.start_server()
             elif member.server.is_standby:
                 await self._start_standby(node)
+            elif not rejoin:
+                await member.start_server()
             elif not await self._start_primary(node):
                 return
             await member.start_daemon()
@@ -182,7 +192,8 @@ class RepmgrCluster(OperableServers):
         return True
 
     async def operate(self, say: Progress) -> None:
-        """Until cancelled, take back each former primary as soon as it can reach the other nodes again."""
+        """Until cancelled, take back each former primary once it can reach the other nodes and its delay is over."""
+        noticed_ns: dict[str, int] = {}
         while True:
             await asyncio.sleep(OPERATOR_LOOK_S)
             view = await self.view()
@@ -190,13 +201,17 @@ class RepmgrCluster(OperableServers):
                 deposed = node.role is Role.PRIMARY and node.name != view.primary
                 fenced = node.name in self.lab.hosts and self.member(node.name).fence_mark.exists()
                 if not (deposed or fenced):
+                    noticed_ns.pop(node.name, None)
+                    continue
+                waited_s = seconds_between(noticed_ns.setdefault(node.name, now_ns()), now_ns())
+                if waited_s < settings.rejoin_delay_s(self.spec):
                     continue
                 standbys = (other.name for other in view.nodes if other.lsn is not None)
                 peer = view.primary or next(standbys, None)
                 try:
                     if peer and self.lab.hosts[node.name].is_on and await self._reaches(node.name, peer):
                         say(f"{node.name}, a former primary, reaches {peer} again and is taken back")
-                        await self.start_node(node.name)
+                        await self._start(node.name, rejoin=True)
                 except (ClusterError, HostError) as error:
                     say(f"{node.name} could not be taken back: {error.message}")
 
@@ -262,7 +277,7 @@ class RepmgrCluster(OperableServers):
                 await asyncio.gather(*(self._follow(node, target) for node in view.nodes))
             finally:
                 if view.primary is not None:
-                    await self.start_node(view.primary)
+                    await self._start(view.primary, rejoin=True)
         return target
 
     async def _follow(self, node: NodeView, primary: str) -> None:

@@ -62,8 +62,10 @@ _DEFAULTS: Final[Mapping[str, int | bool | str]] = {
     "monitoring_history": False,
     "witness_sync_interval": 15,
     "log_level": "INFO",
+    "rejoin_delay": 0,
 }
-"""What a cluster file may set. The values are repmgr's defaults, except that failover is automatic."""
+"""What a cluster file may set. The values are repmgr's defaults, except that failover is automatic. ``rejoin_delay``
+is Outlast's own."""
 _FAST: Final = {
     "monitor_interval_secs": 1,
     "reconnect_attempts": 2,
@@ -146,6 +148,11 @@ def conninfo(address: str) -> str:
     )
 
 
+def rejoin_delay_s(spec: ClusterSpec) -> int:
+    """Return for how long a former primary is left to itself before a drill's operator takes it back."""
+    return int(spec.repmgr.get("rejoin_delay", 0))
+
+
 def _chosen(spec: ClusterSpec) -> dict[str, str]:
     values = {**_DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **spec.repmgr}
     if values["child_nodes_disconnect_command"] == "fence":
@@ -153,7 +160,7 @@ def _chosen(spec: ClusterSpec) -> dict[str, str]:
             f"{find(spec.version, postgres_origin(spec)).program('pg_ctl')} "
             f"stop -D {HOME}/data -m immediate && touch {HOME}/{FENCED}"
         )
-    return {name: servers.text(value) for name, value in values.items()}
+    return {name: servers.text(value) for name, value in values.items() if name != "rejoin_delay"}
 
 
 def timing(spec: ClusterSpec) -> dict[str, int]:
