@@ -224,6 +224,9 @@ class ClusterSpec:
         default_factory=dict,
         description="the network between zones, each way: {a-b: {delay: 20ms, jitter: 2ms, loss: 0.1%, rate: 1gbit}}",
     )
+    prefer_zone: Name | None = Field(
+        default=None, description="the zone whose standbys serve reads for as long as one of them can"
+    )
     sync: Annotated[Sync, OffAndOn] = Field(
         default="off", description="synchronous replication: off, on, strict or quorum; presets say on"
     )
@@ -328,6 +331,9 @@ class ClusterSpec:
         _check_names(located)
         _check_roles(self.nodes)
         check_zones(self.zones, self.links, [member.name for member in self.members()])
+        if self.prefer_zone and not preferred_nodes(self):
+            hint = "name one of zones that has a node"
+            raise problem(f"no node is in a zone called {self.prefer_zone!r}", "prefer_zone", hint=hint)
         if self.standby_cluster and self.system != "patroni":
             raise problem("only Patroni has standby clusters", "standby_cluster")
         if self.shards > 1 and self.system != "raftlog":
@@ -378,6 +384,11 @@ class ClusterSpec:
         return virtual_address(self.subnet, given, self.members(), ("pgpool", "delegate_ip"))
 
 
+def preferred_nodes(spec: ClusterSpec) -> tuple[NodeSpec, ...]:
+    """Return the nodes of ``prefer_zone``; none without that setting."""
+    return tuple(node for node in spec.nodes if node.name in spec.zones.get(spec.prefer_zone or "", ()))
+
+
 def with_node(spec: ClusterSpec, node: NodeSpec) -> ClusterSpec:
     """Return a cluster with a node more, given an address when it has none. Raises pydantic.ValidationError."""
     return dataclasses.replace(spec, nodes=(*spec.nodes, node))
@@ -397,7 +408,10 @@ def without_node(spec: ClusterSpec, name: str, primary: str) -> ClusterSpec:
         if names != (name,)
     }
     links = {ends: link for ends, link in spec.links.items() if ends in link_ends(zones)}
-    return dataclasses.replace(spec, nodes=left, ports=ports, zones=zones, links=links)
+    prefer_zone = spec.prefer_zone if any(node.name != name for node in preferred_nodes(spec)) else None
+    return dataclasses.replace(
+        spec, nodes=left, ports=ports, zones=zones, links=links, prefer_zone=prefer_zone
+    )
 
 
 def with_parameters(spec: ClusterSpec, parameters: Mapping[str, Parameter]) -> ClusterSpec:

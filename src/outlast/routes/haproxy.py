@@ -16,7 +16,7 @@ from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from typing import Final
 
-from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec, NodeSpec, ServiceSpec
+from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec, NodeSpec, ServiceSpec, preferred_nodes
 from outlast.config.haproxy import HaproxySpec
 from outlast.errors import ClusterError
 from outlast.hosts import certificates
@@ -205,11 +205,15 @@ def config_text(
         ]
         if role is Role.STANDBY:  # reads are better served by the primary than not at all
             lines.append("    use_backend fallback if { nbsrv(read) eq 0 }")
+        preferred = preferred_nodes(spec) if role is Role.STANDBY else ()
+        if preferred:  # or only the first standby of the other zones would get their reads
+            lines.append("    option allbackups")
         for node in spec.nodes:
+            backup = " backup" if preferred and node not in preferred else ""
             asked = (
                 f"port {check.port}{verified}" if check else f"addr 127.0.0.1 port {_health_port(spec, node)}"
             )
-            lines.append(f"    server {node.name} {node.address}:{POSTGRES_PORT} check {asked}")
+            lines.append(f"    server {node.name} {node.address}:{POSTGRES_PORT} check {asked}{backup}")
         listeners[role] = "\n".join(lines)
     # More connections than the machine lets a program open would end HAProxy at its start.
     relaxed = "\n    no strict-limits" if own.maxconn > HaproxySpec().maxconn else ""

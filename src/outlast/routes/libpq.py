@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from outlast.config.cluster import ClusterSpec
+from outlast.config.cluster import ClusterSpec, preferred_nodes
 from outlast.hosts.base import PublishedPort
 from outlast.routes.base import ROLES, view
 from outlast.systems.base import RouteView
@@ -12,7 +12,7 @@ from outlast.systems.postgres.settings import POSTGRES_PORT
 
 
 class LibpqRoute:
-    """A connection string that names all nodes and the session attributes that it wants."""
+    """A connection string with all nodes, those of ``prefer_zone`` first, and the session attributes that it wants."""
 
     kind = "libpq"
     services: tuple[str, ...] = ()
@@ -20,5 +20,7 @@ class LibpqRoute:
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
         """Return the route to each role; there is one for every cluster of servers."""
-        hosts = [(node.address, POSTGRES_PORT) for node in spec.nodes]
+        preferred = preferred_nodes(spec)
+        nodes = sorted(spec.nodes, key=lambda node: node not in preferred)
+        hosts = [(node.address, POSTGRES_PORT) for node in nodes]
         return tuple(view(self.kind, role, hosts, spec) for role in ROLES)

@@ -29,6 +29,7 @@ def test_a_link_is_read_with_its_units_and_stored_without_loss():
         ("links.a-b.loss=100%", "below 100"),
         ("links.a-b.rate=fast", "such as 100mbit"),
         ("links.a-b.latency=1ms", "is not a setting"),
+        ("prefer_zone=x", "no node is in a zone called 'x'"),
     ],
 )
 def test_a_mistake_is_refused_with_its_reason(setting, words):
@@ -38,6 +39,12 @@ def test_a_mistake_is_refused_with_its_reason(setting, words):
 
 def test_a_removed_node_leaves_its_zone():
     assert without_node(load_cluster("three-zones"), "pg-node-3", "pg-node-1").zones["c"] == ("etcd-node-3",)
+
+
+def test_a_zone_is_preferred_until_its_last_node_leaves():
+    spec = load_cluster("three-zones", ["prefer_zone=c"])
+    assert without_node(spec, "pg-node-2", "pg-node-1").prefer_zone == "c"
+    assert without_node(spec, "pg-node-3", "pg-node-1").prefer_zone is None
 
 
 def test_a_zone_and_its_links_go_with_its_last_member():

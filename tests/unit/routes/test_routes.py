@@ -90,6 +90,20 @@ def test_routes_lead_clients_to_a_role_and_hold_no_password() -> None:
         assert all("password" not in one for one in asked)
 
 
+def test_a_preferred_zone_is_tried_first_and_is_no_obstacle_to_writes() -> None:
+    spec = load_cluster("three-zones", ["prefer_zone=c", "services=[{name: h, kind: haproxy}]"])
+    a, b, c = (node.address for node in spec.nodes)
+    _writes, reads = registry.ROUTES["libpq"].views(spec, {})
+    assert conninfo_to_dict(reads.dsn)["host"] == f"{c},{a},{b}"
+    text = config_text(spec, spec.services[0], dict.fromkeys((Role.PRIMARY, Role.STANDBY)), metrics=False)
+    write, read = text.split("listen read")
+    assert "backup" not in write
+    assert [line.split()[1] for line in read.splitlines() if line.endswith(" backup")] == [
+        "pg-node-1",
+        "pg-node-2",
+    ]
+
+
 @needs("haproxy")
 @pytest.mark.parametrize("checked_by", [PatroniCluster, ServerGroup])
 def test_haproxy_takes_the_configuration_that_we_write(checked_by: type, tmp_path: Path) -> None:
