@@ -65,6 +65,7 @@ DYNAMIC_KEYS: Final = frozenset(
         "maximum_lag_on_failover",
         "maximum_lag_on_syncnode",
         "max_timelines_history",
+        "primary_race_backoff",
         "primary_start_timeout",
         "primary_stop_timeout",
         "synchronous_mode",

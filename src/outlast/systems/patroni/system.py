@@ -26,6 +26,7 @@ from outlast.systems.etcd import member as etcd
 from outlast.systems.hostnames import illegal_hostnames
 from outlast.systems.patroni import settings
 from outlast.systems.patroni.cluster import PatroniCluster
+from outlast.systems.patroni.features import features_used, require
 from outlast.systems.patroni.sites import illegal_sites, sites
 from outlast.systems.patroni.standby_cluster import TwoSiteCluster
 from outlast.systems.patroni.upgrade import UpgradablePatroni
@@ -90,6 +91,7 @@ class PatroniSystem:
         try:
             postgres_of(spec)
             etcd.etcd_of(spec)
+            require(spec, *features_used(spec))
         except UnavailableError as error:
             return error.message
         return self.illegal(spec)

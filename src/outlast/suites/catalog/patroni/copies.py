@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
 from typing import Final
 
@@ -9,6 +10,7 @@ from outlast.clusters.backups import archive_all, back_up
 from outlast.suites import toolkit
 from outlast.suites.catalog.patroni.script import (
     NODES,
+    TABLE,
     A,
     B,
     C,
@@ -17,6 +19,9 @@ from outlast.suites.catalog.patroni.script import (
     tagged,
 )
 from outlast.suites.catalog.patroni.slots import LOGICAL, PERMANENT, has_slots
+from outlast.systems.builds import postgres_of
+from outlast.systems.postgres.server import PostgresServer, conninfo
+from outlast.systems.postgres.settings import REPLICATOR
 
 _FOLLOWERS: Final = "SELECT application_name FROM pg_stat_replication ORDER BY 1"
 
@@ -74,9 +79,55 @@ async def _cluster_from_backup(script: PatroniScript) -> None:
     await script.replicates(A, B, C)
 
 
+async def _clone_cluster(script: PatroniScript) -> None:
+    """A custom bootstrap makes a new cluster from a running one, and each then goes its own way."""
+    cluster = script.cluster
+    server = PostgresServer(cluster.lab.hosts[B], postgres_of(cluster.spec))
+    source = conninfo(cluster.address(A), server.port, REPLICATOR, passfile=str(server.passfile))
+    command = [server.install.program("pg_basebackup"), "-c", "fast", "-D", str(server.data), "-d", source]
+    await cluster.stop_node(B)
+    shutil.rmtree(server.data)
+    await script.replicates(A)
+    method = {"command": shlex.join(command), "no_params": True}
+    await script.edit_file(B, {"scope": "clone", "bootstrap": {"method": "clone", "clone": method}})
+    await cluster.start_node(B)
+    await script.logs(B, "initialized a new cluster")
+    await script.have_all_rows(B)
+    await script.write(B, f"DELETE FROM {TABLE}")
+    await script.replicates(A)
+    await script.answers(f"{B} has none of them now", B, f"SELECT id FROM {TABLE}")
+    await script.sees(f"{A} still leads its own cluster", cluster.leader_record, A)
+
+
+async def _standby_cluster(script: PatroniScript) -> None:
+    """Within a standby cluster a switchover and a failover move its leader, and make no second primary."""
+
+    async def follows_through(leader: str, *others: str) -> None:
+        await script.answers(f"only {leader} streams from {A}", A, _FOLLOWERS, leader)
+        await script.answers(
+            f"from {leader} stream: {', '.join(others) or 'none'}", leader, _FOLLOWERS, *others
+        )
+        await script.replicates(A, leader, *others)
+        await script.keeps_leading(A)
+
+    await follows_through(B, C)
+    await script.post(B, "/switchover", {"leader": B, "candidate": C}, 200)
+    await follows_through(C, B)
+    await script.kill(C, "patroni", "postgres")
+    await follows_through(B)
+
+
 CHECKS: Final = (
     check(_cascade, "sync=off", tagged("clonefrom: true", f"replicatefrom: {B}")),
     check(_nostream, *LOGICAL, PERMANENT, "backup=on", tagged("", "nostream: true")),
     check(_standby_from_backup, "backup=on"),
     check(_cluster_from_backup, "backup=on"),
+    check(_clone_cluster, "nodes=2", "sync=off"),
+    check(
+        _standby_cluster,
+        "sync=off",
+        "standby_cluster=b",
+        "dcs=2",
+        f"zones={{a: [{A}, etcd-node-1], b: [{B}, {C}, etcd-node-2]}}",
+    ),
 )

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import signal
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from outlast.pace import scaled
 from outlast.suites import toolkit
 from outlast.suites.catalog.patroni.script import (
-    B_FIRST,
     NODES,
+    ONLY_B_SYNC,
     TABLE,
     A,
     B,
@@ -19,7 +18,7 @@ from outlast.suites.catalog.patroni.script import (
     check,
     tagged,
 )
-from outlast.systems.patroni.settings import timing
+from outlast.systems.patroni.features import PRIMARY_ROLE, UNIQUE_NAMES
 
 TIMELINE: Final = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 
@@ -109,21 +108,6 @@ async def _failsafe_alone(script: PatroniScript) -> None:
     await script.is_not_promoted(B)
 
 
-async def _watchdog(script: PatroniScript) -> None:
-    """The watchdog resets a primary whose Patroni hangs, but not during a pause."""
-    await script.waits_for(A, B)
-    await script.cluster.set_paused(True)
-    await script.keeps_leading(A)
-    async with toolkit.injected(script.stage, "process_pause", (A,), process="manager"):
-        await script.leads(A, for_s=timing(script.cluster.spec).ttl)
-    await script.sees(f"{A} holds the lease", script.cluster.leader_record, A)
-    await script.cluster.set_paused(False)
-    await script.keeps_leading(A)
-    await script.waits_for(A, B)
-    await script.kill(A, "patroni", number=signal.SIGSTOP)
-    await script.leads(B)
-
-
 async def _pause(script: PatroniScript) -> None:
     """A paused Patroni restarts nothing by itself, and still obeys an operator."""
     await script.cluster.set_paused(True)
@@ -151,14 +135,44 @@ async def _schedule(script: PatroniScript) -> None:
     await script.replicates(B, A, C)
 
 
+async def _duplicate_name(script: PatroniScript) -> None:
+    """A second node with the primary's name refuses to start."""
+    cluster = script.cluster
+    await cluster.stop_node(B)
+    await script.edit_file(B, {"name": A})
+    await cluster.start_node(B)
+    await script.logs(B, f"there is already a node named '{A}'")
+    await script.sees(f"Patroni on {B} has ended", lambda: cluster.process_ids(B, "patroni"), [])
+    await script.keeps_leading(A)
+    await script.edit_file(B, {"name": B})
+    await cluster.start_node(B)
+    await script.replicates(A, B)
+
+
+async def _callbacks(script: PatroniScript) -> None:
+    """Callbacks tell both nodes of a switchover, so that an address can move with the primary."""
+    await script.cluster.switchover(B)
+    await script.logs(B, "callback on_role_change primary")
+    await script.logs(A, "callback on_role_change replica")
+    await script.cluster.stop_node(A)
+    await script.logs(A, "callback on_stop replica")
+
+
 CHECKS: Final = (
-    check(_crash_restart, B_FIRST),
-    check(_crash_failover, B_FIRST, "patroni.primary_start_timeout=0"),
+    check(_crash_restart, ONLY_B_SYNC),
+    check(_crash_failover, ONLY_B_SYNC, "patroni.primary_start_timeout=0"),
     check(_rewind, "sync=off", tagged("", "nofailover: true")),
     check(_failover_priority, "sync=off", tagged("", "failover_priority: 0")),
-    check(_failsafe, B_FIRST, "patroni.failsafe_mode=true"),
+    check(_failsafe, ONLY_B_SYNC, "patroni.failsafe_mode=true"),
     check(_failsafe_alone, "nodes=2", "sync=off", "patroni.failsafe_mode=true"),
-    check(_watchdog, B_FIRST, "watchdog=on"),
     check(_pause, "sync=off"),
     check(_schedule, "sync=off"),
+    check(_duplicate_name, "nodes=2", "sync=off", needs=[UNIQUE_NAMES]),
+    check(
+        _callbacks,
+        "nodes=2",
+        "sync=off",
+        "patroni.postgresql.callbacks={on_role_change: echo callback, on_stop: echo callback}",
+        needs=[PRIMARY_ROLE],
+    ),
 )

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import signal
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final
 
 from outlast.checkers.base import Finding
@@ -14,7 +15,9 @@ from outlast.pace import scaled_deadline_ns
 from outlast.suites import toolkit
 from outlast.suites.suite import Stage, SuiteCheck, expect
 from outlast.systems.patroni.cluster import PatroniCluster
-from outlast.systems.patroni.settings import timing
+from outlast.systems.patroni.features import PatroniFeature, require
+from outlast.systems.patroni.servers import MEMBER_FILE
+from outlast.systems.patroni.settings import merge, timing
 from outlast.systems.wait import wait_for
 
 A, B, C = NODES = ("pg-node-1", "pg-node-2", "pg-node-3")
@@ -103,11 +106,11 @@ class PatroniScript:
         """Commit a statement as the application."""
         await toolkit.write(self.stage, node, (statement, ()))
 
-    async def logs(self, node: str, words: str) -> None:
-        """Wait until a node's Patroni has logged some words."""
+    async def logs(self, node: str, words: str, log: str = "patroni") -> None:
+        """Wait until some words are in one of a node's logs."""
 
         async def found() -> bool:
-            return words in self.cluster.log_files(node)["patroni"].read_text(errors="replace")
+            return words in self.cluster.log_files(node)[log].read_text(errors="replace")
 
         await self.sees(f"{node} logs: {words}", found, True)
 
@@ -116,6 +119,12 @@ class PatroniScript:
         answer = await self.cluster.rest(node, "POST", path, body, timeout_s=toolkit.WHOLE_TIMEOUT_S)
         if answer.status != status:
             raise ClusterError(f"{node} answers {path} with {answer.status}, not {status}: {answer.body}")
+
+    async def edit_file(self, node: str, change: Mapping[str, object]) -> None:
+        """Merge settings into a node's own file, for the next start of its Patroni."""
+        host = self.cluster.lab.hosts[node]
+        document = merge(json.loads(await host.get(MEMBER_FILE)), change)
+        await host.put(MEMBER_FILE, json.dumps(document).encode())
 
     async def kill(self, node: str, *processes: str, number: signal.Signals = signal.SIGKILL) -> None:
         """Send a signal to ``patroni`` or ``postgres`` on a node."""
@@ -131,14 +140,21 @@ def tagged(second: str, third: str) -> str:
 
 
 B_FIRST: Final = tagged("sync_priority: 2, failover_priority: 2", "sync_priority: 1, failover_priority: 1")
+ONLY_B_SYNC: Final = tagged("", "nosync: true")
 
 
-def check(steps: Callable[[PatroniScript], Awaitable[None]], *settings: str) -> SuiteCheck:
-    """Return a check with the name and docstring of its steps, on a cluster of its own."""
+def check(
+    steps: Callable[[PatroniScript], Awaitable[None]], *settings: str, needs: Sequence[PatroniFeature] = ()
+) -> SuiteCheck:
+    """Return a check with the name and docstring of its steps, on a cluster of its own.
+
+    It is skipped on a Patroni that lacks what it needs, or what its settings ask for.
+    """
 
     async def run(stage: Stage) -> Sequence[Finding]:
         if not isinstance(stage.cluster, PatroniCluster):
             raise UnavailableError("it needs Patroni")
+        await asyncio.to_thread(require, stage.cluster.spec, *needs)
         script = PatroniScript(stage, stage.cluster)
         await steps(script)
         return script.findings

@@ -14,6 +14,7 @@ from outlast.suites.catalog.patroni.script import (
     check,
 )
 from outlast.systems.builds import postgres_of
+from outlast.systems.patroni.features import FAILOVER_SLOTS, PHYSICAL_SLOT_COPIES, STALE_SLOTS_DROPPED
 
 LOGICAL: Final = ("sync=off", "postgresql.parameters.wal_level=logical")
 PERMANENT: Final = (
@@ -72,29 +73,43 @@ async def _ignored_slots(script: PatroniScript) -> None:
         await has_slots(script, A, "kept")
 
 
+async def _is_synchronised(script: PatroniScript, primary: str, standby: str) -> None:
+    async def copies() -> object:  # a copy becomes permanent only once the original has moved past it
+        await script.sql(
+            primary, "SELECT pg_log_standby_snapshot(), pg_logical_emit_message(true, 'outlast', '')"
+        )
+        await _consume(script, primary, "own")
+        return await script.sql(
+            standby, "SELECT slot_name FROM pg_replication_slots WHERE synced AND NOT temporary"
+        )
+
+    await script.sees(f"{standby} has a synchronised copy", copies, ["own"])
+
+
 async def _failover_slots(script: PatroniScript) -> None:
     """A slot that PostgreSQL synchronises itself survives a restart and a switchover."""
     if postgres_of(script.cluster.spec).major < 17:
         raise UnavailableError("failover slots need PostgreSQL 17")
-
-    async def copies() -> object:  # a copy becomes permanent only once the original has moved past it
-        await script.sql(A, "SELECT pg_log_standby_snapshot(), pg_logical_emit_message(true, 'outlast', '')")
-        await _consume(script, A, "own")
-        return await script.sql(
-            B, "SELECT slot_name FROM pg_replication_slots WHERE synced AND NOT temporary"
-        )
-
     await script.sql(A, "SELECT pg_create_logical_replication_slot('own', 'pgoutput', failover => true)")
     await script.cluster.restart(A)
     await script.cluster.set_parameters({"hot_standby_feedback": "on", "sync_replication_slots": "on"})
-    await script.sees(f"{B} has a synchronised copy", copies, ["own"])
+    await _is_synchronised(script, A, B)
     await script.cluster.switchover(B)
     await script.replicates(B, A)
     await _follows(script, B, "own", await _consume(script, B, "own"))
 
 
+async def _failover_slots_back(script: PatroniScript) -> None:
+    """After a switchover a failover slot is synchronised back to the former primary."""
+    await _failover_slots(script)
+    await _is_synchronised(script, B, A)
+    await script.replicates(B, A)
+    await _follows(script, A, "own", await _consume(script, B, "own"))
+
+
 CHECKS: Final = (
-    check(_permanent_slots, *LOGICAL, PERMANENT, "patroni.failsafe_mode=true"),
+    check(_permanent_slots, *LOGICAL, PERMANENT, "patroni.failsafe_mode=true", needs=[PHYSICAL_SLOT_COPIES]),
     check(_ignored_slots, *LOGICAL, "nodes=2", "patroni.ignore_slots=[{name: kept}]"),
-    check(_failover_slots, *LOGICAL, "nodes=2"),
+    check(_failover_slots, *LOGICAL, "nodes=2", needs=[FAILOVER_SLOTS]),
+    check(_failover_slots_back, *LOGICAL, "nodes=2", needs=[STALE_SLOTS_DROPPED]),
 )

@@ -8,6 +8,7 @@ from typing import Final
 from outlast.suites import toolkit
 from outlast.suites.catalog.patroni.script import (
     B_FIRST,
+    ONLY_B_SYNC,
     A,
     B,
     C,
@@ -15,6 +16,7 @@ from outlast.suites.catalog.patroni.script import (
     check,
     tagged,
 )
+from outlast.systems.patroni.features import STRICT_KEEPS_NAMES
 
 
 async def _sync_standby_replaced(script: PatroniScript) -> None:
@@ -49,11 +51,8 @@ async def _nosync(script: PatroniScript) -> None:
     await script.is_not_promoted(C)
 
 
-async def _strict_after_failover(script: PatroniScript) -> None:
-    """In strict mode a new primary acknowledges nothing until it has a synchronous standby again."""
-    await script.replicates(A, B)
-    await script.cluster.stop_node(A)
-    await script.leads(B)
+async def _commit_waits_for_a(script: PatroniScript, kind: str = "sync") -> None:
+    """See that B, the primary, acknowledges nothing until A, which is stopped, is back."""
     commit = asyncio.create_task(
         script.sql(
             B,
@@ -61,13 +60,43 @@ async def _strict_after_failover(script: PatroniScript) -> None:
         )
     )
     try:
-        waiting = "SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+        waiting = "SELECT max(now() - query_start) > '1 s' FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
         await script.answers("a commit waits", B, waiting, True)
         await script.cluster.start_node(A)
-        await script.waits_for(B, A)
+        await script.waits_for(B, A, kind=kind)
     finally:
         await asyncio.gather(commit, return_exceptions=True)  # bounded by its statement_timeout
     await script.replicates(B, A)
+
+
+async def _strict_after_failover(script: PatroniScript) -> None:
+    """In strict mode a new primary acknowledges nothing until it has a synchronous standby again."""
+    await script.replicates(A, B)
+    await script.cluster.stop_node(A)
+    await script.leads(B)
+    await _commit_waits_for_a(script)
+
+
+async def _keeps_names(script: PatroniScript, kind: str, names: str) -> None:
+    await script.waits_for(A, B, kind=kind)
+    await script.cluster.stop_node(A)
+    await script.leads(B)
+    await script.answers(f"commits wait for {names}", B, "SHOW synchronous_standby_names", names)
+    follower = (
+        "SELECT application_name || ' ' || sync_state FROM pg_stat_replication WHERE state = 'streaming'"
+    )
+    await script.answers(f"{C} streams, and confirms nothing", B, follower, f"{C} async")
+    await _commit_waits_for_a(script, kind)
+
+
+async def _strict_keeps_names(script: PatroniScript) -> None:
+    """In strict mode a new primary waits for the former one by name, so a nosync standby cannot confirm commits."""
+    await _keeps_names(script, "sync", f'"{A}"')
+
+
+async def _strict_quorum_keeps_names(script: PatroniScript) -> None:
+    """With quorum commit in strict mode, a new primary waits for the last known voter by name."""
+    await _keeps_names(script, "quorum", f'ANY 1 ("{A}")')
 
 
 async def _quorum(script: PatroniScript) -> None:
@@ -101,11 +130,19 @@ async def _strict_quorum(script: PatroniScript) -> None:
     )
 
 
+_STRICT_QUORUM: Final = (
+    "sync=quorum",
+    "patroni.synchronous_mode_strict=true",
+    tagged("", "nosync: true, nofailover: true"),  # a node without a vote may still win those of the others
+)
+
 CHECKS: Final = (
     check(_sync_standby_replaced, B_FIRST),
     check(_sync_standby_stuck, B_FIRST, "patroni.maximum_lag_on_syncnode=1000000"),
     check(_nosync, tagged("", "sync_priority: 0")),
     check(_strict_after_failover, "sync=strict", "nodes=2"),
     check(_quorum, B_FIRST, "sync=quorum"),
-    check(_strict_quorum, "sync=quorum", "patroni.synchronous_mode_strict=true", tagged("", "nosync: true")),
+    check(_strict_quorum, *_STRICT_QUORUM),
+    check(_strict_keeps_names, "sync=strict", ONLY_B_SYNC, needs=[STRICT_KEEPS_NAMES]),
+    check(_strict_quorum_keeps_names, *_STRICT_QUORUM, needs=[STRICT_KEEPS_NAMES]),
 )

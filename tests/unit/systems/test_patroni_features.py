@@ -1,0 +1,62 @@
+"""A Patroni is asked only for what it has, which its version tells or, before a release, its source."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from outlast.config import ClusterSpec, load_cluster
+from outlast.errors import UnavailableError
+from outlast.systems.patroni.features import QUORUM, RACE_BACKOFF, require
+from outlast.systems.patroni.system import SYSTEM
+
+
+def built(folder: Path, version: str, source: str | None = None, *settings: str) -> ClusterSpec:
+    """Return a cluster on a build that prints a version, and has a Python beside it if it has a source."""
+    module = folder / "__init__.py"
+    programs = {"patroni": f"patroni {version}"}
+    if source is not None:
+        module.write_text(source)
+        programs["python3"] = str(module)
+    for name, printed in programs.items():
+        (folder / name).write_text(f"#!/bin/sh\necho '{printed}'\n")
+        (folder / name).chmod(0o755)
+    return load_cluster("patroni", [f"bin.patroni={folder}", *settings])
+
+
+@pytest.mark.parametrize(
+    ("version", "setting", "lack"),
+    [
+        ("3.0.2", "sync=on", None),
+        ("3.0.2", "sync=quorum", "quorum commit, which needs 4.0 or newer"),
+        ("3.0.2", "nodes=[a, {priority: 5}]", "priorities, which needs 3.2 or newer"),
+        ("3.10.0", "nodes=[a, {priority: 5}]", None),
+        ("4.0.0", "sync=quorum", None),
+        ("4.1.4", "patroni.primary_race_backoff=0", None),
+        (
+            "4.1.4",
+            "patroni.primary_race_backoff=5",
+            "primary_race_backoff, which needs a build of its main branch",
+        ),
+        ("4.2.0", "patroni.primary_race_backoff=5", None),
+    ],
+)
+def test_a_setting_that_this_patroni_would_ignore_is_refused(
+    tmp_path: Path, version: str, setting: str, lack: str | None
+) -> None:
+    reason = SYSTEM.available(built(tmp_path, version, "", setting))
+    assert reason == (lack and f"Patroni {version} lacks {lack}")
+
+
+@pytest.mark.parametrize(("source", "has"), [("get('primary_race_backoff')", True), (None, False)])
+def test_a_build_of_the_main_branch_is_told_by_its_source(
+    tmp_path: Path, source: str | None, has: bool
+) -> None:
+    spec = built(tmp_path, "4.1.4", source, "patroni.primary_race_backoff=5")
+    assert (SYSTEM.available(spec) is None) is has
+
+
+def test_a_build_that_prints_no_version_is_not_taken_for_an_old_one(tmp_path: Path) -> None:
+    with pytest.raises(UnavailableError, match="does not print a version"):
+        require(built(tmp_path, "is broken"), QUORUM, RACE_BACKOFF)
