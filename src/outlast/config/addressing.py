@@ -1,16 +1,19 @@
-"""Which member gets which address: the same for the same document, always."""
+"""Which member gets which address and published port: the same for the same document, always."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv4Address, IPv4Network
 from itertools import chain
 from typing import Protocol
 
+from outlast.config.document import did_you_mean
 from outlast.config.fields import problem
 from outlast.config.formats.base import Path
 
 _FIRST = 11  # so that the first node of 172.28.0.0/24 is 172.28.0.11
+_PORT_NAME = re.compile(r"(?P<member>[^/]+)(?:/[a-z][a-z0-9-]*)?")
 
 
 class Member(Protocol):
@@ -24,6 +27,11 @@ class Member(Protocol):
     @property
     def address(self) -> str:
         """Where it is; "" while it has no place."""
+        ...
+
+    @property
+    def port(self) -> int | None:
+        """The port of 127.0.0.1 that it asks to be published on; None for a free one."""
         ...
 
 
@@ -85,3 +93,28 @@ def spare_addresses(subnet: str, members: Sequence[Member], reserved: str | None
         address = str(network.network_address + offset)
         if address not in taken:
             yield address
+
+
+def collect_ports(asked: Mapping[str, int], located: Sequence[tuple[Path, Member]]) -> dict[str, int]:
+    """Return every pinned port: the ports mapping joined with what members say of themselves."""
+    names = tuple(member.name for _, member in located)
+    ports: dict[str, int] = {}
+    taken: dict[int, str] = {}
+
+    def pin(name: str, port: int, *path: str | int) -> None:
+        if taken.setdefault(port, name) != name:
+            raise problem(f"port {port} is taken by {taken[port]}", *path)
+        if ports.setdefault(name, port) != port:
+            raise problem(f"port {port} is not the {ports[name]} that ports gives {name}", *path)
+
+    for name, port in asked.items():
+        member = _PORT_NAME.fullmatch(name)
+        if member is None or member["member"] not in names:
+            hint = f"{did_you_mean(name, names)}; ports={{}} takes free ports for all"
+            raise problem(f"no node or service is called {name!r}", "ports", name, hint=hint)
+        if port:
+            pin(name, port, "ports", name)
+    for path, owner in located:
+        if owner.port is not None:
+            pin(owner.name, owner.port, *path, "port")
+    return ports

@@ -16,8 +16,14 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, BeforeValidator, Field, JsonValue, PlainValidator, ValidationInfo
 from pydantic.dataclasses import dataclass
 
-from outlast.config.addressing import check_addresses, place_members, spare_addresses, virtual_address
-from outlast.config.document import did_you_mean, kind_of
+from outlast.config.addressing import (
+    check_addresses,
+    collect_ports,
+    place_members,
+    spare_addresses,
+    virtual_address,
+)
+from outlast.config.document import kind_of
 from outlast.config.fields import (
     STRICT,
     Address,
@@ -73,7 +79,6 @@ _NODE_PREFIX: Mapping[str, str] = {"etcd": "etcd-node", "raftlog": "raft-node"}
 _NODES_DEFAULT: Any = 3  # what a person would write; the field's validator makes members of it
 _DCS_DEFAULT: Any = None
 _GROUPS = ("nodes", "dcs", "services")
-_PORT_NAME = re.compile(r"(?P<member>[^/]+)(?:/[a-z][a-z0-9-]*)?")
 
 
 BUILDABLE = ("postgres", "patroni", "pg_autoctl", "pgpool", "repmgr", "etcd")
@@ -351,7 +356,7 @@ class ClusterSpec:
         if self.system == ATTACHED:
             return  # where its nodes are is not for us to say
         check_addresses(self.subnet, located)
-        ports = _published(self.ports, located)
+        ports = collect_ports(self.ports, located)
         addresses = place_members(self.subnet, self.members(), self.virtual_address())
         for group in _GROUPS:
             placed = tuple(
@@ -434,30 +439,3 @@ def _check_roles(nodes: Sequence[NodeSpec]) -> None:
         raise problem("no node has the role primary", "nodes")
     if len(primaries) > 1:
         raise problem("a cluster starts with one primary, this is a second", "nodes", primaries[1], "role")
-
-
-def _published(
-    asked: Mapping[str, int], located: Sequence[tuple[Path, NodeSpec | ServiceSpec]]
-) -> dict[str, int]:
-    """Return every pinned port: the ports mapping joined with what members say of themselves."""
-    names = tuple(member.name for _, member in located)
-    ports: dict[str, int] = {}
-    taken: dict[int, str] = {}
-
-    def pin(name: str, port: int, *path: str | int) -> None:
-        if taken.setdefault(port, name) != name:
-            raise problem(f"port {port} is taken by {taken[port]}", *path)
-        if ports.setdefault(name, port) != port:
-            raise problem(f"port {port} is not the {ports[name]} that ports gives {name}", *path)
-
-    for name, port in asked.items():
-        member = _PORT_NAME.fullmatch(name)
-        if member is None or member["member"] not in names:
-            hint = f"{did_you_mean(name, names)}; ports={{}} takes free ports for all"
-            raise problem(f"no node or service is called {name!r}", "ports", name, hint=hint)
-        if port:
-            pin(name, port, "ports", name)
-    for path, owner in located:
-        if owner.port is not None:
-            pin(owner.name, owner.port, *path, "port")
-    return ports
