@@ -16,4 +16,5 @@ timeline:
   - {at: 1s, fault: disk_full, on: primary, heal: end, params: {disk: wal, left_bytes: 117440512}}
   - {at: 3s, fault: wal_burst, on: primary, params: {segments: 1, rounds: 12}}
 duration: 35s
-checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 3}
+recovery: 20s
+checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 2}

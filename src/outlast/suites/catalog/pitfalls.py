@@ -87,7 +87,7 @@ CASES: Final = (
     _control(
         "wal-disk-fills",
         "postgresql.parameters.max_slot_wal_keep_size=-1",
-        _STALLED,
-        "the slot retains WAL until the primary panics",
+        (*_STALLED, *_NODE_STUCK),
+        "the slot retains WAL until the primary panics; after a failover, pg_rewind may fail on the full disk",
     ),
 )
