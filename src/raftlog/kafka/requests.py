@@ -260,7 +260,7 @@ async def create_partitions(broker: KafkaBroker, request: Any, types: ModuleType
     for topic in request.topics:
         reason = "" if broker.leads else "NOT_CONTROLLER"
         known = broker.machine.topics.get(topic.name.encode())
-        if not broker.machine.has_room_for(topic.count - (len(known.partitions) if known else 0)):
+        if not broker.machine.has_room_for(topic.count - (known.count if known else 0)):
             reason = "INVALID_PARTITIONS"
         reason = topic_denied("alter", topic.name) or reason
         if not reason and not request.validate_only:

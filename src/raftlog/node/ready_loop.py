@@ -34,6 +34,7 @@ from raftlog.core.types import (
 from raftlog.errors import RaftlogError
 from raftlog.metrics import Histogram
 from raftlog.node.log_writer import LogWriter
+from raftlog.peer_protocol import FRAME_MAX
 from raftlog.store.commands import Outcome
 from raftlog.store.state_machine import StateMachine
 from raftlog.wal.wal import ShardWrite
@@ -41,7 +42,8 @@ from raftlog.wal.wal import ShardWrite
 log = logging.getLogger("raftlog")
 
 WAITING_MAX: Final = 100_000
-WAITING_BYTES_MAX: Final = 64 << 20
+WAITING_BYTES_MAX: Final = FRAME_MAX - (1 << 10)
+"""Also the largest command: with its message around it, it must fit a frame."""
 SLICE_S: Final = 0.01
 """So long is driven at a time."""
 _READ_PATIENCE_TICKS: Final = 10
@@ -190,13 +192,19 @@ class ReadyLoop:
         self.drive()
 
     def between_writes(self, action: Callable[[], None]) -> None:
-        """Call action as soon as no write is under way: now, or right after the present one."""
+        """Call action as soon as no write is under way: now, or right after the present one.
+
+        If it fails, the node stops.
+        """
         if self._busy:
             self._held.append(action)
         elif self._writer.is_busy:
             self._writer.after_write(lambda: self.between_writes(action))
         elif not self.stopped:
-            action()
+            try:
+                action()
+            except Exception as error:  # noqa: BLE001 - see _stop
+                self._stop(error)
 
     # --- driving ------------------------------------------------------------------------------------------
 

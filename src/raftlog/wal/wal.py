@@ -198,16 +198,17 @@ class Wal:
             if self._file >= 0:
                 self._closed[self._sequence] = self._offset
             self.close()
-            self._sequence += 1
+            sequence = self._sequence + 1
             unnamed = self.folder / "next.tmp"
             self._file = os.open(unnamed, os.O_CREAT | os.O_TRUNC | os.O_WRONLY, 0o640)
-            header = Header(self._store, self._node, self._sequence, heads).encode()
+            header = Header(self._store, self._node, sequence, heads).encode()
             os.posix_fallocate(self._file, 0, GROW_BYTES)
             os.pwrite(self._file, header, 0)
             self._allocated, self._offset = GROW_BYTES, len(header)
             if self._sync:
                 os.fdatasync(self._file)
-            unnamed.rename(self._path(self._sequence))
+            unnamed.rename(self._path(sequence))
+            self._sequence = sequence  # only now: a number that was skipped would look like a lost segment
             if self._sync:
                 sync_folder(self.folder)
         except OSError as error:

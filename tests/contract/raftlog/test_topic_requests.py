@@ -20,8 +20,10 @@ def test_without_a_leader_a_client_is_told_to_ask_again(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_partitions_beyond_the_limit_are_refused_at_the_door(tmp_path: Path) -> None:
-    with LocalCluster(tmp_path, 1).start() as cluster, connect(cluster.leader().kafka) as connection:
+@pytest.mark.parametrize("shards", [1, 2])
+def test_partitions_beyond_the_limit_are_refused_at_the_door(tmp_path: Path, shards: int) -> None:
+    single = LocalCluster(tmp_path, 1, top=f"shards = {shards}")
+    with single.start() as cluster, connect(cluster.leader().kafka) as connection:
 
         def create(name: str, partitions: int, *, validate_only: bool = False) -> set[str]:
             asked = {"name": name, "num_partitions": partitions, "validate_only": validate_only}

@@ -15,7 +15,16 @@ from raftlog.core.types import Entry, EntryKind, Kind, Membership, Message, Snap
 from raftlog.errors import ConfigError, ProtocolError
 from raftlog.kafka import produce_fetch
 from raftlog.metrics import Histogram, MetricsPage
-from raftlog.peer_protocol import FrameKind, FrameReader, decode_message, encode_message, frame
+from raftlog.node.ready_loop import WAITING_BYTES_MAX
+from raftlog.peer_protocol import (
+    FRAME_MAX,
+    FrameKind,
+    FrameReader,
+    decode_message,
+    encode_message,
+    frame,
+    frame_of,
+)
 
 NUMBER = st.integers(0, (1 << 64) - 1)
 POINT = st.builds(
@@ -61,6 +70,11 @@ def test_damaged_entry_is_never_taken(place: int, flip: int) -> None:
     body[start + place % (len(body) - start)] ^= flip
     with pytest.raises(ProtocolError):
         decode_message(bytes(body))
+
+
+def test_largest_command_that_is_taken_fits_a_frame() -> None:
+    _, around = frame_of(1, append(b""))
+    assert 1 + len(around) + WAITING_BYTES_MAX <= FRAME_MAX
 
 
 def test_entries_out_of_order_are_refused() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import random
 from pathlib import Path
@@ -10,11 +11,15 @@ from uuid import UUID
 
 import pytest
 
+from raftlog.config import parse
 from raftlog.core.storage import MemoryStorage, Storage
 from raftlog.core.types import Entry, HardState, SnapshotPoint
 from raftlog.errors import CorruptError, StorageError
 from raftlog.node import log_writer
+from raftlog.node.catalog import comes_true
 from raftlog.node.log_writer import LogWriter
+from raftlog.node.node import Node
+from raftlog.testing.local_cluster import free_ports
 from raftlog.wal.wal import ShardWrite, Wal
 
 SHARDS = 4
@@ -155,6 +160,45 @@ def test_damage_to_one_shards_synced_part_is_refused(tmp_path: Path) -> None:
     path.write_bytes(path.read_bytes().replace(b"\3" * 30, b"\4" * 30))
     with pytest.raises(CorruptError, match="batch 2 after it is intact"):
         open_wal(tmp_path)
+
+
+def disk_is_full(*_arguments: object) -> None:
+    raise OSError(errno.ENOSPC, "No space left on device")
+
+
+def test_segment_that_could_not_be_made_leaves_no_gap(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    wal = open_wal(tmp_path)
+    wal.write(wal.stage([write_of(0, 1, 100), write_of(1, 1, 1)]))
+    with monkeypatch.context() as patched:
+        patched.setattr(os, "posix_fallocate", disk_is_full)
+        with pytest.raises(StorageError, match="cannot create a log segment"):
+            wal.compact(0, 0)
+    wal.write(wal.stage([write_of(1, 2, 1)]))  # it was gathered before the node stopped
+    assert [log.last_index for log in open_wal(tmp_path).logs] == [100, 2, 0, 0]
+
+
+def test_node_stops_when_it_cannot_make_a_segment_after_a_snapshot(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    peer = dict(zip(("kafka", "peer", "admin"), (f"127.0.0.1:{port}" for port in free_ports(3)), strict=True))
+    settings = {"cluster": "c", "node_id": 1, "data_dir": tmp_path, "profile": "tuned"}
+    node = Node(parse({**settings, "peers": [{"id": 1, **peer}]}, "f"), unsafe_no_sync=True)
+
+    async def run() -> None:
+        await node.start()
+        try:
+            shard = node.controller
+            assert await comes_true(lambda: shard.core.leads and not shard.core.membership.founding, 60)
+            monkeypatch.setattr(os, "posix_fallocate", disk_is_full)
+            await shard.snapshotter.cover_applied()
+            await comes_true(node.stopped.is_set, 60)
+        finally:
+            await node.stop()
+
+    asyncio.run(run())
+    assert "cannot create a log segment: No space left" in str(node.failure)
 
 
 def test_log_of_another_number_of_shards_is_refused(tmp_path: Path) -> None:
