@@ -78,7 +78,7 @@ class Broker:
 
 
 class KafkaLog:
-    """Appends messages to one partition of a topic."""
+    """Appends messages to the partitions of a topic, each at its leader."""
 
     def __init__(self, config: WorkerConfig, number: int) -> None:
         self._config = config
@@ -86,25 +86,34 @@ class KafkaLog:
         self._partitions = max(1, config.params.get("partitions", 1))
         self._partition = (config.first_process + number) % self._partitions
         self._padding = config.params.get("bytes", 0)
-        self._broker: Broker | None = None
+        self._leaders: dict[int, Broker] = {}
 
     async def connect(self) -> None:
-        """Connect to the partition's leader, or to the one address of a pinned client."""
-        if self._config.pinned:
-            self._broker = await Broker.open(self._config, self._addresses[0])
-            return
-        leader = await find_leader(self._config, self._partition, self._partitions)
-        self._broker = await Broker.open(self._config, leader)
+        """Connect to the leader of the client's own partition, or to the one address of a pinned client."""
+        await self._leader_of(self._partition)
+
+    async def _leader_of(self, partition: int) -> Broker:
+        if partition not in self._leaders:
+            config = self._config
+            address = (
+                self._addresses[0]
+                if config.pinned
+                else await find_leader(config, partition, self._partitions)
+            )
+            known = {broker.address: broker for broker in self._leaders.values()}
+            self._leaders[partition] = known.get(address) or await Broker.open(config, address)
+        return self._leaders[partition]
 
     async def call(self, call: Invocation) -> Reply:
         """Produce one message, once."""
-        broker = self._broker
-        if broker is None:
-            raise ConnectionError("not connected")
+        partition = self._partition if call.key is None else call.key
+        try:
+            broker = await self._leader_of(partition)
+        except OSError as trouble:
+            return Reply(Outcome.FAIL, error=f"not sent: {trouble}", keep=False)
         value = str(call.value).encode().ljust(self._padding)
         timeout_ms = int(self._config.query_timeout_s * 1000)
         batch = wire.record_batch(value, time.time_ns() // 1_000_000)
-        partition = self._partition if call.key is None else call.key
         body = wire.produce_body(self._config.target, partition, batch, timeout_ms)
         try:
             error, offset = wire.read_produced(await broker.ask(wire.PRODUCE, body))
@@ -117,10 +126,10 @@ class KafkaLog:
         return Reply(outcome, None, node, 0, wire.error_name(error), keep=error == 89)
 
     def close(self) -> None:
-        """Drop the connection."""
-        if self._broker is not None:
-            self._broker.close()
-        self._broker = None
+        """Drop the connections."""
+        for broker in self._leaders.values():
+            broker.close()
+        self._leaders = {}
 
 
 async def find_leader(config: WorkerConfig, partition: int, partitions: int = 1) -> Address:
