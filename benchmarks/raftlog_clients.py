@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import struct
 import time
+from collections.abc import Callable
 from typing import Any
 
 from aiokafka.record.default_records import DefaultRecordBatchBuilder
@@ -69,17 +70,17 @@ class Load(asyncio.Protocol):
 
 
 class RaftlogLoad(Load):
-    """Produce version 8, as librdkafka sends it: acks all, one record of 256 bytes a batch."""
+    """Produce version 8, as librdkafka sends it: acks all, one record a batch."""
 
     topic = b"bench"
 
-    def __init__(self, in_flight: int) -> None:
+    def __init__(self, in_flight: int, partition: int = 0, message_bytes: int = MESSAGE_BYTES) -> None:
         super().__init__(in_flight)
         builder = DefaultRecordBatchBuilder(2, 0, False, -1, -1, -1, 1 << 20)
-        builder.append(0, int(time.time() * 1000), None, b"x" * MESSAGE_BYTES, [])
+        builder.append(0, int(time.time() * 1000), None, b"x" * message_bytes, [])
         batch = bytes(builder.build())
         topic = struct.pack(">h", len(self.topic)) + self.topic
-        data = struct.pack(">iii", 1, 0, len(batch)) + batch
+        data = struct.pack(">iii", 1, partition, len(batch)) + batch
         body = struct.pack(">hhi", -1, -1, 30_000) + struct.pack(">i", 1) + topic + data
         self._tail = struct.pack(">h", 5) + b"bench" + body
         self._head = struct.pack(">ihh", 8 + len(self._tail), 0, 8)
@@ -164,7 +165,7 @@ class EtcdLoad(Load):
 
 
 async def run_load(
-    kind: type[Load], address: str, connections: int, in_flight: int, seconds: float
+    kind: Callable[[int], Load], address: str, connections: int, in_flight: int, seconds: float
 ) -> tuple[float, list[float]]:
     """Load a server; return messages a second and all latencies in seconds, sorted. Raises when one was
     refused."""
