@@ -51,18 +51,7 @@ SYMBOLIC_TARGETS = (
 )
 """Targets that mean a node by what it is when its moment comes. Others name a node, a zone or a link."""
 
-Action = Literal[
-    "switchover",
-    "failover",
-    "restart",
-    "reseed",
-    "maintenance",
-    "add-node",
-    "remove-node",
-    "heal",
-    "backup",
-    "mistake",
-]
+Action = Literal["switchover", "failover", "restart", "backup", "mistake"]
 RouteName = Literal["libpq", "haproxy", "pgbouncer", "pgpool"]
 Level = Literal["read-committed", "repeatable-read", "serializable"]
 

@@ -119,7 +119,7 @@ def test_symbolic_targets_and_every_member_are_accepted():
         ("timeline: [{fault: x, on: all}]\n", "timeline.0.at", "is required"),
         ("timeline: [{at: 1, on: all}]\n", "timeline.0", "either a fault or an action"),
         (
-            "timeline: [{at: 1, fault: x, action: heal, on: all}]\n",
+            "timeline: [{at: 1, fault: x, action: restart, on: all}]\n",
             "timeline.0",
             "either a fault or an action",
         ),

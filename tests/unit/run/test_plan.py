@@ -44,7 +44,6 @@ def test_what_an_operator_does_is_planned_and_over_at_once(tmp_path: Path) -> No
     [
         ("{at: 1s, fault: no_such_fault, on: primary}", "no_such_fault"),
         ("{at: 1s, fault: process_kill, on: primary, params: {proces: etcd}}", "proces"),
-        ("{at: 1s, action: reseed}", "reseed"),
     ],
 )
 def test_what_cannot_be_planned_is_refused_with_its_place(tmp_path: Path, entry: str, said: str) -> None:

@@ -78,7 +78,7 @@ def test_a_log_directory_of_the_machine_becomes_the_hosts_own() -> None:
     assert server_parameters(spec_with(log_directory="log"))["log_directory"] == "log"
 
 
-def test_a_lab_has_one_pgpool_and_no_watchdog_among_several() -> None:
+def test_a_watchdog_of_one_pgpool_is_refused() -> None:
     refusal = system("pgpool").illegal(load_cluster("pgpool", ["pgpool.use_watchdog=on"]))
     assert refusal is not None
-    assert "use_watchdog" in refusal
+    assert "pgpool-watchdog" in refusal
