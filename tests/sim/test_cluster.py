@@ -39,6 +39,13 @@ def test_no_fault_breaks_an_invariant(profile: FaultProfile) -> None:
     assert faults > 0
 
 
+def test_a_commit_is_judged_by_the_voters_that_made_it() -> None:
+    """This seed commits an entry on four of seven disks, just before an eighth voter is applied."""
+    simulation = Simulation(25, voters=7)
+    simulation.run(1.5)
+    assert simulation.counts["change_membership"] > 0
+
+
 def test_a_seed_replays_step_for_step() -> None:
     simulations = [Simulation(11), Simulation(11), Simulation(12)]
     for simulation in simulations:

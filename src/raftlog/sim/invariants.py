@@ -68,7 +68,8 @@ class Invariants:
             )
 
     def committed(self, node: int, entry: Entry) -> bool:
-        """A node holds an entry committed; return whether it is the first to."""
+        """A node holds an entry committed; return whether no node was known to before."""
+        is_new = entry.index not in self.chosen
         first = self.chosen.setdefault(entry.index, entry)
         if (first.term, first.data) != (entry.term, entry.data):
             raise Violation(
@@ -76,7 +77,7 @@ class Invariants:
                 f"another node {first.term}/{first.index}"
             )
         self.highest = max(self.highest, entry.index)
-        return first is entry
+        return is_new
 
     def applied(self, node: int, index: int, digest: str) -> None:
         """A node's state after index."""
