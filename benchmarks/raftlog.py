@@ -215,22 +215,22 @@ def snapshots(folder: Path, entries: int = 100_000) -> list[Case]:
         create = time.perf_counter() - start
         wait_for("truncation", lambda: leader.status()["wal_bytes"] < before / 4)
         after = leader.status()["wal_bytes"]
+        snapshot = _bootstrap(cluster)  # of the same entries that were replayed
         _fill(leader, entries)
         normal = _p99(leader)
         with _meanwhile(lambda: leader.ask("POST", "/snapshot", timeout_s=60)):
             during = _p99(leader)
-        for node in cluster.nodes.values():
-            if node.running:
-                node.ask("POST", "/snapshot", timeout_s=60)
-        snapshot = _bootstrap(cluster)
         follower = cluster.followers()[0]
+        follower.ask("POST", "/snapshot", timeout_s=60)
+        wait_for("truncation", lambda: follower.status()["wal_bytes"] < before / 4)
+        stored = follower.status()["applied_index"] / 100_000
         follower.kill()
         follower.start()
         wait_for("its recovery", lambda: follower.status()["recovery_s"] > 0)
         restore = follower.status()["recovery_s"]
     return [
         Case("snapshot-create-100k", create / count, "s"),
-        Case("snapshot-restore-100k", restore / count, "s"),
+        Case("snapshot-restore-100k", restore / stored, "s"),
         Case("snapshot-produce-p99", during, "ms", normal, "without a snapshot"),
         Case("snapshot-disk-back", 100 * (1 - after / before), "%"),
         Case("cold-bootstrap", snapshot, "s", replay, "replay of the log"),
