@@ -35,6 +35,7 @@ BENCHES: Final = (
     "load",
     "monitoring",
     "outage",
+    "pgaf",
     "raftlog",
     "raftlog-shards",
     "recorder",
@@ -53,7 +54,7 @@ def bench(name: str, runtime: str | None, as_json: bool) -> None:
     """Measure Outlast, beside a peer that does the same work where there is one.
 
     NAME: bringup, campaign, commands, destroy, faults, healthcare, idle, linearizable, list-append, load, monitoring,
-    outage, raftlog, raftlog-shards, recorder, report, search, soak or tls.
+    outage, pgaf, raftlog, raftlog-shards, recorder, report, search, soak or tls.
     """
     with Reporter(f"bench {name}", quiet=as_json) as progress:
         progress("measuring")

@@ -1,0 +1,32 @@
+"""``bench pgaf``: our example specification from start to end, beside the time that its own waits allow it."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+from benchmarks.case import Case
+from outlast.clock import now_ns, seconds_between
+from outlast.errors import HarnessError
+from outlast.pgaf.interpreter import TIMEOUT_S
+from outlast.pgaf.language import PgafCommand, load_pgaf
+
+EXAMPLE = Path(__file__).parents[1] / "examples" / "power-failure.pgaf"
+
+
+def cases() -> list[Case]:
+    """Run it once, as a person would; about half a minute."""
+    allowed_s = sum(_allowed_s(command) for _, commands in load_pgaf(EXAMPLE).steps for command in commands)
+    start = now_ns()
+    argv = [sys.executable, "-m", "outlast.cli.main", "drill", str(EXAMPLE)]
+    done = subprocess.run(argv, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise HarnessError(f"{EXAMPLE.name} did not pass: {(done.stdout or done.stderr).strip()}")
+    return [Case(EXAMPLE.stem, seconds_between(start, now_ns()), "s", allowed_s, "its time-outs and sleeps")]
+
+
+def _allowed_s(command: PgafCommand) -> float:
+    """Return the seconds of a sleep, or a wait's time-out: the last argument of both."""
+    is_timed = command.kind == "sleep" or command.kind.startswith("wait_")
+    return float(command.arguments[-1] or TIMEOUT_S) if is_timed else 0.0
