@@ -10,7 +10,7 @@
 
 A node with [security] is asked with --user NAME [--ca-file FILE].
 Data goes to stdout as JSON, everything else to stderr. Exit: 0 done, 1 the node said no, 64 bad usage or
-config, 65 damaged data, 69 the node cannot be reached, 74 the disk refuses.
+config, 65 damaged data, 69 the node cannot be reached, 74 the disk refuses, 78 the data needs a newer raftlog.
 """
 
 from __future__ import annotations

@@ -3,6 +3,7 @@
 RaftlogError            everything below; carries a hint
 ├── ConfigError         the config file or a command line is wrong           (exit 64)
 ├── CorruptError        what is on disk is not what was written              (exit 65)
+├── VersionError        the data was written by a newer raftlog              (exit 78)
 ├── StorageError        the disk refuses: full, read-only, failing           (exit 74)
 └── ProtocolError       a peer or a client broke the protocol                (that connection is closed)
 """
@@ -31,6 +32,12 @@ class CorruptError(RaftlogError):
     """What is on disk is not what was written. Nothing is repaired by guessing: that could lose acked messages."""
 
     exit_code = 65
+
+
+class VersionError(RaftlogError):
+    """The log holds what only a newer program understands. The node stops: skipping it would make it differ."""
+
+    exit_code = 78
 
 
 class StorageError(RaftlogError):

@@ -12,13 +12,14 @@ from dataclasses import replace
 
 import pytest
 
-from raftlog.sim.environment import HARSH, FaultProfile
+from raftlog.sim.environment import HARSH, UPGRADES, FaultProfile
 from raftlog.sim.simulation import VOTERS, Simulation, voters_of
 
 PROFILES = {
     "usual": FaultProfile(),
     "harsh": HARSH,
     "wiped disks": replace(FaultProfile(), membership=0.0, wipe=0.3),
+    "mixed versions": UPGRADES,
 }
 BUDGET_S = float(os.environ.get("RAFTLOG_SIM_SECONDS", "4"))
 
@@ -55,6 +56,13 @@ def test_a_seed_replays_step_for_step() -> None:
     assert first.acked == again.acked
     assert first.invariants.digests == again.invariants.digests
     assert first.acked != other.acked
+
+
+def test_new_commands_and_refusals_of_old_nodes_do_happen() -> None:
+    simulation = Simulation(6, profile=UPGRADES)
+    simulation.run(5)
+    assert simulation.counts["new_commands"] > 0
+    assert simulation.counts["refused_as_too_old"] > 0
 
 
 def test_reads_and_snapshots_do_happen() -> None:

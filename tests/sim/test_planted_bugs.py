@@ -13,9 +13,10 @@ from raftlog.core.log import RaftLog
 from raftlog.core.raft import HANDLERS, Raft
 from raftlog.core.types import Entry, HardState, Kind, Message, Role, SnapshotPoint
 from raftlog.sim.disk import SimDisk
-from raftlog.sim.environment import HARSH, FaultProfile
+from raftlog.sim.environment import HARSH, UPGRADES, FaultProfile
 from raftlog.sim.invariants import Violation
 from raftlog.sim.simulation import Simulation
+from raftlog.store.versions import ClusterVersion
 
 SEEDS = 100
 SECONDS = 12.0
@@ -185,8 +186,29 @@ def vote_leaves_before_it_is_on_disk(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(rawnode, "needs_sync", lambda now, before, entries: bool(entries))
 
 
+@bug
+def new_command_does_not_wait_for_old_members(patch: pytest.MonkeyPatch) -> None:
+    """They are shut out, and may be the majority."""
+    patch.setattr(ClusterVersion, "allows", lambda self, version: version <= self.own)
+
+
+@bug
+def member_too_old_for_the_log_is_sent_it(patch: pytest.MonkeyPatch) -> None:
+    """It was rolled back, or added, after the others had agreed on a newer version."""
+    patch.setattr(ClusterVersion, "admits", lambda self, version: True)
+
+
+@bug
+def old_program_opens_a_newer_log(patch: pytest.MonkeyPatch) -> None:
+    """It replays commands that it does not know."""
+    patch.setattr("raftlog.sim.node.SimNode.record_version", lambda self, version: None)
+
+
 WIPES = replace(FaultProfile(), membership=0.0, wipe=0.3)
 PROFILES: dict[str, FaultProfile] = {
+    "new_command_does_not_wait_for_old_members": UPGRADES,
+    "member_too_old_for_the_log_is_sent_it": UPGRADES,
+    "old_program_opens_a_newer_log": UPGRADES,
     "emptied_disk_is_taken_for_the_member_it_was": WIPES,
     "entry_of_an_older_term_is_committed_by_counting": HARSH,
     "vote_is_not_persisted": HARSH,
@@ -204,7 +226,13 @@ ONE_VOTER = ("only_voter_reads_before_it_has_committed",)
 """What only a cluster of one can show. The others need three or five voters."""
 
 
-FIRST_SEEDS = {"entry_of_an_older_term_is_committed_by_counting": 34, "membership_changes_overlap": 26}
+FIRST_SEEDS = {
+    "entry_of_an_older_term_is_committed_by_counting": 34,
+    "membership_changes_overlap": 26,
+    "member_too_old_for_the_log_is_sent_it": 2,
+    "old_program_opens_a_newer_log": 2,
+    "new_command_does_not_wait_for_old_members": 2,
+}
 """The seeds that found the rare ones last time. They are tried first, to save time."""
 
 

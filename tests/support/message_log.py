@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 import time
+from pathlib import Path
 from typing import Any
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
@@ -111,6 +113,13 @@ def assert_nothing_lost(cluster: LocalCluster, writer: Writer) -> None:
     assert set(writer.acked) <= set(found)
     assert len(found) == len(set(found)), "an idempotent state machine appends nothing twice"
     cluster.wait_equal()
+
+
+def planted(folder: Path, code: str) -> dict[str, str]:
+    """Return the environment of a node that runs some code before it starts."""
+    folder.mkdir(exist_ok=True)
+    (folder / "sitecustomize.py").write_text(code)
+    return {"PYTHONPATH": f"{folder}:{os.environ.get('PYTHONPATH', '')}"}
 
 
 def cli(*arguments: str) -> subprocess.CompletedProcess[str]:

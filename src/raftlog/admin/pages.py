@@ -39,6 +39,8 @@ def status(node: Node) -> dict[str, Any]:
         "cluster": node.config.cluster,
         "node_id": node.config.node_id,
         **shards[controller.number],
+        "version": node.version.own,
+        "cluster_version": node.version.needed,
         "uptime_s": round(time.time() - node.started_at, 3),
         "recovery_s": round(node.recovery_s, 4),
         "wal_bytes": wal.bytes_on_disk,
@@ -68,7 +70,13 @@ def _shard_status(node: Node, shard: Shard) -> dict[str, Any]:
         "learners": list(membership.learners),
         "in_sync": shard.in_sync(),
         "peers": [
-            {"id": peer, "connected": link.connected, "refused": link.refused, **_progress(core, peer)}
+            {
+                "id": peer,
+                "connected": link.connected,
+                "refused": link.refused,
+                "version": node.version.heard.get(peer),
+                **_progress(core, peer),
+            }
             for peer, link in sorted(node.peers.links.items())
         ],
     }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import Iterable
 from types import ModuleType
 from typing import Any, Final
@@ -21,6 +22,9 @@ from raftlog.store.commands import Outcome
 from raftlog.store.partition import Partition
 from raftlog.store.state_machine import valid_topic
 from raftlog.store.time_search import first_at
+from raftlog.store.versions import Version
+
+log = logging.getLogger("raftlog")
 
 LATEST: Final = -1
 EARLIEST: Final = -2
@@ -281,7 +285,8 @@ async def create_partitions(broker: KafkaBroker, request: Any, types: ModuleType
 async def _delete(broker: KafkaBroker, shard: Shard, name: str, command: bytes) -> Outcome:
     if denied := topic_denied("delete", name):
         return Outcome(denied)
-    if broker.node.peers.outdated():
+    if refusal := broker.node.version.refusal(Version.DELETION):
+        log.warning("a deletion was refused: %s", refusal)
         return Outcome("UNSUPPORTED_VERSION")
     return await shard.ready_loop.commit(command)
 

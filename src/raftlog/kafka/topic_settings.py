@@ -14,6 +14,7 @@ from raftlog.kafka.schemas import NO_THROTTLE, make
 from raftlog.security.users import Operation
 from raftlog.store import commands
 from raftlog.store.topic import CLEANUP_POLICY, DIRTY_RATIO, POLICIES, SETTINGS
+from raftlog.store.versions import Version
 
 _TOPIC: Final = 2
 _OF_TOPIC, _OF_BROKER = 1, 5
@@ -61,8 +62,8 @@ def requested(broker: KafkaBroker, configs: Any) -> tuple[dict[str, int | None],
             number = POLICIES.get(",".join(sorted({word.strip() for word in value.split(",")})))
             if number is None:
                 return {}, f"{name} must be delete, compact or both, got {value}"
-            if number & POLICIES["compact"] and (outdated := broker.node.peers.outdated("compacts")):
-                return {}, f"node {outdated[0]} runs a version without compaction: upgrade it first"
+            if number & POLICIES["compact"] and (refusal := broker.node.version.refusal(Version.COMPACTION)):
+                return {}, refusal
         if name in SETTINGS:
             allowed = SETTINGS[name].allowed
             if value is not None and (number is None or number not in allowed):
@@ -75,8 +76,8 @@ def requested(broker: KafkaBroker, configs: Any) -> tuple[dict[str, int | None],
         fewer = name == "min.insync.replicas" and 1 <= (number or 0) <= int(held[name])
         if value not in (None, held[name]) and not fewer:
             return {}, f"raftlog cannot set {name} to {value}: it is {held[name]} for every topic"
-    if changes and (outdated := broker.node.peers.outdated()):
-        return {}, f"node {outdated[0]} runs a version without retention: upgrade it first"
+    if changes and (refusal := broker.node.version.refusal(Version.DELETION)):
+        return {}, refusal
     return changes, ""
 
 

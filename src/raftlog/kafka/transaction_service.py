@@ -14,6 +14,7 @@ from raftlog.node.node import Node
 from raftlog.security.users import User
 from raftlog.store import transactions
 from raftlog.store.commands import Outcome
+from raftlog.store.versions import Version
 
 log = logging.getLogger("raftlog")
 
@@ -34,10 +35,8 @@ class TransactionService:
         """Return why a user cannot use a transactional id now, "" when they can."""
         if self.unavailable or not user.transactional_ids.allows("write", name):
             return "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
-        if outdated := self._node.peers.outdated("transacts"):
-            log.warning(
-                "a transaction was refused: node %d runs a version without them: upgrade it", outdated[0]
-            )
+        if refusal := self._node.version.refusal(Version.TRANSACTIONS):
+            log.warning("a transaction was refused: %s", refusal)
             return "UNSUPPORTED_VERSION"
         return ""
 
@@ -53,5 +52,5 @@ class TransactionService:
             self._next_expiry = time.monotonic() + _EXPIRY_S
             at_ms, retention_ms = int(time.time() * 1000), int(self.settings.id_retention_s * 1000)
             is_due = shard.machine.transactions.expired(at_ms, retention_ms)
-            if is_due and not self._node.peers.outdated("transacts"):
+            if is_due and self._node.version.allows(Version.TRANSACTIONS):
                 shard.ready_loop.propose(transactions.expire(at_ms, retention_ms), lambda _outcome: None)

@@ -1,6 +1,6 @@
 """The data folder of a node: whose it is, and that no part of it is gone.
 
-    store.json   cluster, node, and the id by which the other members know this folder
+    store.json   cluster, node, the id by which the other members know this folder, the version that its log needs
     wal/         the log of all shards
     snapshots/  topics/     of shard 0; those of the others lie in shards/NUMBER/
 
@@ -20,10 +20,13 @@ from uuid import UUID, uuid4
 
 from raftlog.config import NodeConfig
 from raftlog.errors import ConfigError, CorruptError, StorageError
+from raftlog.store.versions import Version
 from raftlog.wal.wal import storage_error, sync_folder
 
 FORMATS: Final = (1, 2)
 """With one shard, and with several: a version that knows no shards refuses such a folder, and such a peer."""
+_GUARDED: Final = "of a newer raftlog: upgrade this node"
+"""The format of a folder that versions before Version.GUARDED must not open. They refuse it, and print this."""
 
 
 def format_fields(config: NodeConfig) -> dict[str, int]:
@@ -43,6 +46,8 @@ def how_to_replace(node: int) -> str:
 class DataFolder:
     """A node's data folder, locked while it is open. store: its id, given when it was first used.
 
+    version: the one that its log needs (store/versions.py).
+
     Raises ConfigError for a foreign folder, CorruptError for one that lacks a part, StorageError when the disk refuses.
     """
 
@@ -56,7 +61,7 @@ class DataFolder:
                 if any(path.glob("wal/*.wal")) or any(path.glob("snapshots/*.snap")):
                     raise self._lacks("store.json")
                 write_store(config, uuid4(), new=True)
-            self.store, self._new = self._read()
+            self.store, self._new, self.version = self._read()
         except OSError as error:
             raise storage_error(f"cannot use {path}", error) from error
         if not self._new and not any(path.glob("wal/*.wal")):
@@ -67,16 +72,17 @@ class DataFolder:
             f"{self._config.data_dir} was in use and lacks {what}", hint=how_to_replace(self._config.node_id)
         )
 
-    def _read(self) -> tuple[UUID, bool]:
+    def _read(self) -> tuple[UUID, bool, int]:
         config, path = self._config, self._config.data_dir / "store.json"
         try:
             raw = json.loads(path.read_text())
             owner = (raw["cluster"], raw["node"], raw["format"])
             shards = raw.get("shards", 1)
             store, new = UUID(raw["store"]), bool(raw.get("new", False))
+            version = int(raw.get("version", Version.FIRST))
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise StorageError(f"{path} is not valid: {error}") from error
-        if owner[:2] != (config.cluster, config.node_id) or owner[2] not in FORMATS:
+        if owner[:2] != (config.cluster, config.node_id) or owner[2] not in (*FORMATS, _GUARDED):
             raise ConfigError(
                 f"{config.data_dir} belongs to node {owner[1]} of cluster {owner[0]!r} "
                 f"(format {owner[2]}), not to node {config.node_id} of {config.cluster!r}",
@@ -88,13 +94,21 @@ class DataFolder:
                 hint=f"the number is fixed when a cluster is founded: set shards = {shards}, "
                 "or empty the folder if this node has never been a member",
             )
-        return store, new
+        return store, new, version
 
     def log_begun(self) -> None:
         """Note that there is a log: from now on it must be there."""
         if self._new:
             write_store(self._config, self.store, new=False)
             self._new = False
+
+    def needs(self, version: int) -> None:
+        """Note for good that the log needs a newer version. Raises StorageError."""
+        try:
+            write_store(self._config, self.store, new=self._new, version=version)
+        except OSError as error:
+            raise storage_error("cannot write store.json", error) from error
+        self.version = version
 
     def close(self) -> None:
         """Let another process use the folder."""
@@ -113,15 +127,17 @@ def _lock(path: Path) -> int:
     return lock
 
 
-def write_store(config: NodeConfig, store: UUID, *, new: bool) -> None:
-    """Write store.json for good. new: whether there is no log yet. Raises OSError."""
+def write_store(config: NodeConfig, store: UUID, *, new: bool, version: int = Version.FIRST) -> None:
+    """Write store.json for good. new: whether there is no log yet. version: the one it needs. Raises OSError."""
     path = config.data_dir / "store.json"
     fields = {
         "cluster": config.cluster,
         "node": config.node_id,
         "store": str(store),
         **format_fields(config),
+        **({"format": _GUARDED} if version >= Version.GUARDED else {}),
         "new": new,
+        "version": version,
     }
     temporary = path.with_suffix(".tmp")
     with temporary.open("w") as file:

@@ -67,6 +67,7 @@ class Members:
         want = self._controller.core.membership
         others = {node: address["peer"] for node, address in self.addresses().items() if node != self._own}
         self._peers.know(others, dict(want.stores))
+        self._peers.version.members = {node for shard in self._shards for node in shard.core.progress()}
         for shard in self._shards[CONTROLLER + 1 :]:
             is_idle = shard not in self._following or self._following[shard].done()
             leads = shard.core.leads or self._controller.core.leads

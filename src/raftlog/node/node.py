@@ -24,7 +24,9 @@ from raftlog.peer_protocol import FrameKind
 from raftlog.placement import CONTROLLER, preference, shard_of
 from raftlog.security.credentials import Credentials
 from raftlog.snapshot.transfer import shard_in
+from raftlog.store.commands import raise_version
 from raftlog.store.open_files import file_budget
+from raftlog.store.versions import FLAGS, NEWEST, ClusterVersion, too_old
 from raftlog.wal.wal import Wal
 
 log = logging.getLogger("raftlog")
@@ -47,6 +49,8 @@ class Node:
         self.wal: Wal
         self.writer: LogWriter
         self.peers: Peers
+        self.version: ClusterVersion
+        """Ask it before proposing a command that not every version has."""
         self.catalog: Catalog
         self.members: Members
         self.recovery_s = 0.0
@@ -94,6 +98,9 @@ class Node:
     def _recover(self) -> None:
         config = self.config
         self._folder = DataFolder(config)
+        self.version = ClusterVersion(config.node_id, self._folder.version, self._log_needs, NEWEST)
+        if self.version.needed > NEWEST:
+            raise too_old(str(config.data_dir), self.version.needed)
         files_open_max = max(2, file_budget(config.kafka.connections_max) // config.shards)
         restored = [restore_shard(config, number, files_open_max) for number in range(config.shards)]
         self.wal = Wal(
@@ -108,10 +115,16 @@ class Node:
             log.info(
                 "removed a torn tail of %d bytes; nothing in it was ever acknowledged", self.wal.torn_bytes
             )
-        self.peers = Peers(self._identity(), self.credentials)
+        self.peers = Peers(self._identity(), self.credentials, self.version)
         self.writer = LogWriter(self.wal, self.peers.flush)
         pulls = asyncio.Semaphore(config.snapshot.max_concurrent)
         self.shards = [Shard(config, files, self.writer, self.peers, pulls, self._fail) for files in restored]
+        self.version.note(max(files.version for files in restored), "the snapshot")  # one from a bucket
+
+    def _log_needs(self, version: int) -> None:
+        self._folder.needs(version)
+        self.peers.drop_outdated()
+        log.info("the log needs version %d of its commands from now on", version)
 
     def _identity(self) -> dict[str, Any]:
         config = self.config
@@ -121,9 +134,8 @@ class Node:
             "store": str(self._folder.store),
             **format_fields(config),
             "names_stores": True,
-            "deletes": True,
-            "compacts": True,
-            "transacts": True,
+            "version": NEWEST,
+            **dict.fromkeys(FLAGS, True),
             "rack": config.rack,
             "follower_fetch": config.kafka.follower_fetch,
         }
@@ -143,6 +155,8 @@ class Node:
             shard.tick()
         self.catalog.tick()
         self.members.tick()
+        if self.controller.core.leads and (version := self.version.due()):
+            self.controller.ready_loop.propose(raise_version(version), lambda _outcome: None)
 
     def _balance(self) -> None:
         if not self._balancers:

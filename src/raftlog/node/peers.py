@@ -12,8 +12,7 @@ import json
 import logging
 import socket
 import ssl
-from collections.abc import Awaitable, Callable, Sequence
-from functools import partial
+from collections.abc import Callable, Sequence
 from typing import Any, Final, Protocol, cast
 
 from raftlog.config import split_address
@@ -23,6 +22,7 @@ from raftlog.node.data_folder import how_to_replace
 from raftlog.peer_protocol import FrameKind, FrameReader, frame, frame_of, message_in
 from raftlog.security.credentials import Credentials
 from raftlog.security.listener import Listener, listen
+from raftlog.store.versions import ClusterVersion, version_in
 
 log = logging.getLogger("raftlog")
 
@@ -60,20 +60,12 @@ def _store_in(hello: dict[str, Any]) -> str:
 class PeerLink:
     """The connection on which this node sends to one peer; it is made again whenever it is lost.
 
-    node, address: the peer's id and host:port. hello: returns the first frame. lost: told the peer's id each time the
-    connection is lost. dial: connects to an address.
+    node, address: the peer's id and host:port. Nothing but a HELLO is sent before the peer has said its version.
     """
 
-    def __init__(
-        self,
-        node: int,
-        address: str,
-        hello: Callable[[], bytes],
-        lost: Callable[[int], None],
-        dial: Callable[[str], Awaitable[Streams]],
-    ) -> None:
-        self.node, self.address = node, address
-        self._hello, self._lost, self._dial = hello, lost, dial
+    def __init__(self, node: int, address: str, peers: Peers) -> None:
+        self.node, self.address, self._peers = node, address, peers
+        self._version = 0
         self._out: list[bytes] = []
         self._writer: asyncio.StreamWriter | None = None
         self._task = asyncio.get_running_loop().create_task(self._run())
@@ -108,38 +100,43 @@ class PeerLink:
         while True:
             try:
                 async with asyncio.timeout(_CONNECT_TIMEOUT_S):
-                    reader, writer = await self._dial(self.address)
-                own = writer.get_extra_info("socket")
-                own.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _UNACKNOWLEDGED_MS)
-                writer.write(self._hello())
-                self._writer = writer
-                if await self._until_closed(reader):
-                    delay = _RETRY_S[0]
+                    reader, writer = await self._peers.dial(self.address)
+                with contextlib.closing(writer):
+                    own = writer.get_extra_info("socket")
+                    own.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _UNACKNOWLEDGED_MS)
+                    writer.write(self._peers.hello_to(self.node))
+                    if await self._until_closed(reader, writer):
+                        delay = _RETRY_S[0]
             except ssl.SSLError as error:
                 self._note_refusal(f"TLS failed; check [security] on both nodes: {error}")
-            except (OSError, TimeoutError, ValueError, ProtocolError):
+            except (OSError, TimeoutError, ValueError, TypeError, ProtocolError):
                 pass
             finally:
                 self._drop()
             await asyncio.sleep(delay)
             delay = min(delay * 2, _RETRY_S[1])
 
-    async def _until_closed(self, reader: asyncio.StreamReader) -> bool:
-        """Read what the peer answers on our own connection: nothing, or why it refuses. Return whether it was good."""
+    async def _until_closed(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
+        """Read the peer's answer on our own connection: its HELLO, or why it refuses. Return whether it was good."""
         frames = FrameReader(1 << 16)
         good = False
         while data := await reader.read(1 << 16):
             for kind, body in frames.feed(data):
                 if kind == FrameKind.HELLO:
-                    self.store, self.refused, good = _store_in(json.loads(body)), "", True
+                    hello = json.loads(body)
+                    self._version = version_in(hello)
+                    if reason := self._peers.hear_version(self.node, self._version):
+                        self._note_refusal(reason, "this node refuses node %d: %s")
+                        return False
+                    self._writer, self.store, self.refused, good = writer, _store_in(hello), "", True
                 elif kind == FrameKind.REFUSED:
                     self._note_refusal(body.decode(errors="replace"))
                     good = False
         return good
 
-    def _note_refusal(self, reason: str) -> None:
+    def _note_refusal(self, reason: str, text: str = "node %d refuses this node: %s") -> None:
         if reason != self.refused:
-            log.error("node %d refuses this node: %s", self.node, reason)
+            log.error(text, self.node, reason)
         self.refused = reason
 
     def _drop(self) -> None:
@@ -148,7 +145,12 @@ class PeerLink:
         self.store = ""
         if writer is not None:
             writer.close()
-            self._lost(self.node)
+            self._peers.lost(self.node)
+
+    def drop_if_outdated(self) -> None:
+        """Send nothing more to a peer that is too old for the log."""
+        if self._writer is not None and not self._peers.version.admits(self._version):
+            self._writer.close()  # nothing is flushed to a writer that is closing
 
     def check_store(self, expected: str | None) -> None:
         """Say once that the peer has another data folder than the member of its id."""
@@ -240,11 +242,13 @@ class InboundPeer(asyncio.Protocol):
 class Peers:
     """All peers. identity: this node's cluster, id, store and format, as its HELLO carries them.
 
-    credentials: for TLS with certificates on both sides; None for plaintext.
+    credentials: for TLS with certificates on both sides; None for plaintext. version: told what peers run.
     """
 
-    def __init__(self, identity: dict[str, Any], credentials: Credentials | None) -> None:
-        self.identity, self.credentials = identity, credentials
+    def __init__(
+        self, identity: dict[str, Any], credentials: Credentials | None, version: ClusterVersion
+    ) -> None:
+        self.identity, self.credentials, self.version = identity, credentials, version
         self.hello = frame(FrameKind.HELLO, json.dumps(identity).encode())
         self.links: dict[int, PeerLink] = {}
         self.members: dict[int, str] = {}
@@ -289,17 +293,16 @@ class Peers:
                 self.links.pop(node).close()
         for node, address in addresses.items():
             if node not in self.links:
-                self.links[node] = PeerLink(
-                    node, address, partial(self._hello_to, node), self._lost, self.dial
-                )
+                self.links[node] = PeerLink(node, address, self)
             self.links[node].check_store(stores.get(node))
 
-    def _hello_to(self, node: int) -> bytes:
+    def hello_to(self, node: int) -> bytes:
         """Return this node's HELLO to a peer, which also says by which data folder it is known here."""
         hello = {**self.identity, "knows": self.members.get(node, "")}
         return frame(FrameKind.HELLO, json.dumps(hello).encode())
 
-    def _lost(self, node: int) -> None:
+    def lost(self, node: int) -> None:
+        """Tell all shards that the connection to a peer is lost."""
         for shard in self.shards:
             shard.unreachable(node)
 
@@ -319,6 +322,8 @@ class Peers:
             hello
         ):
             raise RaftlogError(f"{address} is not node {node} of this cluster, or runs an older version")
+        if reason := self.hear_version(node, version_in(hello)):
+            raise RaftlogError(reason)
         return _store_in(hello)
 
     async def _ask_hello(self, address: str) -> dict[str, Any]:
@@ -354,6 +359,8 @@ class Peers:
         alive = any(peer.hello is not None and peer.hello["node"] == node for peer in self.inbound)
         if alive and self._stores.get(node, hello["store"]) != hello["store"]:
             return f"two nodes have the id {node}"
+        if reason := self.hear_version(node, version_in(hello)):
+            return reason
         self._stores[node] = hello["store"]
         if hello.get("knows", "") not in ("", own["store"]):
             self.disowned(node)
@@ -363,9 +370,23 @@ class Peers:
         """Return what each connected peer has said of itself, by its id."""
         return {peer.hello["node"]: peer.hello for peer in self.inbound if peer.hello}
 
-    def outdated(self, feature: str = "deletes") -> list[int]:
-        """Return the connected peers whose version would ignore the commands of a feature, and so come to differ."""
-        return sorted(node for node, hello in self.hellos().items() if not hello.get(feature))
+    def hear_version(self, node: int, version: int) -> str:
+        """Note a peer's version; return why that is too old, or ""."""
+        self.version.heard[node] = version
+        if self.version.admits(version):
+            return ""
+        needed = self.version.needed
+        return (
+            f"node {node} has version {version} of the log's commands, but the log needs {needed}: upgrade it"
+        )
+
+    def drop_outdated(self) -> None:
+        """Cut off the peers that have become too old for the log; they are told why when they dial again."""
+        for link in self.links.values():
+            link.drop_if_outdated()
+        for peer in list(self.inbound):
+            if peer.hello and not self.version.admits(version_in(peer.hello)):
+                peer.close()
 
     def send(self, shard: int, messages: list[Message]) -> None:
         """Send a shard's messages. What cannot be sent is lost, and the core told where it matters."""

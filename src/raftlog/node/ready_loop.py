@@ -37,6 +37,7 @@ from raftlog.node.log_writer import LogWriter
 from raftlog.peer_protocol import FRAME_MAX
 from raftlog.store.commands import Outcome
 from raftlog.store.state_machine import StateMachine
+from raftlog.store.versions import NEWEST, ClusterVersion, too_old
 from raftlog.wal.wal import ShardWrite
 
 log = logging.getLogger("raftlog")
@@ -79,7 +80,8 @@ class ReadyLoop:
     """Drives one shard's core. Everything runs in the event loop, save LogWriter.
 
     machine: holds the shard's newest snapshot. send: puts messages on the wire; some may be lost. install: swaps in
-    the state of a snapshot that was received. fail: called once with what stopped the node.
+    the state of a snapshot that was received. fail: called once with what stopped the node. version: told of every
+    entry before it is stored or sent.
     """
 
     def __init__(
@@ -91,8 +93,9 @@ class ReadyLoop:
         *,
         install: Callable[[SnapshotPoint], None],
         fail: Callable[[RaftlogError], None],
+        version: ClusterVersion,
     ) -> None:
-        self.core, self.machine = core, machine
+        self.core, self.machine, self.version = core, machine, version
         self.wal, self.log = writer.wal, writer.wal.logs[machine.shard]
         self.applied, self.applied_term = self.log.point.index, self.log.point.term
         self.commit_seconds = Histogram()
@@ -230,6 +233,7 @@ class ReadyLoop:
             if ready.snapshot is not None:
                 self._install(ready.snapshot)
                 self.applied, self.applied_term = ready.snapshot.index, ready.snapshot.term
+            self.version.note_entries(ready.entries)
             if core.leads:
                 self._send([m for m in ready.messages if m.kind == Kind.APPEND])
                 ready.messages = [m for m in ready.messages if m.kind != Kind.APPEND]
@@ -320,8 +324,11 @@ class ReadyLoop:
     def _change_membership(self, entry: Entry) -> Outcome:
         try:
             change = ConfigChange.decode(entry.data)
+        except ValueError as error:  # its leader could read it
+            raise too_old(f"entry {entry.index} ({error})", NEWEST + 1) from error
+        try:
             self.core.apply_change(change)
-        except (MembershipError, ValueError) as error:
+        except MembershipError as error:
             return Outcome(str(error))
         self.machine.note_addresses(change)
         return Outcome("", 1)

@@ -28,6 +28,7 @@ from raftlog.snapshot.snapshotter import Snapshotter
 from raftlog.snapshot.transfer import SnapshotFetcher, SnapshotServer
 from raftlog.store.commands import Outcome, expire_records
 from raftlog.store.state_machine import StateMachine
+from raftlog.store.versions import NEWEST, Version, too_old
 from raftlog.wal.wal import sync_folder
 
 log = logging.getLogger("raftlog")
@@ -40,12 +41,16 @@ _FIRST: Final = 1
 
 @dataclass(frozen=True, slots=True)
 class ShardFiles:
-    """A shard's folder, restored. point: where its newest snapshot stands, which machine holds."""
+    """A shard's folder, restored. point: where its newest snapshot stands, which machine holds.
+
+    version: the one that this snapshot needs.
+    """
 
     folder: Path
     machine: StateMachine
     snapshots: SnapshotFolder
     point: SnapshotPoint
+    version: int = Version.FIRST
 
 
 def restore_shard(config: NodeConfig, number: int, files_open_max: int) -> ShardFiles:
@@ -64,13 +69,15 @@ def restore_shard(config: NodeConfig, number: int, files_open_max: int) -> Shard
         founders = Membership(voters=tuple(sorted(peer.id for peer in config.peers)), founding=True)
         newest = Snapshot(SnapshotPoint(_FIRST, 1, founders), machine.state())
         snapshots.save(newest)
+    if newest.version > NEWEST:
+        raise too_old(f"the snapshot at {newest.point.index} in {folder}", newest.version)
     try:
         machine.restore(newest.state)
     except (KeyError, TypeError, ValueError) as error:
         raise StorageError(
             f"the snapshot at {newest.point.index} in {folder} is not valid: {error}"
         ) from error
-    return ShardFiles(folder, machine, snapshots, newest.point)
+    return ShardFiles(folder, machine, snapshots, newest.point, newest.version)
 
 
 class Shard:
@@ -96,6 +103,7 @@ class Shard:
             partial(peers.send, self.number),
             install=self._install,
             fail=fail,
+            version=peers.version,
         )
         settings = config.snapshot
         self.uploader: Uploader | None = None
@@ -191,15 +199,15 @@ class Shard:
         if self.core.leads and time.monotonic() >= self._next_expiry:
             self._next_expiry = time.monotonic() + self._config.kafka.retention_check_s
             now_ms = int(time.time() * 1000)
-            if any(self.machine.expired(now_ms)) and not self._peers.outdated():
+            if any(self.machine.expired(now_ms)) and self._peers.version.allows(Version.DELETION):
                 self.ready_loop.propose(expire_records(now_ms), lambda _outcome: None)
             if self._compaction is None or self._compaction.done():
                 self._compaction = asyncio.create_task(self._compact(self.core.term))
 
     async def _compact(self, term: int) -> None:
         async def commit(command: bytes) -> Outcome:
-            if outdated := self._peers.outdated("compacts"):
-                return Outcome(f"node {outdated[0]} runs a version without compaction: upgrade it")
+            if refusal := self._peers.version.refusal(Version.COMPACTION):
+                return Outcome(refusal)
             if self.core.term != term:  # another leader may have compacted meanwhile
                 return NOT_LEADER
             return await self.ready_loop.commit(command)
@@ -228,6 +236,7 @@ class Shard:
     def _install(self, point: SnapshotPoint) -> None:
         """Become what a received snapshot says: its files, then the snapshot itself, then the log's new beginning."""
         snapshot = self.snapshot_fetcher.install(self.machine.folder)
+        self._peers.version.note(snapshot.version, "the leader's snapshot")
         self._snapshots.save(snapshot)
         self.machine.restore(snapshot.state)  # only now: it removes files that the snapshot before names
         self.ready_loop.wal.install(self.number, point)

@@ -8,6 +8,7 @@ from uuid import UUID
 from raftlog.core.storage import NO_LIMIT, MemoryStorage
 from raftlog.core.types import Entry, HardState, Membership, SnapshotPoint
 from raftlog.records import encode_entry
+from raftlog.store.versions import Version
 from raftlog.wal.scan import Header, LogHead, encode_batch, encode_state, scan
 
 _PAGE = 512
@@ -27,6 +28,8 @@ class SimDisk:
         self.point = SnapshotPoint(1, 1, first) if node in first.voters else SnapshotPoint()
         self.state = ""
         """The snapshot's content: in the simulator, the digest of everything applied."""
+        self.version: int = Version.FIRST
+        """The one that the log needs, as in store.json."""
         self._log = bytearray(Header(store, node, 1, (LogHead(HardState()),)).encode())
         self._synced = len(self._log)
         self._batch = 0

@@ -17,6 +17,10 @@ from raftlog.core.types import Membership, Message
 from raftlog.peer_protocol import decode_message, encode_message
 from raftlog.sim.disk import SimDisk
 from raftlog.sim.invariants import Invariants
+from raftlog.store.versions import NEWEST, Version
+
+State = tuple[str, int]
+"""What a snapshot holds: the digest of everything applied, and the version that it needs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +47,8 @@ class FaultProfile:
     """Whether the cluster has had its first leader before; it needs every vote, which takes long where it is bad."""
     wipe: float = 0.0
     """The share of faults that empty a disk. Only without other changes of membership, so that a majority is left."""
+    upgrades: float = 0.0
+    """The share of faults that start a node with another version, a newer one more often. With any, all begin old."""
 
 
 HARSH = FaultProfile(
@@ -58,16 +64,19 @@ HARSH = FaultProfile(
 )
 """Leaders live for a moment, and each entry travels alone: what figure 8 of the paper needs to happen."""
 
+UPGRADES = FaultProfile(upgrades=0.7, membership=0.5, fault_every_s=0.12)
+"""Nodes are upgraded, rolled back and added in any order."""
+
 
 class Environment:
     """Clock, wires and disks of the nodes, and the invariants that their steps are held to.
 
     seed: of every choice. founders: how many nodes there are at first; one more waits to be added. deliver: hands a
-    message that arrives, and the snapshot content that goes with it, to its node.
+    message that arrives, the snapshot content that goes with it and its sender's version to its node.
     """
 
     def __init__(
-        self, seed: int, founders: int, profile: FaultProfile, deliver: Callable[[Message, str], None]
+        self, seed: int, founders: int, profile: FaultProfile, deliver: Callable[[Message, State, int], None]
     ) -> None:
         self.rng = random.Random(seed)
         self.profile = profile
@@ -79,6 +88,11 @@ class Environment:
         named = Membership(voters=voters, stores=tuple((number, str(store)) for number in voters))
         first = named if profile.founded else self._founding
         self.disks = {number: SimDisk(number, first, store) for number in range(1, founders + 2)}
+        oldest = Version.COMPACTION if profile.upgrades else NEWEST
+        self.versions: dict[int, int] = dict.fromkeys(self.disks, oldest)
+        """The version of the program on each node."""
+        self.newest_run = dict(self.versions)
+        """The highest that each has ever had."""
         self.invariants = Invariants()
         self.counts: Counter[str] = Counter()
         self.acked: dict[bytes, int] = {}
@@ -106,10 +120,10 @@ class Environment:
 
     # --- wires --------------------------------------------------------------------------------------------
 
-    def send(self, message: Message, state: str) -> None:
+    def send(self, message: Message, state: State) -> None:
         """Put a message on the wire; it may be lost, late, doubled or overtaken. state: what a snapshot holds.
 
-        As over a connection, it comes from one store and reaches one.
+        As over a connection, it comes from one store and version and reaches one.
         """
         profile, rng = self.profile, self.rng
         if (message.sender, message.to) in self.cut or message.to not in self.disks:
@@ -120,18 +134,21 @@ class Environment:
                 return
             copies += rng.random() < profile.duplicate
         data = encode_message(message)
-        stores = self.store(message.sender), self.store(message.to)
+        ends = self._end(message.sender), self._end(message.to)
         for _ in range(copies):
             delay = rng.randint(*profile.delay_us)
             if not self.calm and rng.random() < profile.straggler:
                 delay += rng.randrange(profile.straggler_us)
-            self.after(delay, lambda: self._arrive(data, state, *stores))
+            self.after(delay, lambda: self._arrive(data, state, *ends))
 
-    def _arrive(self, data: bytes, state: str, sender: str, receiver: str) -> None:
+    def _end(self, number: int) -> tuple[str, int]:
+        return self.store(number), self.versions[number]
+
+    def _arrive(self, data: bytes, state: State, sender: tuple[str, int], receiver: tuple[str, int]) -> None:
         message = decode_message(data)
-        message.store = sender
-        if (message.sender, message.to) not in self.cut and receiver == self.store(message.to):
-            self._deliver(message, state)
+        message.store, version = sender
+        if (message.sender, message.to) not in self.cut and receiver == self._end(message.to):
+            self._deliver(message, state, version)
 
     # --- disks --------------------------------------------------------------------------------------------
 

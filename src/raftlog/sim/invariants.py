@@ -9,6 +9,7 @@ state machine safety    no two nodes commit, or apply, different entries at an i
 durability              what is committed is on the disks of a majority                  Raft §5.3
 monotony                terms and commit indices never fall, crashes included (terms)    Raft §5.1
 linearizable reads      a read sees all that was committed when it was asked             thesis §6.4
+versions                a command is first proposed when all members have run its version
 """
 
 from __future__ import annotations
@@ -35,6 +36,8 @@ class Invariants:
     terms: dict[int, int] = field(default_factory=dict)
     highest: int = 0
     """The highest index committed anywhere."""
+    version: int = 0
+    """The highest that all members of a configuration are known to have run."""
 
     def leader(self, node: int, term: int) -> None:
         """A node leads a term."""
@@ -83,6 +86,12 @@ class Invariants:
         """A node's state after index."""
         if self.digests.setdefault(index, digest) != digest:
             raise Violation(f"state machine safety: node {node} applied something else up to {index}")
+
+    def proposed(self, node: int, version: int, newest: dict[int, int]) -> None:
+        """A leader proposes a command of a version. newest: the highest that each of its members has ever run."""
+        if version > max(self.version, min(newest.values(), default=version)):
+            raise Violation(f"versions: node {node} proposes a command of version {version} to {newest}")
+        self.version = max(self.version, version)
 
     def read(self, node: int, asked_at: int, index: int) -> None:
         """A read that was asked when asked_at was committed is answered with the state at index."""

@@ -19,8 +19,10 @@ from raftlog.core.types import (
     SnapshotPoint,
 )
 from raftlog.sim.disk import SimDisk
-from raftlog.sim.environment import Environment
+from raftlog.sim.environment import Environment, State
 from raftlog.sim.invariants import Violation
+from raftlog.store.commands import CommandCode, raise_version
+from raftlog.store.versions import SINCE, ClusterVersion
 
 TICK_US = 10_000
 """A node's tick, give or take a tenth: clocks do not run alike."""
@@ -36,12 +38,13 @@ class SimNode:
         self.digest = ""
         self.core: RawNode
         self.storage: MemoryStorage
+        self.version: ClusterVersion
         self._lives = 0
         self._busy = False
         self._waiting: dict[tuple[int, int], bytes] = {}
         self._proposed: list[Entry] = []
         self._reads: dict[bytes, int] = {}
-        self._states: dict[int, str] = {}
+        self._states: dict[int, State] = {}
 
     @property
     def leads(self) -> bool:
@@ -72,8 +75,15 @@ class SimNode:
             store=self.environment.store(self.number),
         )
         self.core = RawNode(settings)
+        self.version = ClusterVersion(
+            self.number, self.disk.version, self.record_version, self.environment.versions[self.number]
+        )
         self.environment.invariants.term(self.number, self.core.term)
         self._tick(self._lives)
+
+    def record_version(self, version: int) -> None:
+        """Note for good which version the log needs."""
+        self.disk.version = version
 
     def start_if_down(self) -> None:
         """Start unless it runs."""
@@ -91,6 +101,10 @@ class SimNode:
     def _tick(self, life: int) -> None:
         if self.alive and life == self._lives:
             self.core.tick()
+            if self.environment.profile.upgrades:
+                self.version.members = self.core.membership.nodes
+                if self.core.leads and (version := self.version.due()):
+                    self._propose_at(version, raise_version(version))
             self._drive()
             self.environment.after(
                 self.environment.rng.randrange(TICK_US - 1_000, TICK_US + 1_000), lambda: self._tick(life)
@@ -98,8 +112,12 @@ class SimNode:
 
     # --- what comes in ------------------------------------------------------------------------------------
 
-    def receive(self, message: Message, state: str) -> None:
-        """Take a message from the wire."""
+    def receive(self, message: Message, state: State, version: int) -> None:
+        """Take a message from the wire. version: its sender's."""
+        self.version.heard[message.sender] = version
+        if not self.version.admits(version):
+            self.environment.counts["refused_as_too_old"] += 1
+            return
         if message.snapshot is not None:
             self._states[message.snapshot.index] = state
         try:
@@ -115,6 +133,18 @@ class SimNode:
         except ProposalDropped:
             return
         self._drive()
+
+    def propose_new(self, code: int, payload: bytes) -> None:
+        """Propose a command that not every version has, if this leader may."""
+        self.version.members = self.core.membership.nodes
+        if self.version.allows(SINCE[code]):
+            self.environment.counts["new_commands"] += 1
+            self._propose_at(SINCE[code], bytes((code,)) + payload)
+
+    def _propose_at(self, version: int, command: bytes) -> None:
+        newest = {number: self.environment.newest_run[number] for number in self.core.membership.nodes}
+        self.environment.invariants.proposed(self.number, version, newest)
+        self.propose(command)
 
     def read(self, committed: int) -> None:
         """Ask for a linearizable read; committed: what was committed anywhere when it is asked."""
@@ -154,6 +184,7 @@ class SimNode:
         ready = self.core.ready()
         for entry in ready.entries:
             self.environment.invariants.entry(self.number, entry, self.core.term_at(entry.index - 1))
+        self.version.note_entries(ready.entries)
         if ready.hard is not None:
             self.storage.hard = ready.hard
         early = [m for m in ready.messages if m.kind == Kind.APPEND]
@@ -170,7 +201,8 @@ class SimNode:
 
     def _install(self, point: SnapshotPoint) -> None:
         self.storage.install(point)
-        self.applied, self.digest = point.index, self._states[point.index]
+        self.applied, (self.digest, version) = point.index, self._states[point.index]
+        self.version.note(min(version, self.version.own), "a snapshot")
         self.disk.install_snapshot(point, self.digest, self.storage, self.storage.hard)
 
     def _synced(self, life: int, ready: Ready, late: list[Message]) -> None:
@@ -208,7 +240,7 @@ class SimNode:
         if entry.index != self.applied + 1:
             raise Violation(f"node {self.number} applies {entry.index} after {self.applied}")
         self.applied = entry.index
-        self.digest = hashlib.md5(self.digest.encode() + b"%d" % entry.term + entry.data).hexdigest()
+        self.digest = hashlib.md5(self.digest.encode() + b"%d" % entry.term + self._effect(entry)).hexdigest()
         self.environment.invariants.applied(self.number, entry.index, self.digest)
         if entry.kind != EntryKind.NORMAL:
             try:
@@ -216,6 +248,15 @@ class SimNode:
             except MembershipError:
                 self.environment.counts["refused_changes"] += 1
         self._proposed = [mine for mine in self._proposed if self._still_waits(mine, entry)]
+
+    def _effect(self, entry: Entry) -> bytes:
+        """Return what an entry does here. The worst is assumed of an old version: it skips what it does not know."""
+        if entry.kind != EntryKind.NORMAL or not entry.data:
+            return entry.data
+        is_skipped = (
+            entry.data[0] == CommandCode.RAISE_VERSION or SINCE.get(entry.data[0], 0) > self.version.own
+        )
+        return b"" if is_skipped else entry.data
 
     def _still_waits(self, mine: Entry, applied: Entry) -> bool:
         """Tell a client whose command now stands in the log for good; a forwarded one has no place to wait for."""
@@ -240,8 +281,9 @@ class SimNode:
                 self._give_up_later(message.to, self._lives)
             if message.kind == Kind.VOTE_REPLY and not message.reject:
                 self.environment.invariants.vote(self.number, message.term, message.to)
-            if self.core.may_reach(message, self.environment.store(message.to)):
-                self.environment.send(message, self.disk.state)
+            is_admitted = self.version.admits(self.environment.versions[message.to])
+            if is_admitted and self.core.may_reach(message, self.environment.store(message.to)):
+                self.environment.send(message, (self.disk.state, self.version.needed))
 
     def _give_up_later(self, to: int, life: int) -> None:
         """Report a snapshot that was not answered in time as lost, as the real transport does."""

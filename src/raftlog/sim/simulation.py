@@ -7,9 +7,11 @@ from typing import Final
 from raftlog.core.config_change import Op
 from raftlog.core.types import Message
 from raftlog.errors import CorruptError
-from raftlog.sim.environment import Environment, FaultProfile
+from raftlog.sim.environment import Environment, FaultProfile, State
 from raftlog.sim.invariants import Violation
 from raftlog.sim.node import TICK_US, SimNode
+from raftlog.store.commands import CommandCode
+from raftlog.store.versions import NEWEST, Version
 
 VOTERS: Final = (1, 2, 3, 5, 7)
 
@@ -59,8 +61,9 @@ class Simulation:
         self.environment.calm = True
         self.environment.cut.clear()
         for node in self.nodes.values():
-            if not node.alive:
-                node.start()
+            if self.environment.versions[node.number] < NEWEST:
+                self._stop_for(node, NEWEST)
+            node.start_if_down()
         end_us = self.environment.now_us + int(seconds * 1_000_000)
         while not self._agrees():
             if self.environment.now_us >= end_us:
@@ -79,10 +82,10 @@ class Simulation:
                 return applied == {max(self.invariants.highest, node.core.last_index)}
         return False
 
-    def _deliver(self, message: Message, state: str) -> None:
+    def _deliver(self, message: Message, state: State, version: int) -> None:
         node = self.nodes[message.to]
         if node.alive:
-            node.receive(message, state)
+            node.receive(message, state, version)
 
     # --- clients ------------------------------------------------------------------------------------------
 
@@ -97,7 +100,11 @@ class Simulation:
             return
         leaders = [node for node in alive if node.leads]
         self._proposals += 1
-        self.rng.choice(leaders or alive).propose(b"m%d" % self._proposals)
+        node, payload = self.rng.choice(leaders or alive), b"%d" % self._proposals
+        if self.profile.upgrades and node.leads and self.rng.random() < 0.1:
+            node.propose_new(CommandCode.TRANSACTION, payload)
+        else:
+            node.propose(bytes((CommandCode.APPEND,)) + payload)
 
     # --- faults -------------------------------------------------------------------------------------------
 
@@ -109,6 +116,8 @@ class Simulation:
                 name, fault = "change_membership", Simulation._change_membership
             if self.profile.wipe and self.rng.random() < self.profile.wipe:
                 name, fault = "wipe", Simulation._wipe
+            if self.profile.upgrades and self.rng.random() < self.profile.upgrades:
+                name, fault = "change_version", Simulation._change_version
             self.counts[name] += 1
             fault(self)
 
@@ -165,6 +174,20 @@ class Simulation:
         for node in self.nodes.values():
             if node.leads:
                 node.change_membership(self.rng)
+
+    def _change_version(self) -> None:
+        """Upgrade a node, or roll it back as far as its data folder lets an operator."""
+        node = self.rng.choice(list(self.nodes.values()))
+        version = self.rng.choice((Version.COMPACTION, Version.TRANSACTIONS, *[NEWEST] * 4))
+        self._stop_for(node, max(version, node.disk.version))
+        self.after(self.rng.randrange(10_000, 150_000), node.start_if_down)
+
+    def _stop_for(self, node: SimNode, version: int) -> None:
+        if node.alive:
+            node.crash()
+        environment = self.environment
+        environment.versions[node.number] = version
+        environment.newest_run[node.number] = max(version, environment.newest_run[node.number])
 
     def _wipe(self) -> None:
         """Empty a voter's disk; one at a time, for what a majority has forgotten nobody can bring back."""

@@ -1,6 +1,6 @@
 """Snapshots on disk. One is a small file: the state as JSON, in which messages are named, not copied.
 
-    magic │ codec │ crc32 of the rest │ packed JSON: point, and StateMachine.state()
+    magic │ codec │ crc32 of the rest │ packed JSON: point, version, and StateMachine.state()
 
 Messages stay in their partitions' files, which only grow (store/partition.py): a snapshot names each by
 length and checksum. So taking one costs a sync and a few kilobytes, however many messages there are.
@@ -25,6 +25,7 @@ from raftlog.core.types import SnapshotPoint
 from raftlog.errors import CorruptError
 from raftlog.peer_protocol import membership_of
 from raftlog.store.partition import Piece
+from raftlog.store.versions import Version
 from raftlog.wal.wal import storage_error, sync_folder
 
 _HEAD: Final = struct.Struct(">4sBI")
@@ -36,10 +37,14 @@ UNPACKED_MAX: Final = 1 << 30
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """A snapshot. point: where it stands in the log. state: what StateMachine.state() returned there."""
+    """A snapshot. point: where it stands in the log. state: what StateMachine.state() returned there.
+
+    version: the one that the log needed when it was taken.
+    """
 
     point: SnapshotPoint
     state: dict[str, Any]
+    version: int = Version.FIRST
 
 
 def pieces_of(snapshot: Snapshot) -> list[tuple[str, int, Piece]]:
@@ -76,7 +81,7 @@ def unpack(data: bytes, codec: str) -> bytes:
 
 def encode(snapshot: Snapshot, codec: str) -> bytes:
     """Return a snapshot as the bytes of its file."""
-    document = {"point": asdict(snapshot.point), "state": snapshot.state}
+    document = {"point": asdict(snapshot.point), "state": snapshot.state, "version": snapshot.version}
     packed = pack(json.dumps(document, separators=(",", ":")).encode(), codec)
     return _HEAD.pack(_MAGIC, _CODECS[codec], crc32(packed)) + packed
 
@@ -94,7 +99,7 @@ def decode(data: bytes, name: str) -> Snapshot:
         document = json.loads(unpack(packed, names[codec]))
         raw = document["point"]
         point = SnapshotPoint(raw["index"], raw["term"], membership_of(raw["membership"]))
-        return Snapshot(point, document["state"])
+        return Snapshot(point, document["state"], int(document.get("version", Version.FIRST)))
     except (ValueError, KeyError, TypeError) as error:
         raise CorruptError(f"{name} is not valid: {error}") from error
 

@@ -68,7 +68,7 @@ class Snapshotter:
             ready_loop.core.snapshot_started()
             point = SnapshotPoint(ready_loop.applied, ready_loop.applied_term, ready_loop.core.membership)
             machine = ready_loop.machine
-            snapshot = Snapshot(point, machine.state())
+            snapshot = Snapshot(point, machine.state(), ready_loop.version.needed)
             garbage, machine.garbage = machine.garbage, []
             self._task = asyncio.get_running_loop().create_task(
                 self._save(snapshot, machine.take_unsynced(), garbage)

@@ -13,7 +13,7 @@ NAME_MAX: Final = 249
 
 
 class CommandCode(IntEnum):
-    """The commands. 0 and the empty entry do nothing."""
+    """The commands. 0 and the empty entry do nothing. Before you add or change one, read versions.py."""
 
     NOTHING = 0
     APPEND = 1
@@ -31,6 +31,7 @@ class CommandCode(IntEnum):
     TRANSACTIONAL_APPEND = 13
     CREATE_SHARDED_TOPIC = 14
     FOLLOW_CATALOG = 15
+    RAISE_VERSION = 16
 
 
 class CompactionStep(IntEnum):
@@ -144,6 +145,11 @@ def read_compact(data: bytes) -> tuple[bytes, int, str, CompactionStep, Any, byt
     end = data.index(b"\n", _TOPIC.size)
     topic, partition, (folder, step, argument) = read_topic(data[:end])
     return topic, partition, folder, CompactionStep(step), argument, data[end + 1 :]
+
+
+def raise_version(version: int) -> bytes:
+    """Tell all members that each understands a version. It changes no state, so earlier versions may skip it."""
+    return bytes((CommandCode.RAISE_VERSION,)) + version.to_bytes(2)
 
 
 def kv_set(key: bytes, value: bytes) -> bytes:

@@ -28,6 +28,7 @@ from raftlog.store.producers import Producers
 from raftlog.store.record_batch import parse, what_appending_needs
 from raftlog.store.topic import SEGMENT_BYTES, Topic
 from raftlog.store.transactions import Transactions
+from raftlog.store.versions import NEWEST, needed_by, too_old
 
 TOPICS_MAX: Final = 1_000
 PARTITIONS_MAX: Final = 256
@@ -65,7 +66,10 @@ class StateMachine:
     # --- applying -----------------------------------------------------------------------------------------
 
     def apply(self, entry: Entry) -> Outcome:
-        """Do what an entry says; return how it ended. A command nobody understands does nothing, on every node."""
+        """Do what an entry says; return how it ended. A malformed command does nothing, on every node.
+
+        Raises VersionError for a command of a newer version, StorageError when the disk refuses.
+        """
         data = entry.data
         if not data:
             return Outcome()
@@ -83,6 +87,10 @@ class StateMachine:
                 return self.transactions.apply(entry)
             if code == CommandCode.COMPACT:
                 return self._compact(entry)
+            if (version := needed_by(data)) > NEWEST:
+                raise too_old(f"entry {entry.index} (command {code})", version)
+            if code == CommandCode.RAISE_VERSION:
+                return Outcome()
             return self._administer(CommandCode(code), *commands.read_topic(data))
         except (ProtocolError, ValueError, LookupError, TypeError, AttributeError, struct.error):
             return Outcome("INVALID_REQUEST")

@@ -7,7 +7,6 @@ read, and its next commit covers that too.
 from __future__ import annotations
 
 import contextlib
-import os
 import signal
 import threading
 from collections import Counter
@@ -17,7 +16,7 @@ from typing import Any
 
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
-from message_log import QUICK_SNAPSHOTS, make_topic
+from message_log import QUICK_SNAPSHOTS, make_topic, planted
 from waiting import until
 
 from outlast.pace import scaled
@@ -145,7 +144,7 @@ def test_kills_of_the_leaders_of_six_shards_lose_and_duplicate_nothing(tmp_path:
 
 
 def test_broker_that_appends_a_resent_batch_again_is_found(tmp_path: Path) -> None:
-    (tmp_path / "sitecustomize.py").write_text(FORGETFUL)
-    planted = {"PYTHONPATH": f"{tmp_path}:{os.environ.get('PYTHONPATH', '')}"}
-    with LocalCluster(tmp_path, profile="default", environment=planted).start() as cluster:
+    with LocalCluster(
+        tmp_path, profile="default", environment=planted(tmp_path, FORGETFUL)
+    ).start() as cluster:
         assert duplicates(cluster, kills=2)

@@ -41,6 +41,7 @@ from raftlog.security.credentials import Credentials
 from raftlog.security.listener import HANDSHAKES_MAX
 from raftlog.security.passwords import PasswordHash
 from raftlog.security.users import Operation
+from raftlog.store.versions import NEWEST, ClusterVersion
 from raftlog.testing.local_cluster import LocalCluster
 
 PASSWORD = "correct horse battery"
@@ -368,7 +369,9 @@ def test_a_member_does_not_talk_to_an_impostor(certificate: trustme.LeafCert, cl
     async def dial() -> None:
         server = await asyncio.get_running_loop().create_server(asyncio.Protocol, "127.0.0.1", 0, ssl=context)
         with contextlib.closing(server), pytest.raises(ssl.SSLError, match="certificate"):
-            await Peers({}, Credentials(settings)).dial(f"127.0.0.1:{server.sockets[0].getsockname()[1]}")
+            await Peers({}, Credentials(settings), ClusterVersion(1, 1, print, NEWEST)).dial(
+                f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+            )
 
     asyncio.run(dial())
 

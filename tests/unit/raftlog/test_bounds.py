@@ -11,6 +11,7 @@ from raftlog.config import KafkaSettings
 from raftlog.kafka.backpressure import SMALL_BYTES, Backpressure
 from raftlog.node.peers import Peers
 from raftlog.store.open_files import RESERVED, file_budget
+from raftlog.store.versions import NEWEST, ClusterVersion
 
 
 @dataclass
@@ -75,7 +76,11 @@ def test_the_limit_of_open_files_is_raised_and_leaves_room_for_clients() -> None
 
 def test_an_earlier_version_is_taken_until_the_data_folders_are_named() -> None:
     earlier = {"cluster": "c", "node": 2, "store": "two", "format": 1}
-    peers = Peers({**earlier, "node": 1, "store": "one", "names_stores": True}, None)
+    peers = Peers(
+        {**earlier, "node": 1, "store": "one", "names_stores": True},
+        None,
+        ClusterVersion(1, 1, print, NEWEST),
+    )
     assert not peers.greet(earlier)
     peers.members = {2: "two"}
     assert "upgrade it" in peers.greet(earlier)

@@ -137,7 +137,7 @@ def test_batch_that_is_sent_again_is_not_appended_again(tmp_path: Path) -> None:
 def test_commands_that_make_no_sense_change_nothing(tmp_path: Path) -> None:
     machine = machine_with_topic(tmp_path)
     before = machine.state()
-    for data in (b"", b"\xff", b"\x01", b"\x01\x00\x01\x00\x00\x00\x00t", b"\x02\xff\xff", b"\x04abc"):
+    for data in (b"", b"\x00", b"\x01", b"\x01\x00\x01\x00\x00\x00\x00t", b"\x02\xff\xff", b"\x04abc"):
         assert machine.apply(entry(data)).value == 0
     assert machine.apply(entry(commands.append(b"nope", 0, records(b"x")))).error
     assert machine.state() == before

@@ -19,6 +19,7 @@ from raftlog.placement import preference, shard_of
 from raftlog.store import commands
 from raftlog.store.commands import Listing
 from raftlog.store.state_machine import StateMachine
+from raftlog.store.versions import NEWEST, ClusterVersion
 
 
 def config(folder: Path, **settings: Any) -> NodeConfig:
@@ -92,7 +93,9 @@ def test_another_number_of_shards_is_refused_by_the_folder_and_by_peers(
         {"cluster": "c", "node": node, "store": "s", **format_fields(config(tmp_path, shards=shards))}
         for node, shards in ((1, made), (2, now))
     )
-    assert f"node 2 has shards = {now}, node 1 has {made}" in Peers(own, None).greet(other)
+    assert f"node 2 has shards = {now}, node 1 has {made}" in Peers(
+        own, None, ClusterVersion(1, 1, print, NEWEST)
+    ).greet(other)
 
 
 def test_bucket_is_refused_with_shards(tmp_path: Path) -> None:
