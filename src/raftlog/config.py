@@ -1,6 +1,6 @@
 """The one config file: who this node is, where it listens, whom it knows, and how careful and how fast it is.
 
-TOML, checked key by key. The environment overrides the snapshot and object-store keys (names in ENVIRONMENT),
+TOML, checked key by key. The environment overrides some keys (names in ENVIRONMENT),
 so that a secret or a bucket need not be written into a file. Credentials are never read from here: boto3
 finds them.
 """
@@ -25,6 +25,8 @@ ENVIRONMENT: Final[dict[str, tuple[str, str]]] = {
     "RAFTLOG_SNAPSHOT_MAX_CONCURRENT": ("snapshot", "max_concurrent"),
     "RAFTLOG_SNAPSHOT_COMPRESSION": ("snapshot", "compression"),
     "RAFTLOG_SNAPSHOT_RETENTION_COUNT": ("snapshot", "retention_count"),
+    "RAFTLOG_GROUPS_OFFSETS_RETENTION_S": ("groups", "offsets_retention_s"),
+    "RAFTLOG_TRANSACTIONS_ID_RETENTION_S": ("transactions", "id_retention_s"),
     "OBJECT_STORE_BACKEND": ("object_store", "backend"),
     "S3_BUCKET": ("object_store", "s3_bucket"),
     "S3_REGION": ("object_store", "s3_region"),

@@ -95,6 +95,9 @@ LIMITS: Final[Mapping[str, LimitDefinition]] = {
             10,
         ),
         LimitDefinition("restorable", LimitKind.FACT, "backup and archive bring back what was acknowledged"),
+        LimitDefinition("memory_mib_per_day", LimitKind.COUNT, "a member's growth in memory, by its trend"),
+        LimitDefinition("descriptors_per_day", LimitKind.COUNT, "a member's growth in open descriptors"),
+        LimitDefinition("disk_mib_per_day", LimitKind.COUNT, "a member's growth on disk"),
     )
 }
 """By name."""

@@ -84,6 +84,22 @@ class NodeObservation:
     synced: bool = True
 
 
+TOOL: Final = "tool"
+"""Outlast's own process, among the names of those whose resources are sampled."""
+
+
+@dataclass(frozen=True, slots=True)
+class ResourceSample:
+    """What a member held at one moment: resident memory and open descriptors of its process, and its host's files."""
+
+    at_ns: int
+    node: str
+    pid: int
+    memory_bytes: int
+    descriptors: int
+    disk_bytes: int
+
+
 NO_TABLE = "no such table"
 """What a node's content hash says of a table that it does not have."""
 
@@ -166,7 +182,8 @@ class History:
 
     start_ns, end_ns: the load's window, monotonic ns. complete: False when the run ended early. restored: None
     unless the drill restores. lateness: of the tool itself, None where not noted. said: the nodes' own words, from
-    their logs. changes: what a consumer of logical replication received. Foreign histories have ops only.
+    their logs. changes: what a consumer of logical replication received. resources: in order of time, where the drill
+    limits growth. Foreign histories have ops only.
     """
 
     ops: Ops
@@ -180,3 +197,4 @@ class History:
     lateness: Lateness | None = None
     said: tuple[Said, ...] = ()
     changes: tuple[StreamEvent, ...] = ()
+    resources: tuple[ResourceSample, ...] = ()

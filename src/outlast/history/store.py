@@ -32,6 +32,7 @@ from outlast.history.history import (
     History,
     NodeContent,
     NodeObservation,
+    ResourceSample,
     RestoredRead,
     Said,
 )
@@ -130,6 +131,7 @@ def load_run(folder: Path) -> tuple[History, RunDocument]:
             lateness=_lateness(run.get("lateness")),  # runs of older versions have none
             said=tuple(Said(**entry) for entry in run.get("said", ())),
             changes=read_changes(folder),
+            resources=tuple(ResourceSample(*row) for row in run.get("resources", ())),
         )
         document = run["document"]
         return history, RunDocument(
@@ -165,6 +167,7 @@ def _to_json(history: History, document: RunDocument) -> dict[str, Any]:
         },
         "lateness": None if history.lateness is None else _plain(history.lateness),
         "said": [_plain(entry) for entry in history.said],
+        "resources": [list(_plain(sample).values()) for sample in history.resources],
         "restored": None if restored is None else _plain(restored) | {"values": sorted(restored.values)},
     }
 

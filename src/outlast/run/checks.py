@@ -21,6 +21,7 @@ from outlast.checkers.drivers import ExactlyOnce, Reconnect
 from outlast.checkers.errors_outside import ErrorsOutside
 from outlast.checkers.fault_effects import FaultEffects
 from outlast.checkers.group_reads import GroupReads
+from outlast.checkers.growth import Growth, Resource
 from outlast.checkers.linearizable.check import Linearizable
 from outlast.checkers.log_order import LogOrder
 from outlast.checkers.log_transactions import LogTransactions
@@ -129,6 +130,12 @@ def _write_errors(terms: Terms) -> Checker:
 
 def _reconnect(terms: Terms) -> Checker:
     return Reconnect(terms.number("reconnect_s"), chosen_setups(terms.drill.workload[terms.workload].params))
+
+
+def _growth(resource: Resource, limit: str) -> CheckDefinition:
+    return CheckDefinition(
+        f"{resource}_growth", lambda terms: Growth(resource, terms.count(limit)), Per.DRILL, limit
+    )
 
 
 CHECKS: Final[tuple[CheckDefinition, ...]] = (
@@ -249,6 +256,9 @@ CHECKS: Final[tuple[CheckDefinition, ...]] = (
     ),
     CheckDefinition("by_priority", lambda terms: Priorities(terms.priorities), Per.DRILL, "by_priority"),
     CheckDefinition("replicas_equal", lambda _: ReplicasEqual(), Per.DRILL, "replicas_equal"),
+    _growth("memory", "memory_mib_per_day"),
+    _growth("descriptors", "descriptors_per_day"),
+    _growth("disk", "disk_mib_per_day"),
 )
 """All checks; those of a drill are made, and reported, in this order."""
 

@@ -24,7 +24,7 @@ from outlast.clusters.wholeness import wait_until_whole
 from outlast.config import DrillSpec, stored_cluster, to_document
 from outlast.errors import ClusterError
 from outlast.history.changes import read_changes
-from outlast.history.history import JSON, FaultRecord, FinalRead, History, NodeObservation
+from outlast.history.history import JSON, FaultRecord, FinalRead, History, NodeObservation, ResourceSample
 from outlast.history.lateness import Lateness
 from outlast.history.reading import read_ops
 from outlast.history.store import RECORDINGS, RunDocument, save_run
@@ -93,6 +93,7 @@ class RunRecord:
     trouble: str
     routed: tuple[WorkerConfig, ...] = ()
     lateness: Lateness | None = None
+    resources: tuple[ResourceSample, ...] = ()
 
 
 More = Callable[[History], tuple[list[Finding], dict[str, JSON]]]
@@ -128,6 +129,7 @@ async def conclude(
         record.lateness,
         said=said,
         changes=await asyncio.to_thread(read_changes, start.folder),
+        resources=record.resources,
     )
     model = cluster.model
     document = RunDocument(

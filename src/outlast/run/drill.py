@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from outlast.checkers.base import Checker, Finding, Verdict
+from outlast.checkers.growth import Growth
 from outlast.checkers.outage import Outage
 from outlast.checkers.rejoin import follows_again
 from outlast.checkers.too_busy import excused
@@ -36,6 +37,7 @@ from outlast.run.operator import operator
 from outlast.run.own_watch import OwnWatch
 from outlast.run.prepare import PreparedDrill
 from outlast.run.request import RunRequest
+from outlast.run.resource_watch import ResourceWatch
 from outlast.run.safety_limits import within_limits
 from outlast.run.unjudged import Unjudged, error_finding, store_unjudged
 from outlast.systems.base import Cluster, OperatedByHand
@@ -150,6 +152,7 @@ class _DrillRun:
         self._acts: list[JSON] = []
         self._observer = Observer(cluster)
         self._watch = OwnWatch()
+        self._resources = ResourceWatch(cluster)
         self._nemesis: Nemesis | ManualNemesis | Bystander | None = None
         self._start_ns = 0
 
@@ -202,7 +205,8 @@ class _DrillRun:
                 nemesis.begin(start_ns)
                 self._feed.begin(start_ns, nemesis.records)
                 say(f"load for {drill.duration_s:g} s")
-                await within_limits(cluster, self._start.folder / RECORDINGS, nemesis.run(end_ns))
+                async with self._sampled():
+                    await within_limits(cluster, self._start.folder / RECORDINGS, nemesis.run(end_ns))
                 overtime = outlast_outage(load, prepared.checkers, nemesis.records, cluster.model.outage_s)
                 await within_limits(cluster, self._start.folder / RECORDINGS, overtime)
                 complete = True
@@ -226,11 +230,18 @@ class _DrillRun:
             trouble,
             tuple(load.routed),
             self._watch.lateness(nemesis.late_s, observer.look_s),
+            tuple(self._resources.samples),
         )
         self._feed.phase = "judging"
         return await conclude(
             cluster, prepared, self._request, self._start, record, lambda _history: ([], self._notes())
         )
+
+    def _sampled(self) -> contextlib.AbstractAsyncContextManager[None]:
+        """Return what samples the members' resources, where a check needs them."""
+        if any(isinstance(checker, Growth) for checker in self._prepared.checkers):
+            return self._resources.running(self._prepared.drill.duration_s)
+        return contextlib.nullcontext()
 
     def _note_act(self, act: str) -> None:
         """Note what an operator does, and tell of it."""

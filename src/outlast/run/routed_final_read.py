@@ -53,7 +53,7 @@ class RoutedFinalRead:
             return FinalRead(primary, 0, 0, now_ns(), values, ())
         position = await cluster.position()
         names = [node.name for node in cluster.spec.nodes]
-        contents = await asyncio.gather(*(_content(cluster, name, position) for name in names))
+        contents = await read_contents(cluster, names, position)
         return FinalRead(
             primary,
             0,
@@ -84,6 +84,23 @@ class RoutedFinalRead:
                 return values
             trouble = done.stderr.strip()
         raise ClusterError(f"what {config.name} wrote cannot be read back: {trouble}")
+
+
+async def read_contents(
+    cluster: HasContents, nodes: Sequence[str], position: int
+) -> list[NodeContent | None]:
+    """Return what each node holds once it has applied position; None for one that does not get there in time.
+
+    A log goes on without clients, by retention and time-outs: nodes that differ at different positions are read again.
+    """
+    deadline = scaled_deadline_ns(CATCH_UP_TIMEOUT_S)
+    while True:
+        contents = await asyncio.gather(*(_content(cluster, node, position) for node in nodes))
+        read = [content for content in contents if content is not None]
+        is_equal = all(content.table_hashes == read[0].table_hashes for content in read)
+        if is_equal or len({content.lsn for content in read}) == 1 or now_ns() > deadline:
+            return contents
+        await asyncio.sleep(POLL_S)
 
 
 async def _content(cluster: HasContents, node: str, position: int) -> NodeContent | None:

@@ -5,37 +5,24 @@ Looked at before each validation and at the end, so that a soak of any length te
 
 from __future__ import annotations
 
-import os
 import resource
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Final
 
-import numpy as np
-
+from outlast.checkers.growth import MIB, SLOPE_LEAST_S, trend
 from outlast.clock import now_ns, seconds_between
-from outlast.history.history import JSON
+from outlast.history.history import JSON, TOOL
 from outlast.run.load import Load, Usage
-
-OURS: Final = "tool"
-"""This program, among the clients' names."""
+from outlast.run.resource_watch import own_resident_bytes
 
 WRITER: Final = "soak-writer"
-GROUPS: Final = ("writer", "readers", OURS)
-MIB: Final = 1024**2
-SETTLED_SHARE: Final = 0.5
-"""What comes before this share of the time is warming up, and left out of the slope: a recorder has its full size after
-50,000 ops, 40 minutes at the usual pace."""
-
-SAMPLES_MIN: Final = 3
-SLOPE_LEAST_S: Final = 600.0
-"""A slope of fewer samples, or of a shorter time, is none: programs that warm up would seem to grow."""
+GROUPS: Final = ("writer", "readers", TOOL)
 
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """Seconds of processor time and bytes of memory so far, by name of worker, and of this program as OURS."""
+    """Seconds of processor time and bytes of memory so far, by name of worker, and of this program as TOOL."""
 
     at_ns: int
     used: Mapping[str, Usage]
@@ -51,7 +38,7 @@ class Meter:
     async def look(self, load: Load) -> None:
         """Take a sample; what cannot be asked is left out of it. One short program on the clients' host."""
         own = own_usage()
-        used = {OURS: Usage(own.cpu_s - self._before_s, own.rss_bytes), **await load.usage()}
+        used = {TOOL: Usage(own.cpu_s - self._before_s, own.rss_bytes), **await load.usage()}
         self.samples.append(Sample(now_ns(), used))
 
     def figures(self, start_ns: int, pace: float) -> CostFigures:
@@ -61,7 +48,7 @@ class Meter:
 
 @dataclass(frozen=True, slots=True)
 class MemoryFigures:
-    """Resident memory of a group of programs, MiB; slope of a straight line through the later samples. None: unseen."""
+    """Resident memory of a group of programs, MiB; slope of the later samples' trend. None: unseen."""
 
     first_mib: float | None
     last_mib: float | None
@@ -118,7 +105,7 @@ def cost_figures(samples: list[Sample], start_ns: int, least_s: float = SLOPE_LE
             round(sizes[-1][1], 1) if sizes else None,
             _slope_per_h(sizes, least_s),
         )
-    clients = [share for name, share in shares.items() if name != OURS and share is not None]
+    clients = [share for name, share in shares.items() if name != TOOL and share is not None]
     return CostFigures(
         round(sum(clients), 4) if clients else None,
         {name: None if share is None else round(share, 4) for name, share in shares.items()},
@@ -127,22 +114,15 @@ def cost_figures(samples: list[Sample], start_ns: int, least_s: float = SLOPE_LE
 
 
 def _group(name: str) -> str:
-    return {WRITER: "writer", OURS: OURS}.get(name, "readers")
+    return {WRITER: "writer", TOOL: TOOL}.get(name, "readers")
 
 
 def _slope_per_h(sizes: list[tuple[int, float]], least_s: float) -> float | None:
-    if not sizes:
-        return None
-    settled_ns = sizes[0][0] + SETTLED_SHARE * (sizes[-1][0] - sizes[0][0])
-    kept = [(at_ns, mib) for at_ns, mib in sizes if at_ns >= settled_ns]
-    if len(kept) < SAMPLES_MIN or seconds_between(kept[0][0], kept[-1][0]) < least_s:
-        return None
-    hours = [seconds_between(kept[0][0], at_ns) / 3600 for at_ns, _ in kept]
-    return round(float(np.polyfit(hours, [mib for _, mib in kept], 1)[0]), 3) + 0.0  # never -0.0
+    found = trend(sizes, least_s)
+    return None if found is None else round(found.slope * 3600, 3) + 0.0  # never -0.0
 
 
 def own_usage() -> Usage:
     """Return what this program itself has used: processor time of all its threads, resident memory now."""
     spent = resource.getrusage(resource.RUSAGE_SELF)
-    pages = int(Path("/proc/self/statm").read_text().split()[1])
-    return Usage(spent.ru_utime + spent.ru_stime, pages * os.sysconf("SC_PAGE_SIZE"))
+    return Usage(spent.ru_utime + spent.ru_stime, own_resident_bytes())

@@ -12,6 +12,7 @@ from outlast.workloads.healthcare import HealthcareWorkload
 from outlast.workloads.kv import KvWorkload
 from outlast.workloads.list_append import ListAppendWorkload
 from outlast.workloads.log import LogWorkload
+from outlast.workloads.log_churn import LogChurnWorkload
 from outlast.workloads.log_group import LogGroupWorkload
 from outlast.workloads.log_transactions import LogTransactionsWorkload
 from outlast.workloads.long_fork import LongForkWorkload
@@ -43,6 +44,7 @@ WORKLOADS: dict[str, Workload] = {
         LogWorkload(),
         LogGroupWorkload(),
         LogTransactionsWorkload(),
+        LogChurnWorkload(),
         KvWorkload(),
         SoakWriterWorkload(),
         ReadLoadWorkload(),

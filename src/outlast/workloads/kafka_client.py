@@ -181,7 +181,8 @@ async def _create(config: WorkerConfig, metadata: wire.Metadata, partitions: int
     broker = await Broker.open(config, metadata.brokers[metadata.controller])
     try:
         replicas = min(REPLICAS_MAX, len(metadata.brokers))
-        body = wire.create_topic_body(topic, partitions, replicas, int(ASK_TIMEOUT_S * 1000))
+        retention_mib = config.params.get("retention_mib", 0)
+        body = wire.create_topic_body(topic, partitions, replicas, int(ASK_TIMEOUT_S * 1000), retention_mib)
         error, message = wire.read_created(await broker.ask(wire.CREATE_TOPICS, body))
     finally:
         broker.close()

@@ -62,12 +62,12 @@ async def find_coordinator(config: WorkerConfig, name: str, *, transactional: bo
 
 
 class KafkaMember:
-    """Takes messages as one member of the load's group, which is named as its topic."""
+    """Takes messages as one member of a group; by default of the load's, which is named as its topic."""
 
-    def __init__(self, config: WorkerConfig) -> None:
+    def __init__(self, config: WorkerConfig, group: str = "") -> None:
         self._config = config
         self._partitions = max(1, config.params.get("partitions", 1))
-        self._own = Membership(config.target, -1, "")
+        self._own = Membership(group or config.target, -1, "")
         self._places: dict[int, int] = {}
         self._coordinator: Broker | None = None
         self._leaders: dict[int, Broker] = {}
@@ -111,6 +111,15 @@ class KafkaMember:
             self._own = self._own._replace(member="")
         if error:
             raise ConnectionError(f"the group's coordinator: {wire.error_name(error)}")
+
+    def seek(self, partition: int, offset: int) -> None:
+        """Go on at an offset of one of its partitions."""
+        self._places[partition] = offset
+
+    async def leave(self) -> None:
+        """Leave the group. Raises OSError or ValueError."""
+        answer = await self._ask(group_wire.LEAVE_GROUP, group_wire.leave_body(self._own))
+        self._heed(group_wire.read_alive(answer))
 
     async def call(self, call: Invocation) -> Reply:
         """Read the next messages of the partition that has waited longest, and commit."""

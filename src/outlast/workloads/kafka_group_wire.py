@@ -14,6 +14,7 @@ from outlast.workloads.kafka_wire import Reader, text
 FIND_COORDINATOR: Final = (10, 1)
 JOIN_GROUP: Final = (11, 5)
 HEARTBEAT: Final = (12, 3)
+LEAVE_GROUP: Final = (13, 1)
 SYNC_GROUP: Final = (14, 3)
 OFFSET_COMMIT: Final = (8, 7)
 OFFSET_FETCH: Final = (9, 5)
@@ -119,8 +120,13 @@ def read_synced(data: bytes) -> tuple[int, list[int]]:
     return error, partitions
 
 
+def leave_body(own: Membership) -> bytes:
+    """Ask to be a member no longer."""
+    return text(own.group) + text(own.member)
+
+
 def read_alive(data: bytes) -> int:
-    """Return the error of the answer to a heartbeat, whose body is the membership."""
+    """Return the error of the answer to leave_body, or to a heartbeat, whose body is the membership."""
     reader = Reader(data)
     reader.i32()
     return reader.i16()

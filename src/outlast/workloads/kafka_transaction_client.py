@@ -37,7 +37,7 @@ _BUSY: Final = frozenset({14, 51, 88, 89})
 """Errors after which the same broker is asked again."""
 _MOVED: Final = frozenset({3, 5, 6, 7, 15, 16, 19, 20})
 """Errors after which it is looked up again who serves the request."""
-_TRANSACTIONS, _GROUP = "transactions", "group"
+TRANSACTIONS, _GROUP = "transactions", "group"
 
 _T = TypeVar("_T")
 
@@ -62,7 +62,7 @@ class KafkaTransactor:
 
     async def _start_session(self) -> None:
         body = txn_wire.init_body(self._session.name, TRANSACTION_TIMEOUT_MS)
-        given = await self._ask(_TRANSACTIONS, txn_wire.INIT_PRODUCER_ID, body, txn_wire.read_init)
+        given = await self._ask(TRANSACTIONS, txn_wire.INIT_PRODUCER_ID, body, txn_wire.read_init)
         self._session = ProducerSession(self._session.name, *given)
         self._sequences.clear()
 
@@ -83,21 +83,21 @@ class KafkaTransactor:
                     return Reply(outcome, json.dumps(told), error="abandoned on purpose")
                 outcome = Outcome.INFO if end == COMMIT else Outcome.FAIL
                 body = txn_wire.end_body(self._session, commit=end == COMMIT)
-                await self._ask(_TRANSACTIONS, txn_wire.END_TXN, body, txn_wire.read_error)
+                await self._ask(TRANSACTIONS, txn_wire.END_TXN, body, txn_wire.read_error)
         except (OSError, ValueError) as trouble:
             return Reply(
                 outcome, json.dumps(told), error=str(trouble) or self._trouble or "no answer", keep=False
             )
         if end != COMMIT:
             return Reply(outcome, json.dumps(told), error="aborted on purpose")
-        host, _ = (coordinator := self._brokers[_TRANSACTIONS]).address
+        host, _ = (coordinator := self._brokers[TRANSACTIONS]).address
         return Reply(Outcome.OK, json.dumps(told), self._config.nodes.get(host, coordinator.name))
 
     async def _send(self, partition: int, numbers: list[int]) -> int:
         """Send messages in one batch; return the offset of the first."""
         session, config = self._session, self._config
         body = txn_wire.add_partition_body(session, self._topic, partition)
-        await self._ask(_TRANSACTIONS, txn_wire.ADD_PARTITIONS, body, txn_wire.read_error)
+        await self._ask(TRANSACTIONS, txn_wire.ADD_PARTITIONS, body, txn_wire.read_error)
         values = [str(number).encode().ljust(config.params.get("bytes", 0)) for number in numbers]
         producer = session.producer, session.epoch, self._sequences[partition]
         batch = wire.batch_of(values, time.time_ns() // 1_000_000, producer)
@@ -121,7 +121,7 @@ class KafkaTransactor:
             await self._send(self._copies, [copy_of(number, partition, self._copies) for _, number in polled])
         if after > start:
             body = txn_wire.add_group_body(session, topic)
-            await self._ask(_TRANSACTIONS, txn_wire.ADD_OFFSETS, body, txn_wire.read_error)
+            await self._ask(TRANSACTIONS, txn_wire.ADD_OFFSETS, body, txn_wire.read_error)
             body = txn_wire.offset_body(session, topic, topic, partition, after)
             await self._ask(_GROUP, txn_wire.TXN_OFFSET_COMMIT, body, txn_wire.read_error)
 

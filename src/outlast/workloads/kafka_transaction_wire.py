@@ -32,8 +32,8 @@ class ProducerSession(NamedTuple):
 
 
 def init_body(name: str, timeout_ms: int) -> bytes:
-    """Ask to take a transactional id over."""
-    return text(name) + struct.pack(">i", timeout_ms)
+    """Ask to take a transactional id over; without a name, for the id of an idempotent producer."""
+    return (text(name) if name else struct.pack(">h", -1)) + struct.pack(">i", timeout_ms)
 
 
 def read_init(data: bytes) -> tuple[int, tuple[int, int]]:

@@ -196,10 +196,15 @@ def read_metadata(data: bytes) -> Metadata:
     return Metadata(brokers, controller, leaders, error)
 
 
-def create_topic_body(topic: str, partitions: int, replicas: int, timeout_ms: int) -> bytes:
-    """Ask for a topic whose acknowledged messages are on a majority of its replicas."""
-    in_sync = replicas // 2 + 1
-    configs = struct.pack(">i", 1) + text("min.insync.replicas") + text(str(in_sync))
+def create_topic_body(
+    topic: str, partitions: int, replicas: int, timeout_ms: int, retention_mib: int = 0
+) -> bytes:
+    """Ask for a topic whose acknowledged messages are on a majority of its replicas. retention_mib: 0 for no limit."""
+    settings = {"min.insync.replicas": replicas // 2 + 1}
+    if retention_mib:  # whole files are deleted, so they are as small as they may be
+        settings |= {"retention.bytes": retention_mib << 20, "segment.bytes": 1 << 20}
+    configs = struct.pack(">i", len(settings))
+    configs += b"".join(text(name) + text(str(value)) for name, value in settings.items())
     entry = text(topic) + struct.pack(">ih", partitions, replicas) + struct.pack(">i", 0) + configs
     return struct.pack(">i", 1) + entry + struct.pack(">ib", timeout_ms, 0)
 
@@ -286,9 +291,11 @@ def record_batch(value: bytes, at_ms: int) -> bytes:
     return batch_of([value], at_ms, None)
 
 
-def batch_of(values: Sequence[bytes], at_ms: int, producer: tuple[int, int, int] | None) -> bytes:
-    """Return a batch of records without keys. producer: its id, epoch and sequence number, in a transaction."""
-    flags, count = _TRANSACTIONAL if producer else 0, len(values)
+def batch_of(
+    values: Sequence[bytes], at_ms: int, producer: tuple[int, int, int] | None, *, transactional: bool = True
+) -> bytes:
+    """Return a batch of records without keys. producer: its id, epoch and sequence number, if it has them."""
+    flags, count = _TRANSACTIONAL if producer and transactional else 0, len(values)
     tail = struct.pack(">hiqqqhii", flags, count - 1, at_ms, at_ms, *(producer or (-1, -1, -1)), count)
     for delta, value in enumerate(values):
         record = b"\0\0" + _varint(delta) + _varint(-1) + _varint(len(value)) + value + b"\0"

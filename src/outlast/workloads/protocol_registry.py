@@ -8,6 +8,7 @@ from typing import Final
 from outlast.errors import ConfigError
 from outlast.workloads.config import WorkerConfig
 from outlast.workloads.etcd_client import EtcdLog, EtcdRegisters, read_etcd_log
+from outlast.workloads.kafka_churn_client import KafkaChurner
 from outlast.workloads.kafka_client import KafkaLog, read_kafka_log
 from outlast.workloads.kafka_group_client import group_client
 from outlast.workloads.kafka_transaction_client import KafkaTransactor, read_transactions
@@ -19,6 +20,7 @@ CLIENTS: Final[Mapping[tuple[str, str], Callable[[WorkerConfig, int], ProtocolCl
     ("log", "etcd"): EtcdLog,
     ("log-group", "kafka"): group_client,
     ("log-transactions", "kafka"): KafkaTransactor,
+    ("log-churn", "kafka"): KafkaChurner,
     ("kv", "etcd"): EtcdRegisters,
     ("kv", "raftlog"): RaftlogRegisters,
 }

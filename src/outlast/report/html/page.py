@@ -64,6 +64,9 @@ CHECK_TITLES: Final = {
     "long_fork": "Did all see writes in the same order?",
     "bank": "Is the total unchanged?",
     "acknowledged": "Was anything acknowledged at all?",
+    "memory_growth": "Does a member's memory grow?",
+    "descriptors_growth": "Do a member's open descriptors grow?",
+    "disk_growth": "Do a member's files grow?",
 }
 
 

@@ -1,0 +1,71 @@
+"""Samples what each member holds while a drill runs, for the checks on growth: memory, descriptors, disk."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Final
+
+from outlast.clock import now_ns
+from outlast.errors import HostError
+from outlast.history.history import TOOL, ResourceSample
+from outlast.hosts.base import Host, Program
+from outlast.systems.base import Cluster, HasMembers, Killable
+
+PAUSE_S_MIN: Final = 2.0
+SAMPLES_MAX: Final = 5_000
+"""Of one member, however long the run."""
+ASK_TIMEOUT_S: Final = 5.0
+
+
+def resident_bytes(statm: str) -> int:
+    """Return the resident memory that a text of proc_pid_statm(5) tells of."""
+    return int(statm.split()[1]) * os.sysconf("SC_PAGE_SIZE")
+
+
+def own_resident_bytes() -> int:
+    """Return this program's resident memory."""
+    return resident_bytes(Path("/proc/self/statm").read_text())
+
+
+class ResourceWatch:
+    """Collects samples of members that are one process each, and of this program's memory."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self.samples: list[ResourceSample] = []
+
+    @contextlib.asynccontextmanager
+    async def running(self, duration_s: float) -> AsyncIterator[None]:
+        """Sample for the length of a with block, which is to last about duration_s."""
+        task = asyncio.create_task(self._watch(max(PAUSE_S_MIN, duration_s / SAMPLES_MAX)))
+        try:
+            yield
+        finally:
+            task.cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await task
+
+    async def _watch(self, pause_s: float) -> None:
+        cluster = self._cluster
+        while isinstance(cluster, HasMembers) and isinstance(cluster, Killable):
+            self.samples.append(ResourceSample(now_ns(), TOOL, os.getpid(), own_resident_bytes(), 0, 0))
+            for node in cluster.spec.nodes:
+                # A member that is down, or dies while it is asked, has no sample.
+                with contextlib.suppress(HostError, TimeoutError, ValueError, IndexError):
+                    pids = await cluster.process_ids(node.name, cluster.process_names(node.name)[-1])
+                    self.samples.append(await _sample(cluster.lab.hosts[node.name], pids[0]))
+            await asyncio.sleep(pause_s)
+
+
+async def _sample(host: Host, pid: int) -> ResourceSample:
+    async def told(*argv: str) -> str:
+        return (await host.run(Program("usage", argv, "log/usage.log"), timeout_s=ASK_TIMEOUT_S)).stdout
+
+    descriptors = len((await told("ls", f"/proc/{pid}/fd")).split())
+    memory_bytes = resident_bytes(await told("cat", f"/proc/{pid}/statm"))
+    disk_kib = int((await told("du", "-sk", str(host.folder))).split()[0])
+    return ResourceSample(now_ns(), host.name, pid, memory_bytes, descriptors, disk_kib << 10)
