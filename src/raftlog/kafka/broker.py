@@ -72,6 +72,11 @@ class KafkaBroker:
         """Whether this node leads shard 0."""
         return self._core.leads
 
+    @property
+    def has_joined(self) -> bool:
+        """Whether this node has applied the change that made it a member, and so all topics that are older."""
+        return self._core.id in self._core.membership.nodes
+
     def racks(self) -> dict[int, str | None]:
         """Return the racks of this node and of the peers that are connected."""
         hellos = {**self.node.peers.hellos(), self._core.id: self.node.peers.identity}
@@ -85,7 +90,12 @@ class KafkaBroker:
         }
 
     def offline(self) -> tuple[int, ...]:
-        """Return the members with which this node has no connection either way; never one it takes for a leader."""
+        """Return the members with which this node has no connection either way; never one it takes for a leader.
+
+        A node that has not joined knows nothing of the others, and names itself: clients should ask them.
+        """
+        if not self.has_joined:
+            return (self._core.id,)
         heard = {*self.node.peers.hellos(), *(shard.core.leader for shard in self.node.shards)}
         return tuple(
             node for node, link in self.node.peers.links.items() if not link.connected and node not in heard

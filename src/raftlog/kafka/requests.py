@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from raftlog.config import split_address
 from raftlog.core.types import NOBODY
+from raftlog.errors import ProtocolError
 from raftlog.kafka import topic_settings
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.caller import topic_denied
@@ -34,8 +35,14 @@ EARLIEST: Final = -2
 
 
 async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
-    """Say which brokers are up, who leads, and which topics exist; make a topic that is asked for, where allowed."""
+    """Say which brokers are up, who leads, and which topics exist; make a topic that is asked for, where allowed.
+
+    Raises ProtocolError, which closes the connection, if all topics are asked of a node that has not joined: that
+    answer has no place for an error, and an empty list would take their topics from clients.
+    """
     wanted = request.topics
+    if wanted is None and not broker.has_joined:
+        raise ProtocolError("all topics were asked of a node that has not joined its cluster")
     names = (
         [name for name in sorted(broker.machine.topics) if not topic_denied("describe", name.decode())]
         if wanted is None
@@ -74,8 +81,8 @@ def _describe_topic(broker: KafkaBroker, name: bytes, may_create: bool, types: M
         reason = "UNKNOWN_TOPIC_OR_PARTITION"
         if not valid_topic(name):
             reason = "INVALID_TOPIC_EXCEPTION"
-        elif may_create:
-            reason = "LEADER_NOT_AVAILABLE"  # it is being made; clients ask again
+        elif may_create or not (broker.has_joined and broker.leader):
+            reason = "LEADER_NOT_AVAILABLE"  # it is being made, or this node cannot know; clients ask again
         return make(
             types.MetadataResponseTopic,
             error_code=code(denied or reason),

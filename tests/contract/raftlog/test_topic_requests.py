@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from kafka_requests import ask, connect, errors
+from kafka_requests import ask, connect, errors, found
 
 from raftlog.store.state_machine import ALL_PARTITIONS_MAX, PARTITIONS_MAX
 from raftlog.testing.local_cluster import LocalCluster, wait_for
@@ -40,3 +40,23 @@ def test_partitions_beyond_the_limit_are_refused_at_the_door(tmp_path: Path, sha
             "INVALID_PARTITIONS"
         }
         assert cluster.leader().status()["last_index"] == before
+
+
+@pytest.mark.slow
+def test_a_node_that_has_not_joined_denies_no_topic_and_sends_clients_on(tmp_path: Path) -> None:
+    with LocalCluster(tmp_path, 2, founders=1).start(2) as cluster:
+        wait_for("the node", cluster.nodes[2].status)
+        with connect(cluster.nodes[2].kafka) as connection:
+            answer = ask(connection, "metadata", name="t", allow_auto_topic_creation=False)
+            assert errors(answer) == {"LEADER_NOT_AVAILABLE"}
+            assert 1 in found(answer, "node_id")
+            with pytest.raises(ConnectionError):  # a list of all topics has no error code
+                ask(connection, "metadata", topics=None)
+        cluster.start(1)
+        wait_for("a leader", lambda: (cluster.nodes[1].status() or {}).get("role") == "leader")
+        with connect(cluster.nodes[1].kafka) as connection:
+            answer = ask(connection, "metadata", name="t", allow_auto_topic_creation=False)
+            assert errors(answer) == {"UNKNOWN_TOPIC_OR_PARTITION"}
+        with connect(cluster.nodes[2].kafka) as connection:
+            answer = ask(connection, "metadata", name="t", allow_auto_topic_creation=False)
+            assert errors(answer) == {"LEADER_NOT_AVAILABLE"}
