@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 import numpy as np
@@ -18,7 +19,7 @@ from outlast.checkers.writes import (
     writes_of,
 )
 from outlast.history.history import FaultRecord, History, NodeObservation
-from outlast.history.op import I64, NEVER, Mask
+from outlast.history.op import I64, NEVER, NONE, Mask, Outcome
 from outlast.units import NS_PER_S
 
 _MANAGERS = ("manager", "dcs")
@@ -32,7 +33,7 @@ class Gap:
     """The longest time without a surviving ack. fault: the one that began nearest to it, or None.
 
     ended: False when the load ended first. detect_s, promote_s, route_s: its parts, None where the
-    observations show no new primary; together they are seconds.
+    observations show no new primary; together they are seconds. partition: of a log, where only that one is meant.
     """
 
     start_ns: int
@@ -42,6 +43,7 @@ class Gap:
     detect_s: float | None = None
     promote_s: float | None = None
     route_s: float | None = None
+    partition: int | None = None
 
     @property
     def seconds(self) -> float:
@@ -66,7 +68,7 @@ def longest_gap(history: History, workload: str = "append", *, lasting: bool = T
     it ends with the next ack. Nothing before the load's start or the first fault's counts. One that the load's end
     cuts off is at least that long: ``ended`` is False then. An ack that the final read misses ends no gap; without a
     final read, or with lasting off, every ack counts; with lasting off, every time counts as one in which was asked.
-    O(n log n).
+    A log of several partitions is out while any of them is. O(n log n).
     """
     return max(*_gaps(history, workload, lasting), key=lambda gap: gap.seconds)
 
@@ -93,10 +95,53 @@ def _gaps(history: History, workload: str, lasting: bool) -> tuple[Gap, Gap]:
     place = int(np.argmax(lengths)) if len(lengths) else -1
     over = (int(inside[place] - lengths[place]), int(inside[place])) if place >= 0 else (begin_ns, begin_ns)
     is_open = end_ns - int(starts[-1]) >= OPEN_NS_MIN + pause_ns
-    return (
-        _split(Gap(*over, ended=True), history),
-        _split(Gap(int(starts[-1]) if is_open else end_ns, end_ns, ended=not is_open), history),
+    gaps = [Gap(*over, ended=True), Gap(int(starts[-1]) if is_open else end_ns, end_ns, ended=not is_open)]
+    if lasting and final_values(history, f"{workload}@1") is not None:
+        gaps += _partition_gaps(history, writes, survived, begin_ns, end_ns)
+    longest = (
+        max((gap for gap in gaps if gap.ended is ended), key=lambda gap: gap.seconds, default=gaps[1])
+        for ended in (True, False)
     )
+    return _split(next(longest), history), _split(next(longest), history)
+
+
+def _partition_gaps(
+    history: History, writes: Mask, survived: Mask, begin_ns: int, end_ns: int
+) -> Iterator[Gap]:
+    """Yield each partition's longest gap, and the one that the load's end cut off if there is one.
+
+    A gap lasts while some client waits for the partition and none gets an ack from it. A client waits from an op's
+    start to its ack, or else until its next op: meanwhile it looks for the partition's leader, which is not recorded.
+    """
+    ops = history.ops
+    by_process = np.argsort(ops.process, kind="stable")
+    is_followed = ops.process[by_process[1:]] == ops.process[by_process[:-1]]
+    until = np.full(len(ops), NEVER)
+    until[by_process[:-1][is_followed]] = ops.invoke_ns[by_process[1:][is_followed]]
+    until[survived] = ops.complete_ns[survived]
+    # Ops that no client was free to send have a process of their own, which waits for nothing.
+    is_client = np.isin(ops.process, np.unique(ops.process[~ops.outcome_is(Outcome.FAIL)]))
+    asked = np.flatnonzero(
+        writes & is_client & (ops.key != NONE) & (until > begin_ns) & (ops.invoke_ns < end_ns)
+    )
+    asked = asked[np.argsort(ops.key[asked], kind="stable")]
+    partitions, firsts = np.unique(ops.key[asked], return_index=True)
+    for partition, mine in zip(partitions.tolist(), np.split(asked, firsts[1:]), strict=False):
+        since, reach = np.maximum(ops.invoke_ns[mine], begin_ns), np.maximum.accumulate(until[mine])
+        is_last = np.append(
+            since[1:] > reach[:-1], True
+        )  # of the ops that keep somebody waiting without a pause
+        acks = np.sort(until[mine][survived[mine]])
+        starts = np.sort(np.concatenate([since[np.roll(is_last, 1)], acks[acks < end_ns]]))
+        ends = np.minimum(
+            np.append(acks, NEVER)[np.searchsorted(acks, starts, side="right")],
+            reach[is_last][np.searchsorted(reach[is_last], starts)],
+        )
+        place = int(np.argmax(np.where(ends == NEVER, 0, ends - starts)))
+        if ends[place] != NEVER:
+            yield Gap(int(starts[place]), int(ends[place]), ended=True, partition=partition)
+        if ends[-1] == NEVER and end_ns - starts[-1] >= OPEN_NS_MIN:
+            yield Gap(int(starts[-1]), end_ns, ended=False, partition=partition)
 
 
 def _first_asked(history: History, writes: Mask, moments: I64) -> I64:
@@ -141,14 +186,12 @@ def _split(gap: Gap, history: History) -> Gap:
     promoted_ns = next((seen.at_ns for seen in later if seen.source == "node" and replaces(seen)), None)
     detected_ns = next((seen.at_ns for seen in later if shows_loss(seen)), None)
     if not old or promoted_ns is None or detected_ns is None or not gap.ended:
-        return Gap(gap.start_ns, gap.end_ns, gap.ended, fault)
+        return replace(gap, fault=fault)
     promoted_ns = min(promoted_ns, gap.end_ns)
     detected_ns = min(detected_ns, promoted_ns)
-    return Gap(
-        gap.start_ns,
-        gap.end_ns,
-        gap.ended,
-        fault,
+    return replace(
+        gap,
+        fault=fault,
         detect_s=(detected_ns - gap.start_ns) / NS_PER_S,
         promote_s=(promoted_ns - detected_ns) / NS_PER_S,
         route_s=(gap.end_ns - promoted_ns) / NS_PER_S,
@@ -185,6 +228,7 @@ class Outage:
         gap = max(over, cut_off, key=lambda gap: gap.seconds)
         share = availability(history, self.workload)
         cause = f" after {gap.fault.fault} on {', '.join(gap.fault.targets)}" if gap.fault is not None else ""
+        cause = cause if gap.partition is None else f" in partition {gap.partition}{cause}"
         lasted = "" if gap.ended else ", not over when the load ended"
         what = "no acknowledgement that lasted" if self.lasting else "no acknowledgement"
         message = (

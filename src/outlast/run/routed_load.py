@@ -50,6 +50,11 @@ def routed_configs(
         return [first]
     addresses = dict(part.rpartition(":")[::2] for part in taken.dsn.split(","))
     rate = None if spec.rate_per_s is None else spec.rate_per_s / max(1, spec.clients.follow)
+    params = dict(first.params)
+    if (
+        workload.name == "log"
+    ):  # a partition of theirs alone would be out whenever their node does not lead it
+        params["partitions"] = min(params["partitions"], spec.clients.follow)
     return [
         first,
         *(
@@ -60,6 +65,7 @@ def routed_configs(
                 clients=1,
                 rate_per_s=rate,
                 pinned=True,
+                params=params,
             )
             for node in cluster.spec.nodes
         ),

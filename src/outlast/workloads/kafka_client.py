@@ -89,7 +89,7 @@ class KafkaLog:
         self._leaders: dict[int, Broker] = {}
 
     async def connect(self) -> None:
-        """Connect to the leader of the client's own partition, or to the one address of a pinned client."""
+        """Connect to the leader of the partition that it last wrote to, or to the one address of a pinned client."""
         await self._leader_of(self._partition)
 
     async def _leader_of(self, partition: int) -> Broker:
@@ -106,7 +106,7 @@ class KafkaLog:
 
     async def call(self, call: Invocation) -> Reply:
         """Produce one message, once."""
-        partition = self._partition if call.key is None else call.key
+        partition = self._partition = self._partition if call.key is None else call.key
         try:
             broker = await self._leader_of(partition)
         except OSError as trouble:
