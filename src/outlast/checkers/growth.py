@@ -113,7 +113,7 @@ class Growth:
         judged.sort(key=lambda one: one[0] is not verdict)
         evidence = [one[2] for one in judged]
         if own and self.resource == "memory":
-            evidence.append(self._judge("Outlast itself, which is not judged,", own)[2])
+            evidence.append(self._judge("Outlast with its load, which is not judged,", own)[2])
         summary = evidence[0].message
         if verdict is Verdict.UNKNOWN and judged[0][1] is not None:
             summary += "; a longer run would tell on which side of the limit"

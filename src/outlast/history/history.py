@@ -85,12 +85,12 @@ class NodeObservation:
 
 
 TOOL: Final = "tool"
-"""Outlast's own process, among the names of those whose resources are sampled."""
+"""Outlast's own process and its load's, among the names of those whose resources are sampled."""
 
 
 @dataclass(frozen=True, slots=True)
 class ResourceSample:
-    """What a member held at one moment: resident memory and open descriptors of its process, and its host's files."""
+    """What a member held at one moment: anonymous resident memory, open descriptors, and its host's files."""
 
     at_ns: int
     node: str

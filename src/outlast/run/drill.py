@@ -205,7 +205,7 @@ class _DrillRun:
                 nemesis.begin(start_ns)
                 self._feed.begin(start_ns, nemesis.records)
                 say(f"load for {drill.duration_s:g} s")
-                async with self._sampled():
+                async with self._sampled(load):
                     await within_limits(cluster, self._start.folder / RECORDINGS, nemesis.run(end_ns))
                 overtime = outlast_outage(load, prepared.checkers, nemesis.records, cluster.model.outage_s)
                 await within_limits(cluster, self._start.folder / RECORDINGS, overtime)
@@ -237,10 +237,10 @@ class _DrillRun:
             cluster, prepared, self._request, self._start, record, lambda _history: ([], self._notes())
         )
 
-    def _sampled(self) -> contextlib.AbstractAsyncContextManager[None]:
+    def _sampled(self, load: Load) -> contextlib.AbstractAsyncContextManager[None]:
         """Return what samples the members' resources, where a check needs them."""
         if any(isinstance(checker, Growth) for checker in self._prepared.checkers):
-            return self._resources.running(self._prepared.drill.duration_s)
+            return self._resources.running(load, self._prepared.drill.duration_s)
         return contextlib.nullcontext()
 
     def _note_act(self, act: str) -> None:

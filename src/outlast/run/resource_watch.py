@@ -13,6 +13,7 @@ from outlast.clock import now_ns
 from outlast.errors import HostError
 from outlast.history.history import TOOL, ResourceSample
 from outlast.hosts.base import Host, Program
+from outlast.run.load import Load
 from outlast.systems.base import Cluster, HasMembers, Killable
 
 PAUSE_S_MIN: Final = 2.0
@@ -21,27 +22,22 @@ SAMPLES_MAX: Final = 5_000
 ASK_TIMEOUT_S: Final = 5.0
 
 
-def resident_bytes(statm: str) -> int:
-    """Return the resident memory that a text of proc_pid_statm(5) tells of."""
-    return int(statm.split()[1]) * os.sysconf("SC_PAGE_SIZE")
-
-
 def own_resident_bytes() -> int:
     """Return this program's resident memory."""
-    return resident_bytes(Path("/proc/self/statm").read_text())
+    return int(Path("/proc/self/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
 class ResourceWatch:
-    """Collects samples of members that are one process each, and of this program's memory."""
+    """Collects samples of members that are one process each, and of the memory of this program with its load."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self.samples: list[ResourceSample] = []
 
     @contextlib.asynccontextmanager
-    async def running(self, duration_s: float) -> AsyncIterator[None]:
+    async def running(self, load: Load, duration_s: float) -> AsyncIterator[None]:
         """Sample for the length of a with block, which is to last about duration_s."""
-        task = asyncio.create_task(self._watch(max(PAUSE_S_MIN, duration_s / SAMPLES_MAX)))
+        task = asyncio.create_task(self._watch(load, max(PAUSE_S_MIN, duration_s / SAMPLES_MAX)))
         try:
             yield
         finally:
@@ -49,10 +45,11 @@ class ResourceWatch:
             with contextlib.suppress(asyncio.CancelledError):
                 await task
 
-    async def _watch(self, pause_s: float) -> None:
+    async def _watch(self, load: Load, pause_s: float) -> None:
         cluster = self._cluster
         while isinstance(cluster, HasMembers) and isinstance(cluster, Killable):
-            self.samples.append(ResourceSample(now_ns(), TOOL, os.getpid(), own_resident_bytes(), 0, 0))
+            ours = own_resident_bytes() + sum(used.rss_bytes for used in (await load.usage()).values())
+            self.samples.append(ResourceSample(now_ns(), TOOL, os.getpid(), ours, 0, 0))
             for node in cluster.spec.nodes:
                 # A member that is down, or dies while it is asked, has no sample.
                 with contextlib.suppress(HostError, TimeoutError, ValueError, IndexError):
@@ -66,6 +63,8 @@ async def _sample(host: Host, pid: int) -> ResourceSample:
         return (await host.run(Program("usage", argv, "log/usage.log"), timeout_s=ASK_TIMEOUT_S)).stdout
 
     descriptors = len((await told("ls", f"/proc/{pid}/fd")).split())
-    memory_bytes = resident_bytes(await told("cat", f"/proc/{pid}/statm"))
+    # Pages of files are left out: the kernel takes them back when it likes, which would hide a leak.
+    resident, of_files = map(int, (await told("cat", f"/proc/{pid}/statm")).split()[1:3])
+    memory_bytes = (resident - of_files) * os.sysconf("SC_PAGE_SIZE")
     disk_kib = int((await told("du", "-sk", str(host.folder))).split()[0])
     return ResourceSample(now_ns(), host.name, pid, memory_bytes, descriptors, disk_kib << 10)

@@ -48,11 +48,13 @@ def main(arguments: list[str]) -> int:
         print("usage: python -m outlast.workloads.worker CONFIG.json", file=sys.stderr)
         return ConfigError.exit_code
     try:
-        worker = make_worker(WorkerConfig.read(Path(arguments[0])))
+        config = WorkerConfig.read(Path(arguments[0]))
+        worker = make_worker(config)
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda *_: worker.stop())
         gc.freeze()
-        gc.disable()  # the loop makes no cycles, and a collection would show up as latency
+        if config.transport == LIBPQ:  # the others use asyncio, which leaves a cycle of each connection
+            gc.disable()  # the loop makes no cycles, and a collection would show up as latency
         worker.run()
     except OutlastError as error:
         print(

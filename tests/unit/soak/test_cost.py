@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 from histories import s
 
+from outlast.checkers.growth import MIB
 from outlast.run.load import Usage, _usage
-from outlast.soak.cost import MIB, MemoryFigures, Sample, cost_figures, own_usage
+from outlast.soak.cost import MemoryFigures, Sample, cost_figures, own_usage
 from outlast.soak.summary import _cost_lines
 
 
