@@ -168,10 +168,10 @@ async def run_suite(
     there is, with the verdict ``fail``, and its labs are removed.
     """
     began, started = now_ns(), timestamp()
-    spec = _cluster(request, suite, None)
     members = [_member(name, suite, request) for name in suite.drills] + [
         _of_case(case, request) for case in suite.cases
     ]
+    spec = members[0].spec if members and not suite.checks else _cluster(request, suite, None)
     specs = {
         check: _cluster(request, replace(suite, settings=(*suite.settings, *check.settings)), None)
         if check.settings

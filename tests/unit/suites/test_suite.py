@@ -16,7 +16,7 @@ import outlast.suites.suite as suite_module
 from outlast.checkers.base import Finding
 from outlast.clusters.attached.cluster import AttachedCluster
 from outlast.config import drill_suites, load_drill
-from outlast.errors import ClusterError, ConfigError, HistoryError, HostError
+from outlast.errors import ClusterError, ConfigError, HistoryError, HostError, UnavailableError
 from outlast.history.store import load_run
 from outlast.report.junit import junit
 from outlast.report.suite_report import SkippedReport
@@ -150,3 +150,10 @@ def test_a_skipped_member_is_skipped_in_junit_too() -> None:
     skipped = case.find("skipped")
     assert skipped is not None
     assert skipped.get("message") == "it needs root"
+
+
+async def test_a_setting_is_held_against_the_system_of_the_drills_not_the_default() -> None:
+    asked = RunRequest(seed=1, overrides=("shards=6",))
+    with patch.object(SuiteLabs, "cluster", AsyncMock(side_effect=UnavailableError("no lab"))):
+        report = await run_suite(load_suite("raft-recovery"), asked, lambda _member: None)
+    assert report.system == "raftlog"
