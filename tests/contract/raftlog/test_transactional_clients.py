@@ -150,19 +150,12 @@ def test_clients_can_forge_neither_markers_nor_transactions(alone: LocalCluster)
             assert errors(answer) == {"INVALID_RECORD"}
 
 
-def test_nothing_that_an_earlier_version_would_ignore_is_proposed(alone: LocalCluster) -> None:
-    node = alone.leader()
-    make_topic(alone, "kept")
+def test_an_earlier_version_that_would_ignore_transactions_is_refused(alone: LocalCluster) -> None:
     hello = {"cluster": "local", "node": 9, "store": "s", "format": 1, "names_stores": True}
-    with connect(node.peer) as earlier, connect(node.kafka) as connection:
+    with connect(alone.leader().peer) as earlier, connect(alone.leader().kafka) as connection:
+        started(connection, "kept", MINUTE)
         earlier.sendall(frame(FrameKind.HELLO, json.dumps(hello).encode()))
-        assert earlier.recv(1)
-        for api in ("init_producer_id", "end_txn", "delete_topics"):
-            answer = ask(
-                connection, api, transactional_id="t", transaction_timeout=MINUTE, topic_names=("kept",)
-            )
-            assert errors(answer) == {"UNSUPPORTED_VERSION"}
-    assert "node 9 runs a version without" in node.log()
+        assert b"node 9 has version 1 of the log's commands" in earlier.recv(1 << 10)
 
 
 @pytest.mark.slow

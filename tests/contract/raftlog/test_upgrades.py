@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import shutil
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,7 @@ from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 
 pytestmark = pytest.mark.slow
 
+MINUTE = timedelta(minutes=1)
 OLDER = "from raftlog.store import versions\nversions.NEWEST = versions.Version.FIRST\n"
 FAULTY = "from raftlog.store import commands\ncommands.kv_set = lambda key, value: b'\\xf0'\n"
 
@@ -49,6 +51,12 @@ def test_new_commands_wait_for_an_old_member_that_is_down_and_then_it_cannot_go_
         old.kill()
         assert deletion(cluster) == {"UNSUPPORTED_VERSION"}
         assert "node 3 runs a version without deletion" in cluster.leader().log()
+        with connect(cluster.leader().kafka) as connection:
+            for api in ("init_producer_id", "end_txn", "delete_topics"):
+                answer = ask(
+                    connection, api, transactional_id="t", transaction_timeout=MINUTE, topic_names=("t",)
+                )
+                assert errors(answer) == {"UNSUPPORTED_VERSION"}
         restart(first, second)
         assert deletion(cluster) == {"UNSUPPORTED_VERSION"}
         assert "node 3 is down" in cluster.leader().log()
