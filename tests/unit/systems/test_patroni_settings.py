@@ -10,6 +10,7 @@ from outlast.config import ClusterSpec
 from outlast.systems.credentials import Credentials
 from outlast.systems.patroni import settings
 from outlast.systems.patroni.servers import Look, PatroniServers
+from outlast.systems.patroni.system import SYSTEM
 from outlast.systems.patroni.watchdog import read_orders
 from outlast.systems.postgres.install import PostgresInstall
 from outlast.systems.postgres.views import ServerView, StandbyView
@@ -183,3 +184,8 @@ def test_a_standby_of_a_standby_is_told_of_by_the_one_before_it() -> None:
     )
     assert (told["b"].sync, told["b"].lag_bytes) == ("sync", 10)
     assert (told["c"].sync, told["c"].lag_bytes, told["c"].state) == ("async", 30, "streaming")
+
+
+def test_a_parameter_in_the_nodes_own_files_that_postgresql_does_not_know_is_refused() -> None:
+    spec = ClusterSpec(patroni={"postgresql": {"parameters": {"work_men": "7MB"}}})
+    assert "work_men" in (SYSTEM.illegal(spec) or "")

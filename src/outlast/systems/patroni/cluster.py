@@ -111,17 +111,24 @@ class PatroniCluster(PatroniServers):
                 tags["nofailover"] = not on
             document["tags"] = tags
             await host.put(MEMBER_FILE, json.dumps(document, indent=1).encode())
-            answer = await self.rest(node, "POST", "/reload")
         except (OSError, ValueError) as error:
             raise ClusterError(f"{node} could not be told whether it may lead: {error}") from error
-        if answer.status not in (200, 202):
-            raise ClusterError(f"Patroni on {node} refused to reload: {answer.status} {answer.body}")
+        await self.reload(node)
 
         async def unmet() -> str:
             tags = await self._tags(node)
             return "" if settings.may_lead(tags) is on else f"its tags are {dict(tags)}"
 
         await wait_for(unmet, MOVE_TIMEOUT_S, f"{node} to {'be' if on else 'be no'} candidate")
+
+    async def reload(self, node: str) -> None:
+        """Have Patroni on a node read its file again, in its next round. Raises ClusterError when it refuses."""
+        try:
+            answer = await self.rest(node, "POST", "/reload", timeout_s=ASK_TIMEOUT_S)
+        except OSError as error:
+            raise ClusterError(f"Patroni on {node} could not be told to reload: {error}") from error
+        if answer.status not in (200, 202):
+            raise ClusterError(f"Patroni on {node} refused to reload: {answer.status} {answer.body}")
 
     async def restart(self, node: str) -> None:
         """Have Patroni restart a node's server. Raises ClusterError when it refuses."""

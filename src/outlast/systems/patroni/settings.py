@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from copy import deepcopy
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -21,7 +21,13 @@ from outlast.systems.patroni.sites import site_of, sites
 from outlast.systems.postgres.install import PostgresInstall
 from outlast.systems.postgres.seed import SUPERUSER
 from outlast.systems.postgres.server import NODE_SETTING, SOCKET_DIR, quote
-from outlast.systems.postgres.settings import POSTGRES_PORT, REPLICATOR, listen_addresses, server_parameters
+from outlast.systems.postgres.settings import (
+    POSTGRES_PORT,
+    REPLICATOR,
+    listen_addresses,
+    server_parameters,
+    text,
+)
 
 REST_PORT: Final = 8008
 REST_USER: Final = "patroni"
@@ -252,7 +258,7 @@ def member_document(
                 "superuser": {"username": SUPERUSER, "password": credentials.password(SUPERUSER)},
                 "replication": {"username": REPLICATOR, "password": credentials.password(REPLICATOR)},
             },
-            "parameters": {"unix_socket_directories": SOCKET_DIR, **standby_slots(spec, node)},
+            "parameters": {"unix_socket_directories": SOCKET_DIR, **file_parameters(spec, node)},
             "custom_conf": str(folder / NODE_CONF),
             "basebackup": [{"checkpoint": "fast"}, *([] if spec.disks else ["no-sync"])],
         },
@@ -263,7 +269,28 @@ def member_document(
     return merge(merge(document, _tls_document(folder) if spec.tls else {}), own)
 
 
-def standby_slots(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
+def file_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
+    """Return the parameters that Patroni takes from a node's own file, where they outrank those in the DCS.
+
+    Source: Patroni documentation, "PostgreSQL parameters controlled by Patroni": those it reads in the DCS alone.
+    """
+    section = spec.patroni.get("postgresql")
+    given = section.get("parameters") if isinstance(section, Mapping) else None
+    if not isinstance(given, Mapping):
+        return _standby_slots(spec, node)
+    from patroni.postgresql.config import ConfigHandler  # here: most commands need nothing of Patroni's code
+
+    own = {name: text(value) for name, value in given.items() if name not in ConfigHandler.CMDLINE_OPTIONS}
+    return _standby_slots(spec, node) | own
+
+
+def as_run_on(spec: ClusterSpec, node: NodeSpec) -> ClusterSpec:
+    """Return spec with all the parameters that Patroni gives the server of a node."""
+    parameters = {**spec.postgresql.parameters, **file_parameters(spec, node)}
+    return replace(spec, postgresql=replace(spec.postgresql, parameters=parameters))
+
+
+def _standby_slots(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
     """Spell ``synchronized_standby_slots: others`` out. Each node needs its own list: it has no slot for itself."""
     if spec.postgresql.parameters.get(STANDBY_SLOTS) != "others":
         return {}

@@ -7,6 +7,9 @@ The servers are started by us, while etcd elects. All start from copies of one s
 the primary from its first byte and needs no base backup. Patroni then takes over running servers, as its
 documentation converts an existing cluster. It would take seconds more to do the same by itself: it looks once a
 second whether a server that it has started accepts connections.
+
+Patroni leaves a standby that it adopts the parameters that it finds in pg_settings, and does not apply its own. So each
+server starts with those that Patroni would give it.
 """
 
 from __future__ import annotations
@@ -83,7 +86,7 @@ class PatroniSystem:
             or settings.illegal_tags(spec)
             or illegal_sites(spec)
             or illegal_hostnames(spec)
-            or refused_parameters(spec)
+            or refused_parameters(settings.as_run_on(spec, spec.primary()))
         )
 
     def available(self, spec: ClusterSpec) -> str | None:
@@ -140,6 +143,7 @@ class PatroniSystem:
         progress(f"{len(others)} standbys join")
         await asyncio.gather(*(cluster.start_patroni(name) for name in others))
         await asyncio.gather(*(self._until_replica(cluster, name) for name in others))
+        await asyncio.gather(*(self._keep_custom_parameters(cluster, name) for name in others))
         wanted = settings.timing(spec)
         # A change of the configuration also wakes the leader, who then names the synchronous standby at once.
         await self._configure(cluster, first, settings.BRING_UP_TIMING)
@@ -187,7 +191,7 @@ class PatroniSystem:
         first = servers[primary.name]
         others = [node for node in cluster.site.nodes if node is not primary]
         for node in cluster.site.nodes:
-            parameters = own_parameters(spec, node) | settings.standby_slots(spec, node)
+            parameters = own_parameters(settings.as_run_on(spec, node), node)
             await servers[node.name].configure(parameters, hba_lines(spec))
         await first.start(self._timeouts.primary_s)
         slots = {node.name: slot_name_from_member_name(node.name) for node in others}
@@ -224,6 +228,26 @@ class PatroniSystem:
             f"{node} to follow",
             cluster,
             [node],
+        )
+
+    async def _keep_custom_parameters(self, cluster: PatroniCluster, node: str) -> None:
+        """Have Patroni on a standby write the parameters with a dot, which it drops when pg_settings lacks them.
+
+        That takes a reload, after which it pauses for a second, so only clusters with such parameters pay for it.
+        """
+        spec = settings.as_run_on(cluster.spec, cluster.node(node))
+        custom = [name for name in spec.postgresql.parameters if "." in name]
+        if not custom:
+            return
+        await cluster.reload(node)
+
+        async def unwritten() -> str:
+            written = (await cluster.lab.hosts[node].get("data/postgresql.conf")).decode()
+            is_patronis = "\ninclude " in written
+            return ", ".join(name for name in custom if not is_patronis or f"\n{name} = " not in written)
+
+        await wait_for_with_logs(
+            unwritten, self._timeouts.replica_s, f"Patroni on {node} to write its parameters", cluster, [node]
         )
 
     async def _follows(self, cluster: PatroniCluster, node: str) -> str:
