@@ -70,6 +70,7 @@ from outlast.systems.wait import wait_until_ready
 
 DEFAULT_SYSTEM: Final = "patroni"
 WHOLE_TIMEOUT_S: Final = 120.0
+_WEAKNESS_OF: Final = "it is a weakness of "
 _OWN_CLUSTER: Final = "it needs a cluster with settings of its own, not a lab that is up"
 
 
@@ -102,7 +103,8 @@ class SuiteCheck:
 @dataclass(frozen=True, slots=True)
 class Suite:
     """A suite as it was found. system: a preset, None for the default. drills: names. settings: ``key=value`` of its
-    clusters, which a person's outrank. watched: whether they have monitoring beside them.
+    clusters, which a person's outrank. watched: whether they have monitoring beside them. own_systems: each drill is
+    about the system that it names, and is skipped when a person asks for another.
     """
 
     name: str
@@ -113,6 +115,7 @@ class Suite:
     cases: tuple[Case, ...] = ()
     settings: tuple[str, ...] = ()
     watched: bool = False
+    own_systems: bool = False
 
     def only(self, names: Sequence[str]) -> Suite:
         """Return it with just these members. Raises ConfigError for one that it lacks."""
@@ -155,6 +158,7 @@ def load_suite(name: str) -> Suite:
         getattr(module, "CASES", ()),
         getattr(module, "SETTINGS", ()),
         getattr(module, "WATCHED", False),
+        getattr(module, "OWN_SYSTEMS", False),
     )
 
 
@@ -168,7 +172,8 @@ async def run_suite(
     there is, with the verdict ``fail``, and its labs are removed.
     """
     began, started = now_ns(), timestamp()
-    members = [_member(name, suite, request) for name in suite.drills] + [
+    of_drill = _on_own_system if suite.own_systems else _member
+    members = [of_drill(name, suite, request) for name in suite.drills] + [
         _of_case(case, request) for case in suite.cases
     ]
     spec = members[0].spec if members and not suite.checks else _cluster(request, suite, None)
@@ -275,6 +280,15 @@ def _member(name: str, suite: Suite, request: RunRequest) -> _Member:
     return _Member(name, drill.title, planned, spec, source, sets, expected_of(name, spec), elsewhere)
 
 
+def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:
+    """Return a drill that is about one system; where a person names just that system, it keeps its own preset."""
+    plain = _member(name, suite, RunRequest(seed=request.seed))
+    own = plain.spec.system
+    if (request.system or request.lab) and _cluster(request, suite, None).system not in (own, ATTACHED):
+        return replace(plain, elsewhere=_WEAKNESS_OF + own)
+    return _member(name, suite, replace(request, system=None) if request.system == own else request)
+
+
 def _routed(spec: ClusterSpec, drill: DrillSpec) -> tuple[ClusterSpec, str]:
     """Return the cluster with what the drill's route leads through, and why that can't be had here, or ""."""
     try:
@@ -293,7 +307,7 @@ def _of_case(case: Case, request: RunRequest) -> _Member:
     if request.lab is not None:
         elsewhere = _OWN_CLUSTER
     elif request.system not in (None, case.system, spec.system):
-        elsewhere = f"it is a weakness of {spec.system}"
+        elsewhere = _WEAKNESS_OF + spec.system
     return _Member(case.name, case.title, planned, spec, case.system, sets, case.expected, elsewhere)
 
 

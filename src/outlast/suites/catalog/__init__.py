@@ -6,6 +6,7 @@
     CASES: tuple[Case, …]          drills with settings of their own, and what they should find: suites/expected.py
     SETTINGS: tuple[str, …]        key=value for its clusters; a person's --set outranks them
     WATCHED: bool                  whether its clusters have monitoring beside them
+    OWN_SYSTEMS: bool              whether each drill keeps its own system, so that --system picks among them
 
 All are optional, and so is the module.
 """

@@ -1,7 +1,7 @@
 """Suite ``track-record``: known defects of real systems, each to be found, each with a control that must be clean.
 
-What is known of each, and what closes it, stands in docs/track-record.md. A case names its system; ``--system`` leaves
-out the others.
+What is known of each, and what closes it, stands in docs/track-record.md. Each case and each drill is of one system;
+``--system`` leaves out the others.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from typing import Final
 from outlast.suites.expected import LONG_FORK, Case, Expected
 
 TITLE: Final = "Known defects of real systems are found, and what closes them is seen to"
+OWN_SYSTEMS: Final = True
 
 _LOSS: Final = ("lost_writes", "split_brain", "replicas_equal", "outage", "experiment", "rejoin")
 _PROMOTE_ONLY: Final = (
