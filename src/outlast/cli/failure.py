@@ -54,7 +54,8 @@ def failure_of(error: BaseException) -> tuple[CommandFailure, int]:
         file, key, line = (getattr(error, name, None) for name in ("file", "key", "line"))
         return CommandFailure(kind, error.message, file, key, line, error.hint), error.exit_code
     if isinstance(error, KeyboardInterrupt | click.Abort):
-        return CommandFailure("interrupted", "interrupted; what was made has been removed"), INTERRUPTED
+        hint = "outlast ls labs shows which labs are up; outlast heal ends the faults that one still has"
+        return CommandFailure("interrupted", "interrupted", hint=hint), INTERRUPTED
     if isinstance(error, OSError) and error.errno in DISK_FULL:
         message = f"the disk is full: {error.filename or error}"
         return CommandFailure(

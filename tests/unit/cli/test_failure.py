@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import click
 import pytest
 
 from outlast.cli.main import COMMANDS, run
@@ -47,3 +48,17 @@ def test_what_stands_after_two_dashes_is_the_programs(capsys: pytest.CaptureFixt
     assert run(["psql", "--lab", "nowhere", "--", "-v", "ON_ERROR_STOP=1", "--json"]) == 64
     said = capsys.readouterr()
     assert (said.out, "Traceback" in said.err) == ("", False)
+
+
+def test_an_interrupted_command_claims_no_removal_and_says_where_to_look(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    @click.command()
+    @click.option("--json", "as_json", is_flag=True)
+    def heal(as_json: bool) -> None:
+        raise KeyboardInterrupt
+
+    assert run(["--json"], heal) == 130
+    error = json.loads(capsys.readouterr().out)["error"]
+    assert (error["kind"], error["message"]) == ("interrupted", "interrupted")
+    assert "outlast heal" in error["hint"]
