@@ -152,7 +152,7 @@ class Tuner:
                 next(runs)
                 entry = disturbed(name, amount, spec)
                 assert isinstance(entry.heal, float)
-                changes, outage_s = await self._run(spec, entry, entry.heal + AFTER_S)
+                changes, outage_s = await self._run(spec, entry, entry.heal + AFTER_S, changes=0)
                 failed = changes > 0 or outage_s is None or (name == "dcs" and outage_s > UNNOTICED_S)
                 self._say(
                     f"{' '.join(timing)}: {name} of {amount:g} {kind.unit} is {'not ' * failed}forgiven"
@@ -165,13 +165,19 @@ class Tuner:
             return await boundary(guesses, within, min(kind.most, REACH * max(guesses)), fails)
 
         power_off = TimelineEntry(at_s=FAULT_AT_S, fault="host_power_off", on="primary", heal="end")
-        changes, outage_s = await self._run(spec, power_off, knob_of(spec).model(spec).outage_s + AFTER_S)
+        after_s = knob_of(spec).model(spec).outage_s + AFTER_S
+        changes, outage_s = await self._run(spec, power_off, after_s, changes=1)
         names = list(dict.fromkeys(("stall", *wanted)))
         forgives = dict(zip(names, await together(map(bisect, names)), strict=True))
         return Tolerance(timing, forgives, rule_s, outage_s if changes else None, next(runs))
 
-    async def _run(self, spec: ClusterSpec, entry: TimelineEntry, after_s: float) -> tuple[int, float | None]:
-        """Run a fault. Returns how often the leader changed, and the outage: None when it did not end."""
+    async def _run(
+        self, spec: ClusterSpec, entry: TimelineEntry, after_s: float, *, changes: int
+    ) -> tuple[int, float | None]:
+        """Run a fault. Returns how often the leader changed, and the outage: None when it did not end.
+
+        changes: of leader, as they are wanted. A run that misses that while the machine is too busy is begun again.
+        """
         duration_s = FAULT_AT_S + after_s
         drill = DrillSpec(
             name="tune",
@@ -179,7 +185,7 @@ class Tuner:
             timeline=(entry,),
             duration_s=duration_s,
             recovery_s=RECOVERY_S,
-            checks={"leader_changes": 0, "outage_s": 2 * duration_s, "replicas_equal": False},
+            checks={"leader_changes": changes, "outage_s": 2 * duration_s, "replicas_equal": False},
         )
         seed = next(self._seeds)
         file = self._folder / f"{seed}.yaml"
@@ -189,9 +195,11 @@ class Tuner:
         if report is None:
             raise ClusterError("this machine was too busy to measure a timing", hint="--jobs 1")
         checks: dict[str, Any] = {check["name"]: check for check in report["checks"]}
-        for name in ("fault_effects", "leader_changes"):
-            if name not in checks or checks[name]["verdict"] != "pass":
-                said = "; ".join(check["summary"] for check in checks.values() if check["verdict"] != "pass")
+        for name, verdicts in (("fault_effects", ("pass",)), ("leader_changes", ("pass", "fail"))):
+            if name not in checks or checks[name]["verdict"] not in verdicts:
+                said = "; ".join(
+                    check["summary"] for check in checks.values() if check["verdict"] not in ("pass", "fail")
+                )
                 raise ClusterError(f"a run with {entry.fault} proves nothing: {said}")
         return checks["leader_changes"]["value"], report["outage_s"] if checks["outage"][
             "verdict"

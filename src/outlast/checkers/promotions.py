@@ -89,6 +89,7 @@ class UnplannedPromotions:
 class LeaderChanges:
     """Counts how often another node came to lead, and holds that to a lower limit: who promises a failover shows it.
 
+    limit: 0 wants no change at all, since every run has at least that many.
     model_s: the longest outage that the system's own settings allow. A load that ended sooner after the first fault
     proves nothing of who would have taken over.
     """
@@ -104,9 +105,10 @@ class LeaderChanges:
         A node that leads again on a later timeline, with nobody in between, is no change. O(observations).
         """
         led = {(timeline, node): at_ns for (node, timeline), at_ns in _first_seen(history).items()}
+        at_least = self.limit > 0
         if not led:
             return Finding(
-                self.name, Verdict.UNKNOWN, "no leader was observed", limit=self.limit, at_least=True
+                self.name, Verdict.UNKNOWN, "no leader was observed", limit=self.limit, at_least=at_least
             )
         order = sorted(led)
         changes = [
@@ -114,11 +116,13 @@ class LeaderChanges:
             for (_, before), (timeline, node) in pairwise(order)
             if node != before
         ]
-        verdict = Verdict.PASS if len(changes) >= self.limit else Verdict.FAIL
-        said = f"{len(changes)} change{'s' * (len(changes) != 1)} of leader, at least {self.limit} wanted"
+        holds = len(changes) >= self.limit if at_least else not changes
+        verdict = Verdict.PASS if holds else Verdict.FAIL
+        wanted = f"at least {self.limit}" if at_least else "none"
+        said = f"{len(changes)} change{'s' * (len(changes) != 1)} of leader, {wanted} wanted"
         begun_ns = min((fault.started_ns for fault in history.faults), default=history.start_ns)
         left_s = (history.end_ns - begun_ns) / NS_PER_S
-        if verdict is Verdict.FAIL and left_s < self.model_s:
+        if at_least and not holds and left_s < self.model_s:
             verdict = Verdict.INVALID
             said += f": the load ended {left_s:.1f} s after the first fault, and a failover may take {self.model_s:g} s"
         evidence = tuple(
@@ -136,5 +140,5 @@ class LeaderChanges:
             value=len(changes),
             limit=self.limit,
             evidence=evidence,
-            at_least=True,
+            at_least=at_least,
         )

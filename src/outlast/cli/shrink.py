@@ -158,7 +158,7 @@ def _blamed(document: RunDocument, source: Path) -> list[Mapping[str, JSON]]:
         )
     if not document.drill.get("timeline"):
         raise ConfigError(f"{source.name} has no schedule of faults", hint="name a run of drill or chaos")
-    failed = [finding for finding in failed if finding["name"] != "leader_changes"]
+    failed = [finding for finding in failed if finding["name"] != "leader_changes" or finding["limit"] == 0]
     if not failed:
         message = f"{source.name} failed only for lack of a failover, as any schedule without faults would"
         raise ConfigError(message, hint=f"outlast report {source.name}")

@@ -59,7 +59,7 @@ LIMITS: Final[Mapping[str, LimitDefinition]] = {
         LimitDefinition(
             "throughput", LimitKind.COUNT, "acknowledged operations a second between faults, at least"
         ),
-        LimitDefinition("leader_changes", LimitKind.COUNT, "changes of leader, at least"),
+        LimitDefinition("leader_changes", LimitKind.COUNT, "changes of leader, at least; 0 for none at all"),
         LimitDefinition("rejoin_s", LimitKind.SECONDS, "from a fault's healing until its node follows again"),
         LimitDefinition(
             "accepted_without_majority", LimitKind.COUNT, "writes accepted while no majority was up"

@@ -7,6 +7,7 @@ import random
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from reports import run_of
@@ -24,7 +25,9 @@ from outlast.campaigns.shrink import (
     with_faults,
 )
 from outlast.checkers.base import Verdict
+from outlast.cli.shrink import _blamed
 from outlast.config import TimelineEntry, load_cluster, load_drill
+from outlast.errors import ConfigError
 from outlast.report.findings import CheckResult
 
 CLUSTER = load_cluster("patroni-3dcs", ["sync=off", "profile=fast"])
@@ -152,3 +155,13 @@ def test_the_file_brings_its_cluster_along(sets: list[str], tmp_path: Path) -> N
         assert drill.cluster.preset is not None
         again = load_cluster(drill.cluster.preset, needs=drill.cluster)
         assert replace(again, name=cluster.name) == cluster
+
+
+def test_an_unwanted_change_of_leader_can_be_shrunk_and_a_missing_one_cannot() -> None:
+    def run(limit: int) -> Mock:
+        finding = {"name": "leader_changes", "verdict": "fail", "limit": limit}
+        return Mock(findings=[finding], drill={"timeline": [{}]})
+
+    assert _blamed(run(0), Path("run")) == run(0).findings
+    with pytest.raises(ConfigError, match="lack of a failover"):
+        _blamed(run(1), Path("run"))

@@ -48,8 +48,10 @@ def _model_of_patroni(monkeypatch: pytest.MonkeyPatch) -> None:
         pace, (entry,) = timing(load_cluster("patroni", needs=drill.cluster)), drill.timeline
         lasts_s = entry.heal if isinstance(entry.heal, float) else pace.ttl + 2.0
         on_dcs = entry.on == "dcs-all"
+        changes = int(not on_dcs and lasts_s > pace.ttl - 0.5)
+        as_wanted = Verdict.PASS if changes == drill.checks["leader_changes"] else Verdict.FAIL
         checks = (
-            CheckResult("leader_changes", Verdict.PASS, "", int(not on_dcs and lasts_s > pace.ttl - 0.5)),
+            CheckResult("leader_changes", as_wanted, "", changes),
             CheckResult("fault_effects", Verdict.INVALID if entry.params else Verdict.PASS, "did not bite"),
             CheckResult("outage", Verdict.PASS, ""),
         )

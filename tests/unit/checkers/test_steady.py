@@ -66,5 +66,12 @@ def test_a_load_too_short_for_a_failover_proves_nothing_of_one() -> None:
     assert "the load ended 8.0 s after the first fault, and a failover may take 30 s" in found.summary
 
 
+def test_a_limit_of_no_changes_fails_on_one_however_short_the_load() -> None:
+    found = LeaderChanges(0, 30).check(led((0, "n1", 1), (4, "n2", 2)), 0)
+    assert (found.verdict, found.margin) == (Verdict.FAIL, -1)
+    assert found.summary == "1 change of leader, none wanted"
+    assert LeaderChanges(0, 30).check(led((0, "n1", 1), (4, "n1", 2)), 0).verdict == Verdict.PASS
+
+
 def test_no_leader_observed_is_unknown() -> None:
     assert LeaderChanges().check(led(), 0).verdict == Verdict.UNKNOWN
