@@ -136,11 +136,13 @@ def _tell_other_ports(spec: ClusterSpec, lab: Lab, progress: Progress) -> None:
             progress(f"{holder} has port {wanted}, so {name} is at {published.port}")
 
 
-async def _sync_disks(lab: Lab) -> None:
+async def _sync_disks(lab: Lab, spec: ClusterSpec) -> None:
     """Have all that is written reach the disks: it came up in haste, and what is lost later is the system's doing."""
     for host in lab.hosts.values():
         if host.disk is not None:
             await host.disk.sync()
+            if spec.wal_disks:
+                await host.disk.volume(volume_name(host.name)).sync()
 
 
 async def bring_up(
@@ -195,7 +197,7 @@ async def bring_up(
         finally:
             beside.cancel()
         await apply_links(cluster)
-        await _sync_disks(lab)
+        await _sync_disks(lab, spec)
         _tell_other_ports(spec, lab, progress)
         if keep:
             await lab.release()

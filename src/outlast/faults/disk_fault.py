@@ -13,6 +13,7 @@ from outlast.files import exclusive_lock
 from outlast.history.history import JSON
 from outlast.hosts.base import Ability, Disk
 from outlast.systems.base import Cluster
+from outlast.systems.postgres.wal_disk import volume_name
 
 LOCK: Final = "disks.lock"
 MOUNT_S: Final = 30.0
@@ -49,10 +50,10 @@ async def mount_again(cluster: Cluster, targets: Sequence[str]) -> None:
         cluster.lab.folder / LOCK, MOUNT_S, "another process still mounts disks of this lab"
     ):
         for target in targets:
-            disk = disk_of(cluster, target)
-            if disk.is_stopped:
+            if stopped := [disk for disk in disks_of(cluster, target) if disk.is_stopped]:
                 await cluster.lab.hosts[target].power_off()
-                await disk.start()
+                for disk in stopped:
+                    await disk.start()
     await power_back(cluster, targets)
 
 
@@ -62,3 +63,9 @@ def disk_of(cluster: Cluster, target: str) -> Disk:
     if disk is None:
         raise HostError(f"{target} has no disk of its own")
     return disk
+
+
+def disks_of(cluster: Cluster, target: str) -> list[Disk]:
+    """Return a host's disk and, with ``wal_disks``, the one for its WAL. Raises HostError for a host without any."""
+    disk = disk_of(cluster, target)
+    return [disk, disk.volume(volume_name(target))] if cluster.spec.wal_disks else [disk]

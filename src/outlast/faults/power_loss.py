@@ -11,7 +11,7 @@ import asyncio
 from typing import Final
 
 from outlast.faults.base import Effect, Fault, Injection
-from outlast.faults.disk_fault import DiskFault, disk_of, mount_again
+from outlast.faults.disk_fault import DiskFault, disks_of, mount_again
 from outlast.faults.host_state import answers
 from outlast.history.history import POWER_LOSS
 from outlast.systems.base import Cluster
@@ -27,7 +27,7 @@ class PowerLoss(DiskFault):
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Disks, cables, processes."""
         hosts = [cluster.lab.hosts[target] for target in injection.targets]
-        disks = [disk_of(cluster, target) for target in injection.targets]
+        disks = [disk for target in injection.targets for disk in disks_of(cluster, target)]
         await asyncio.gather(*(disk.stop() for disk in disks))
         await asyncio.gather(*(host.plug(False) for host in hosts if host.is_on))
         await asyncio.gather(*(disk.drop_unwritten() for disk in disks))
@@ -38,7 +38,7 @@ class PowerLoss(DiskFault):
         for target in injection.targets:
             if how := await answers(cluster, target):
                 return Effect(False, f"{target} {how}")
-            if not disk_of(cluster, target).is_stopped:
+            if not all(disk.is_stopped for disk in disks_of(cluster, target)):
                 return Effect(False, f"{target}: its disk still takes writes")
         return Effect(True, f"{', '.join(injection.targets)}: silent, and nothing reaches their disks")
 

@@ -136,6 +136,10 @@ class Disk(Protocol):
         """Hold it to a pace, also when it is mounted anew; None: no more. Raises HostError."""
         ...
 
+    def volume(self, name: str) -> Disk:
+        """Return a further disk of its lab: one of the volumes that the lab was planned with."""
+        ...
+
 
 class Memory(Protocol):
     """The memory of some programs of a host, which can be given a limit; the kernel kills where it is passed."""

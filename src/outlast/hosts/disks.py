@@ -65,6 +65,10 @@ class LoopDisk:
         """Whether this host has one."""
         return self._image.exists()
 
+    def volume(self, name: str) -> LoopDisk:
+        """Return the disk that is mounted at a folder below the lab's."""
+        return type(self)(self._lab_folder, name, self._lab_folder / name)
+
     async def make(self) -> None:
         """Make it, empty, and mount it; before the lab's own processes are started. Raises HostError."""
         self._image.parent.mkdir(exist_ok=True, mode=0o700)

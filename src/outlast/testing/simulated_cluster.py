@@ -109,6 +109,10 @@ class SimulatedDisk:
         """Hold it to a pace."""
         self.pace = pace
 
+    def volume(self, name: str) -> SimulatedDisk:
+        """It stands for all disks of its host."""
+        return self
+
 
 class SimulatedMemory:
     """A limit, or none."""

@@ -4,25 +4,31 @@ from __future__ import annotations
 
 import os
 import random
+from pathlib import Path
 
 import pytest
 from skips import require
 
+from outlast.clusters import lifecycle
+from outlast.clusters.removal import take_down
+from outlast.config import load_cluster
 from outlast.faults import journal
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
+from outlast.hosts import disks
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_until_ready
 
 pytestmark = pytest.mark.lab
 
 
-async def test_a_synced_file_survives_and_an_unsynced_one_is_gone_or_empty(cluster: Cluster) -> None:
+async def loses_what_was_not_synced(cluster: Cluster, below: Path) -> None:
+    """below: a folder of a standby's host."""
     kind = fault("power_loss")
     require(kind.available(cluster))
     await wait_until_ready(cluster, 90)
     (target,) = await resolve("one-standby", cluster, random.Random(3))
-    folder = cluster.lab.hosts[target].folder
+    folder = cluster.lab.hosts[target].folder / below
     with (folder / "synced").open("wb") as file:
         file.write(b"safe" * 4096)
         file.flush()
@@ -34,3 +40,18 @@ async def test_a_synced_file_survives_and_an_unsynced_one_is_gone_or_empty(clust
     left = folder / "unsynced"
     assert not left.exists() or left.read_bytes() != b"lost" * 4096
     await wait_until_ready(cluster, 90)
+
+
+async def test_a_synced_file_survives_and_an_unsynced_one_is_gone_or_empty(cluster: Cluster) -> None:
+    await loses_what_was_not_synced(cluster, Path())
+
+
+@pytest.mark.slow
+async def test_a_disk_for_the_wal_loses_its_power_too() -> None:
+    require(disks.unavailable())
+    spec = load_cluster("patroni", ["profile=fast", "nodes=2", "disks=on", "wal_disks=on"])
+    made = await lifecycle.bring_up(spec, "wal-disks", lambda _words: None, keep=False)
+    try:
+        await loses_what_was_not_synced(made.cluster, Path("data/pg_wal"))
+    finally:
+        assert (await take_down("wal-disks")).residue == ()
