@@ -12,7 +12,7 @@ from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final, TypeVar
 
-from outlast.errors import HostError, UnavailableError
+from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection
 from outlast.history.history import JSON
 from outlast.net.base import CUT, Conditions, Link, Rule
@@ -53,7 +53,6 @@ class NetFault(Fault):
     ) -> Injection:
         """Decide on the rules, have the lab number them, and measure some of their links."""
         rules = self.rules(cluster, targets, params, rng)
-        _refuse_virtual_links(cluster, rules)
         plan = await cluster.lab.net.plan(rules)
         links = spread([link for link, _rule in links_of(plan.rules)], BEFORE_MAX)
         before = await _delays(cluster, links)
@@ -115,20 +114,6 @@ class NetFault(Fault):
         """Return those of the injection's rules that the lab has."""
         ids = {rule.id for rule in planned_rules(injection)}
         return [rule for rule in await cluster.lab.net.active() if rule.id in ids]
-
-
-def _refuse_virtual_links(cluster: Cluster, rules: Sequence[Rule]) -> None:
-    """Raise UnavailableError for rules that clients would pass by: rules know only the hosts' own addresses."""
-    if (address := cluster.spec.virtual_address()) is None:
-        return
-    holders = {service.name for service in cluster.spec.services if service.kind == "pgpool"}
-    for link, _rule in links_of(rules):
-        ends = {link.source, link.destination}
-        if ends & holders and any(end.startswith(CLIENT_PREFIX) for end in ends):
-            raise UnavailableError(
-                f"{link} cannot be disturbed: clients use the virtual address {address}, which rules do not cover",
-                hint="name peers without the clients, or use host_frozen",
-            )
 
 
 def planned_rules(injection: Injection) -> list[Rule]:

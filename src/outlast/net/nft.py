@@ -28,7 +28,7 @@ _REGISTER: Final = 1
 _VERDICT_REGISTER: Final = 0
 _LIST_ELEMENT: Final = 1
 _EQUAL, _NOT_EQUAL, _LESS, _GREATER = 0, 1, 2, 4
-_NETWORK_HEADER, _TRANSPORT_HEADER = 1, 2
+_LINK_HEADER, _NETWORK_HEADER, _TRANSPORT_HEADER = 0, 1, 2
 _META_PROTOCOL, _META_PRIORITY, _META_MARK, _META_IIF, _META_OIF, _META_TRANSPORT = 1, 2, 3, 4, 5, 16
 _NUMGEN_RANDOM: Final = 1
 _HOST_TO_NETWORK: Final = 1
@@ -115,6 +115,11 @@ def is_ipv4() -> list[Expression]:
 def addresses_in(name: str, number_in_batch: int) -> list[Expression]:
     """Match packets whose source and destination address, eight bytes in one, are in a set."""
     return [_payload(_NETWORK_HEADER, 12, 8), _lookup(name, number_in_batch)]
+
+
+def stations_in(name: str, number_in_batch: int) -> list[Expression]:
+    """Match frames whose destination and source hardware address, twelve bytes in one, are in a set."""
+    return [_payload(_LINK_HEADER, 0, 12), _lookup(name, number_in_batch)]
 
 
 def port_in(name: str, number_in_batch: int, *, source: bool, inside: bool = True) -> list[Expression]:

@@ -7,7 +7,8 @@ Tables, each made and replaced whole in one transaction, so that all of a fault 
     port     at the egress of the bridge's ports: duplicates, of packets as the wire carries them.
     queue    one for each queue of a host, in its namespace, before routing: packets to delay or damage.
 
-A host that comes back from a power-off is under the first by itself; the others are made for it again.
+A host that comes back from a power-off is under the first by itself; the others are made for it again. All three
+know a host by its hardware address, so a rule also covers a virtual address, for as long as the host holds it.
 
 Where the bridge is not ours to filter, each host has in its own namespace, instead of the first two:
 
@@ -40,6 +41,11 @@ _NUMBERS: Final = 0x10000
 
 Pair = tuple[str, str]
 """Source and destination address."""
+
+
+def hardware_address(address: str) -> bytes:
+    """Return the hardware address that the host with an IP address has at a bridge of ours."""
+    return b"\x02\x00" + ipaddress.ip_address(address).packed[-4:]
 
 
 def pairs(rule: Rule) -> Iterator[Pair]:
@@ -104,7 +110,7 @@ def counts_packets(rule: Rule) -> bool:
 
 def bridge_table(rules: Sequence[Rule]) -> list[NetlinkMessage]:
     """Return the batch for the bridge; without rules there is no table after it."""
-    table = _Table(nft.FAMILY_BRIDGE)
+    table = _Table(nft.FAMILY_BRIDGE, by_station=True)
     table.chain(_CHAIN, nft.HOOK_FORWARD, 0)
     cut = [pair for rule in rules if _is_plain_cut(rule) for pair in pairs(rule)]
     if cut:
@@ -208,7 +214,7 @@ def port_table(rules: Sequence[Rule], ports: Mapping[str, tuple[str, int]]) -> l
 
     Name and index of the device of each host that is on.
     """
-    table = _Table(nft.FAMILY_NETDEV)
+    table = _Table(nft.FAMILY_NETDEV, by_station=True)
     for address, (device, index) in sorted(ports.items()):
         mine = [rule for rule in rules if rule.conditions.duplicate_percent and address in rule.destinations]
         if not mine:
@@ -221,10 +227,12 @@ def port_table(rules: Sequence[Rule], ports: Mapping[str, tuple[str, int]]) -> l
     return table.messages()
 
 
-def queue_table(rule: Rule, address: str, damages: bool, *, native: bool) -> list[NetlinkMessage]:
-    """Return the batch for a queue of the host with an address. native: see nft.queue."""
+def queue_table(
+    rule: Rule, address: str, damages: bool, *, native: bool, by_station: bool = False
+) -> list[NetlinkMessage]:
+    """Return the batch for a queue of the host with an address. native: see nft.queue. by_station: see _Table."""
     queue = damaged_queue(rule) if damages else held_queue(rule)
-    table = _Table(nft.FAMILY_IPV4, _queue_table_name(queue))
+    table = _Table(nft.FAMILY_IPV4, _queue_table_name(queue), by_station)
     # What is damaged is held back afterwards, like all else. An accepted packet goes on at the next table.
     table.chain(_CHAIN, nft.HOOK_PREROUTING, _BEFORE_ROUTING + (not damages))
     chance = nft.by_chance(rule.conditions.corrupt_percent) if damages else []
@@ -266,10 +274,11 @@ def _numbered(rule: Rule, place: int) -> int:
 
 @dataclass(slots=True)
 class _Table:
-    """Collects chains, sets and rules of one table."""
+    """Collects chains, sets and rules of one table. by_station: hosts are known by ``hardware_address``."""
 
     family: int
     name: str = TABLE
+    by_station: bool = False
     _chains: list[NetlinkMessage] = field(default_factory=list)
     _sets: list[NetlinkMessage] = field(default_factory=list)
     _known: dict[tuple[bytes, ...], tuple[str, int]] = field(default_factory=dict)
@@ -286,6 +295,9 @@ class _Table:
 
     def link(self, way: Sequence[Pair]) -> list[nft.Expression]:
         """Match packets of any of the directed pairs."""
+        if self.by_station:
+            frames = {hardware_address(d) + hardware_address(s) for s, d in way}
+            return nft.stations_in(*self._set(sorted(frames)))
         keys = {ipaddress.IPv4Address(s).packed + ipaddress.IPv4Address(d).packed for s, d in way}
         return nft.addresses_in(*self._set(sorted(keys)))
 

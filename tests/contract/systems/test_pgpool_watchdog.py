@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,7 +16,8 @@ from skips import needs
 from outlast.clusters import lookup
 from outlast.clusters import operation as operate
 from outlast.config import load_cluster
-from outlast.errors import UnavailableError
+from outlast.faults import journal
+from outlast.faults.base import with_defaults
 from outlast.faults.host_state import bring_back
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
@@ -23,6 +25,7 @@ from outlast.hosts.base import Program
 from outlast.pace import scaled
 from outlast.systems.pgpool.cluster import PgpoolCluster
 from outlast.systems.pgpool.rest.program import REST_USER
+from outlast.systems.pgpool.settings import MAIN_PORT
 from outlast.systems.pgpool.system import TOOLS
 from outlast.systems.wait import wait_for, wait_until_ready
 
@@ -134,11 +137,20 @@ async def test_a_primary_stops_without_most_balancers_and_leads_again_with_them(
     assert "the lease was not renewed" in cluster.log_files(primary)["agent"].read_text()
 
 
-async def test_a_fault_that_clients_of_the_virtual_address_would_pass_by_is_refused(
+async def test_clients_that_are_cut_off_from_the_leader_do_not_reach_the_virtual_address(
     cluster: PgpoolCluster,
 ) -> None:
-    await cluster.lab.add_host("client-1", next(cluster.spec.spare_addresses()))
-    params = {"kind": "isolate", "clients": "cut", "peers": "all"}
-    with pytest.raises(UnavailableError, match="virtual address"):
-        await fault("net_partition").prepare(cluster, ("pgpool-1",), params, random.Random(0))
+    client = await cluster.lab.add_host("client-1", next(cluster.spec.spare_addresses()))
+    source = "import socket, sys; socket.create_connection((sys.argv[1], int(sys.argv[2])), 2)"
+    argv = [sys.executable, "-c", source, str(cluster.spec.virtual_address()), str(MAIN_PORT)]
+
+    async def complaint() -> str:
+        return (await client.run(Program("connect", argv, "log/test.log"), timeout_s=30)).stderr
+
+    leader = await one(cluster, "watchdog-leader")
+    cut = fault("net_partition")
+    await journal.inject(cut, cluster, (leader,), with_defaults(cut, {"peers": "clients"}), random.Random(0))
+    assert "timed out" in await complaint()
+    await journal.heal_all(cluster)
+    assert await complaint() == ""
     await cluster.lab.remove_host("client-1")

@@ -15,6 +15,7 @@ from outlast.net.ruleset import (
     cable_table,
     counts_packets,
     damaged_queue,
+    hardware_address,
     held_queue,
     host_table,
     pairs,
@@ -32,6 +33,10 @@ PORTS = {A: ("ha", 3), B: ("hb", 4)}
 
 def pair(source: str, destination: str) -> bytes:
     return ipaddress.IPv4Address(source).packed + ipaddress.IPv4Address(destination).packed
+
+
+def frame(source: str, destination: str) -> bytes:
+    return hardware_address(destination) + hardware_address(source)
 
 
 def body(messages: list[NetlinkMessage]) -> bytes:
@@ -72,8 +77,8 @@ def test_the_same_rules_give_the_same_messages() -> None:
 
 def test_a_cut_is_of_its_directed_pairs_alone_and_a_host_never_meets_itself() -> None:
     made = body(bridge_table([Rule((A, B), (B, C))]))
-    assert all(pair(*one) in made for one in ((A, B), (A, C), (B, C)))
-    assert not any(pair(*one) in made for one in ((B, A), (C, A), (C, B), (B, B)))
+    assert all(frame(*one) in made for one in ((A, B), (A, C), (B, C)))
+    assert not any(frame(*one) in made for one in ((B, A), (C, A), (C, B), (B, B)))
     assert list(pairs(Rule((A, B), (B, C)))) == [(A, B), (A, C), (B, C)]
 
 
@@ -102,7 +107,8 @@ def test_duplicates_are_made_at_the_ports_of_destinations_that_are_on() -> None:
     made = port_table([rule], PORTS)
     assert b"hb\0" in body(made)
     assert b"ha\0" not in body(made)
-    assert pair(A, C) not in body(made)
+    assert frame(A, B) in body(made)
+    assert frame(A, C) not in body(made)
 
 
 def test_each_directed_pair_has_a_bandwidth_of_its_own() -> None:

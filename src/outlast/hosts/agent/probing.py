@@ -7,7 +7,7 @@ import os
 import socket
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, Protocol
 
 from outlast.hosts.agent import messages
@@ -42,6 +42,10 @@ class ProbedHost(Protocol):
 
     def checksum_errors(self) -> int:
         """Return how many packets its kernel has dropped for a wrong checksum."""
+        ...
+
+    def addresses_in_use(self) -> set[str]:
+        """Return the addresses at which it has connections: its own, and a virtual one that it holds."""
         ...
 
     def connections(self, wanted: ConnectionsWanted) -> list[str]:
@@ -173,8 +177,30 @@ class ConnectionsWanted:
 
 def connections(wanted: ConnectionsWanted, hosts: Sequence[ProbedHost]) -> messages.Message:
     """Return the wanted connections of the hosts, each once; those found broken, when that is asked for."""
+    held = {host.address: host.addresses_in_use() for host in hosts}
+    sources, destinations = (
+        group.union(*(held.get(address, ()) for address in group))
+        for group in (wanted.sources, wanted.destinations)
+    )
+    wanted = replace(wanted, sources=sources, destinations=destinations)
     seen = dict.fromkeys(connection for host in hosts for connection in host.connections(wanted))
     return {"connections": list(seen)[:CONNECTIONS_SHOWN], "count": len(seen)}
+
+
+def own_addresses_in_use() -> set[str]:
+    """Return the IPv4 addresses, other than loopback, that this network has now and has connections at."""
+    used = {connection.address for connection in sockets.established()}
+    return {address for address in used if not address.startswith("127.") and _is_own(address)}
+
+
+def _is_own(address: str) -> bool:
+    """A connection outlives its address, which may have moved to another host."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as trial:
+        try:
+            trial.bind((address, 0))
+        except OSError:
+            return False
+    return True
 
 
 def own_connections(wanted: ConnectionsWanted) -> list[str]:

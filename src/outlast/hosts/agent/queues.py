@@ -86,9 +86,10 @@ class _Process:
 
 
 class Queues:
-    """All queues of a lab."""
+    """All queues of a lab. by_station: its hosts have the hardware addresses of ruleset.hardware_address."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, by_station: bool = False) -> None:
+        self._by_station = by_station
         self._serving: dict[QueueJob, _Process] = {}
         self._silenced: dict[WiredHost, list[int]] = {}  # queues whose tables are still there
         self._used: list[Netlink] = []
@@ -114,7 +115,11 @@ class Queues:
         process = _start_process({job: queue for job, (queue, _netlink) in opened.items()})
         for job, (_queue, netlink) in opened.items():
             self._serving[job] = process
-            netlink.batch(queue_table(job.rule, job.host.address, job.damages, native=native))
+            netlink.batch(
+                queue_table(
+                    job.rule, job.host.address, job.damages, native=native, by_station=self._by_station
+                )
+            )
         self._close_used()
 
     def stop_all_but(self, wanted: Iterable[QueueJob]) -> None:

@@ -61,6 +61,10 @@ class RemoteHost:
         """Return how many packets its kernel has dropped for a wrong checksum."""
         return int(str(self.ask({"op": "own_errors"})[0]["count"]))
 
+    def addresses_in_use(self) -> set[str]:
+        """Return its address: a container takes no other."""
+        return {self.address}
+
     def connections(self, wanted: ConnectionsWanted) -> list[str]:
         """Return those of its connections that are wanted."""
         connections = self.ask({"op": "own_connections", **wanted.to_message()})[0]["connections"]

@@ -58,6 +58,11 @@ class WiredHost:
         with self.network():
             return probe.checksum_errors()
 
+    def addresses_in_use(self) -> set[str]:
+        """Return the addresses at which it has connections."""
+        with self.network():
+            return probing.own_addresses_in_use()
+
     def connections(self, wanted: probing.ConnectionsWanted) -> list[str]:
         """Return those of its connections that are wanted."""
         with self.network():

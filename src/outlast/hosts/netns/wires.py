@@ -19,6 +19,7 @@ from outlast.hosts.agent.messages import WIRES_SOCKET
 from outlast.hosts.agent.request_server import RequestServer
 from outlast.hosts.netns.bridge_rules import BridgeRules
 from outlast.net.rtnetlink import LOOPBACK, RtNetlink, index_of
+from outlast.net.ruleset import hardware_address
 
 BRIDGE: Final = "br0"
 PORT: Final = "eth0"
@@ -65,7 +66,7 @@ class Wires:
         same station to its peers, whose ARP tables still hold it.
         """
         interface = ipaddress.ip_interface(address)
-        mac = "02:00:" + ":".join(f"{byte:02x}" for byte in interface.ip.packed[-4:])
+        mac = hardware_address(str(interface.ip)).hex(":")
         near = port_name(interface)
         self._remove(near)
         self._route.add_pair(near, PORT, mac, pid)
