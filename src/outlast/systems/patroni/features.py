@@ -42,6 +42,7 @@ PHYSICAL_SLOT_COPIES: Final = PatroniFeature("copies of physical slots on standb
 NOSTREAM: Final = PatroniFeature("the tag nostream", "3.3")
 PRIMARY_ROLE: Final = PatroniFeature("the role name primary in callbacks", "4.0")
 QUORUM: Final = PatroniFeature("quorum commit", "4.0")
+CITUS_SECONDARIES: Final = PatroniFeature("the registration of standbys with Citus", "4.0")
 SYNC_PRIORITY: Final = PatroniFeature("the tag sync_priority", "4.1")
 FAILOVER_SLOTS: Final = PatroniFeature("support for failover slots", "4.1")
 RACE_BACKOFF: Final = PatroniFeature("primary_race_backoff", "4.2", "primary_race_backoff")

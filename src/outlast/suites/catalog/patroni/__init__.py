@@ -4,8 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.suites.catalog.patroni import copies, leadership, slots, synchronous, watchdog
+from outlast.suites.catalog.patroni import citus, copies, leadership, slots, synchronous, watchdog
 
 TITLE: Final = "Patroni keeps the promises of its manual"
 SETTINGS: Final = ("profile=fast",)
-CHECKS: Final = (*synchronous.CHECKS, *leadership.CHECKS, *watchdog.CHECKS, *slots.CHECKS, *copies.CHECKS)
+CHECKS: Final = (
+    *synchronous.CHECKS,
+    *leadership.CHECKS,
+    *watchdog.CHECKS,
+    *slots.CHECKS,
+    *copies.CHECKS,
+    *citus.CHECKS,
+)
