@@ -1,12 +1,13 @@
-"""``bench raftlog``: raftlog beside etcd, and what only raftlog does.
+"""``bench raftlog``: raftlog beside etcd and, where it is installed, NATS JetStream; and what only raftlog does.
 
-Both clusters have three nodes on loopback, the same disk, fsync on, and clients as equal as can be
+All clusters have three nodes on loopback, the same disk, fsync on, and clients as equal as can be
 (raftlog_clients.py); the throughput cases are interleaved, five rounds, and the median is told.
 """
 
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import os
 import shutil
@@ -16,14 +17,16 @@ import subprocess
 import tempfile
 import threading
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import uvloop
 
 from benchmarks.case import Case
-from benchmarks.raftlog_clients import EtcdLoad, Load, RaftlogLoad, run_load
+from benchmarks.raftlog_clients import EntryEachLoad, EtcdLoad, Load, RaftlogLoad, run_load
 from benchmarks.raftlog_idle import idle_clients
+from benchmarks.raftlog_nats import NatsLoad, find_nats, nats_cluster
 from benchmarks.raftlog_real_client import kafka_client, make_topic, raftlog_cluster, ten_million
 from outlast.errors import UnavailableError
 from outlast.systems.etcd.member import etcd_program
@@ -94,26 +97,33 @@ def load(kind: type[Load], address: str, name: str, seconds: float) -> tuple[flo
 
 
 def throughput(folder: Path, rounds: int = ROUNDS, seconds: float = SECONDS) -> list[Case]:
-    """Messages of 256 bytes a second, acknowledged by a majority's disks, raftlog and etcd in turn."""
-    results: dict[str, list[tuple[float, float]]] = {name: [] for name in CASES}
-    tails: dict[str, list[float]] = {name: [] for name in CASES}
-    per_sync: dict[str, list[float]] = {name: [] for name in CASES}
-    with etcd_cluster(folder) as (etcd, version), raftlog_cluster(folder) as cluster:
-        for _ in range(rounds):
-            for name in CASES:
-                leader = cluster.leader()
-                syncs = _syncs(leader)
-                ours, latencies = load(RaftlogLoad, leader.kafka, name, seconds)
-                per_sync[name].append(len(latencies) / (_syncs(leader) - syncs))
-                theirs, _ = load(EtcdLoad, etcd, name, seconds)
-                results[name].append((ours, theirs))
-                tails[name].append(latencies[int(len(latencies) * 0.99)] * 1000)
+    """Messages of 256 bytes a second, acknowledged by a majority's disks, raftlog and its peers in turn."""
+    samples: defaultdict[tuple[str, str], list[float]] = defaultdict(list)
+    with contextlib.ExitStack() as stack:
+        etcd, version = stack.enter_context(etcd_cluster(folder))
+        peers: list[tuple[str, str, type[Load], str]] = [("", f"etcd {version}", EtcdLoad, etcd)]
+        if nats := find_nats():
+            address = stack.enter_context(nats_cluster(folder, nats[0]))
+            peers.append(("-nats", f"NATS JetStream {nats[1]}", NatsLoad, address))
+        cluster = stack.enter_context(raftlog_cluster(folder))
+        for _, name in itertools.product(range(rounds), CASES):
+            leader = cluster.leader()
+            syncs = _syncs(leader)
+            rate, latencies = load(RaftlogLoad, leader.kafka, name, seconds)
+            samples[name, "rate"].append(rate)
+            samples[name, "p99"].append(latencies[int(len(latencies) * 0.99)] * 1000)
+            samples[name, "per-sync"].append(len(latencies) / (_syncs(leader) - syncs))
+            for _, peer, kind, address in peers:
+                samples[name, peer].append(load(kind, address, name, seconds)[0])
+    median = {key: statistics.median(values) for key, values in samples.items()}
     cases = []
-    for name, pairs in results.items():
-        ours, theirs = (statistics.median(side) for side in zip(*pairs, strict=True))
-        cases.append(Case(name, ours, "msg/s", theirs, f"etcd {version}"))
-        cases.append(Case(f"{name}-p99", statistics.median(tails[name]), "ms"))
-        cases.append(Case(f"{name}-per-sync", statistics.median(per_sync[name]), "msg"))
+    for name in CASES:
+        cases += [
+            Case(name + end, median[name, "rate"], "msg/s", median[name, peer], peer)
+            for end, peer, *_ in peers
+        ]
+        cases.append(Case(f"{name}-p99", median[name, "p99"], "ms"))
+        cases.append(Case(f"{name}-per-sync", median[name, "per-sync"], "msg"))
     return [*cases, Case("disk-syncs", _disk_syncs_per_s(folder / "probe"), "1/s")]
 
 
@@ -173,7 +183,7 @@ def _fill(leader: NodeProcess, count: int) -> float:
     start = time.perf_counter()
     done = 0
     while done < count:
-        _, latencies = uvloop.run(run_load(RaftlogLoad, leader.kafka, 4, 128, 1.0))
+        _, latencies = uvloop.run(run_load(EntryEachLoad, leader.kafka, 4, 128, 1.0))
         done += len(latencies)
     return time.perf_counter() - start
 

@@ -107,6 +107,13 @@ class RaftlogLoad(Load):
             self.answered(numbers)
 
 
+class EntryEachLoad(RaftlogLoad):
+    """Every message becomes an entry of its own: requests take turns in two versions, so that none join a run."""
+
+    def request(self, number: int) -> bytes:
+        return self._head[:-1] + bytes((7 + number % 2,)) + number.to_bytes(4, "big") + self._tail
+
+
 def _field(index: int, value: bytes) -> bytes:
     """A header of HPACK's static table by index, its value as a literal, never indexed (RFC 7541 §6.2.2)."""
     first = bytes((index,)) if index < 15 else bytes((15, index - 15))

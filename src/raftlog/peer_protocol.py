@@ -21,6 +21,7 @@ from raftlog.records import decode_entries, encode_entry
 
 FRAME_MAX: Final = 64 << 20
 LENGTH: Final = struct.Struct(">I")
+_FRAME_HEAD: Final = struct.Struct(">IB")
 _MESSAGE: Final = struct.Struct(">BQQQQQQQBHII")
 _KINDS: Final = {int(kind): kind for kind in Kind}
 
@@ -42,9 +43,13 @@ _FRAME_KINDS: Final = {int(kind): kind for kind in FrameKind}
 
 def frame(kind: FrameKind, body: bytes) -> bytes:
     """Return a frame. Raises ProtocolError when it would be too long for the other side."""
-    if len(body) + 1 > FRAME_MAX:
-        raise ProtocolError(f"a frame of {len(body)} bytes exceeds the limit of {FRAME_MAX}")
-    return LENGTH.pack(len(body) + 1) + bytes((kind,)) + body
+    return _frame_head(kind, len(body)) + body
+
+
+def _frame_head(kind: FrameKind, body_bytes: int) -> bytes:
+    if body_bytes + 1 > FRAME_MAX:
+        raise ProtocolError(f"a frame of {body_bytes} bytes exceeds the limit of {FRAME_MAX}")
+    return _FRAME_HEAD.pack(body_bytes + 1, kind)
 
 
 class FrameReader:
@@ -77,7 +82,10 @@ class FrameReader:
 
 def encode_message(message: Message) -> bytes:
     """Return a message as the body of a MESSAGE frame."""
-    m = message
+    return b"".join(_pieces(message))
+
+
+def _pieces(m: Message) -> list[bytes]:
     snapshot = encode_point(m.snapshot) if m.snapshot is not None else b""
     head = _MESSAGE.pack(
         m.kind,
@@ -93,19 +101,20 @@ def encode_message(message: Message) -> bytes:
         len(m.entries),
         len(snapshot),
     )
-    return b"".join(
-        [head, m.context, snapshot, *[entry.record or encode_entry(entry) for entry in m.entries]]
-    )
+    return [head + m.context + snapshot, *[entry.record or encode_entry(entry) for entry in m.entries]]
 
 
-def frame_of(shard: int, message: Message) -> tuple[FrameKind, bytes]:
-    """Return kind and body of the frame that carries a shard's message."""
-    body = encode_message(message)
-    return (FrameKind.SHARD_MESSAGE, shard.to_bytes(2) + body) if shard else (FrameKind.MESSAGE, body)
+def frame_of(shard: int, message: Message) -> list[bytes]:
+    """Return the frame that carries a shard's message, in pieces: all followers' frames share the entries' records."""
+    pieces = _pieces(message)
+    size = sum(map(len, pieces))
+    if shard:
+        return [_frame_head(FrameKind.SHARD_MESSAGE, size + 2), shard.to_bytes(2), *pieces]
+    return [_frame_head(FrameKind.MESSAGE, size), *pieces]
 
 
 def message_in(kind: FrameKind, body: bytes) -> tuple[int, Message]:
-    """Return the shard and the message that frame_of() was given. Raises ProtocolError."""
+    """Return the shard and the message in a frame that frame_of() made. Raises ProtocolError."""
     if kind == FrameKind.MESSAGE:
         return 0, decode_message(body)
     return int.from_bytes(body[:2]), decode_message(body[2:])

@@ -52,9 +52,14 @@ def make_topic(cluster: LocalCluster, name: str = "t", partitions: int = 1) -> N
 
 
 class Writer:
-    """Produces unique messages one by one and keeps those that were acked."""
+    """Produces unique messages, a batch each, and keeps those that were acked.
 
-    def __init__(self, cluster: LocalCluster, topic: str = "t", timeout_ms: int = 20_000) -> None:
+    idempotent: then no two of them share an entry.
+    """
+
+    def __init__(
+        self, cluster: LocalCluster, topic: str = "t", timeout_ms: int = 20_000, *, idempotent: bool = False
+    ) -> None:
         self.acked: list[bytes] = []
         self.failed = 0
         self._topic, self._number = topic, 0
@@ -63,7 +68,8 @@ class Writer:
                 "bootstrap.servers": cluster.bootstrap,
                 "acks": "all",
                 "linger.ms": 0,
-                "batch.num.messages": 1,  # an entry each
+                "batch.num.messages": 1,
+                "enable.idempotence": idempotent,
                 "delivery.timeout.ms": int(scaled(timeout_ms)),
                 "request.timeout.ms": int(scaled(min(timeout_ms, 3000))),
                 "retry.backoff.ms": 20,

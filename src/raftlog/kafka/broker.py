@@ -13,6 +13,7 @@ from raftlog.kafka.backpressure import Backpressure
 from raftlog.kafka.errors import code
 from raftlog.kafka.fetches import FetchService
 from raftlog.kafka.group_service import GroupService
+from raftlog.kafka.produce_run import ProduceRun
 from raftlog.kafka.transaction_service import TransactionService
 from raftlog.node.node import Node
 from raftlog.node.ready_loop import NOT_LEADER, UNKNOWN, ask
@@ -21,6 +22,7 @@ from raftlog.security.users import User
 from raftlog.store import commands, record_batch, transactions
 from raftlog.store.commands import Outcome
 from raftlog.store.record_batch import CONTROL, TRANSACTIONAL
+from raftlog.store.versions import Version
 
 Results = list[tuple[produce_fetch.PartitionData, int, int]]
 Produced = Callable[[Results, dict[int, str]], None]
@@ -144,10 +146,19 @@ class KafkaBroker:
             shard.ready_loop.propose(command, partial(answered, position))
         return finish
 
-    def admit(self, user: User, acks: int, asked: produce_fetch.PartitionData) -> Shard | None:
-        """Return the shard to which a batch may be proposed, and count it as traffic; None if it is refused."""
-        shard = self.node.shard_of(asked.topic, asked.partition)
-        return None if self._refusal(shard, acks) or self._check(shard, user, asked, 0, {}) else shard
+    def admit(self, user: User, run: ProduceRun, stream: bytearray, requests_max: int) -> Shard | None:
+        """Return the shard to which a run may be proposed, and count it as traffic; None if it is refused.
+
+        stream: what follows its first request; the run takes what continues it, up to requests_max in all.
+        """
+        shard = self.node.shard_of(run.first.topic, run.first.partition)
+        if self._refusal(shard, run.acks) or self._check(shard, user, run.first, 0, {}):
+            return None
+        if stream and self.node.version.allows(Version.RUNS):
+            records, size = run.extend(stream, requests_max, self.settings.batch_bytes_max)
+            self.traffic.produced += records
+            self.traffic.produced_bytes += size
+        return shard
 
     def _refusal(self, shard: Shard, acks: int) -> Outcome | None:
         if not shard.core.leads:

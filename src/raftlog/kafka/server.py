@@ -23,11 +23,11 @@ from raftlog.kafka.caller import CALLER, Caller
 from raftlog.kafka.errors import code
 from raftlog.kafka.fetches import PendingFetch
 from raftlog.kafka.login import Login
+from raftlog.kafka.produce_run import read_run
 from raftlog.kafka.schemas import refusal
 from raftlog.node.ready_loop import UNKNOWN
 from raftlog.security.listener import Listener, listen
 from raftlog.security.users import ANONYMOUS, UNAUTHENTICATED
-from raftlog.store import commands
 from raftlog.store.commands import Outcome
 from raftlog.store.transactions import Origin
 
@@ -49,46 +49,18 @@ PRODUCE, FETCH, API_VERSIONS = 0, 1, 18
 
 
 class PendingResponse:
-    """One request that waits for its answer.
+    """A request that waits for its answer, or several that are answered together.
 
     deadline: monotonic seconds, None without one. late: answers it once the deadline has passed.
     """
 
-    __slots__ = ("answer", "deadline", "late")
+    __slots__ = ("answer", "deadline", "late", "requests")
 
-    def __init__(self) -> None:
+    def __init__(self, requests: int) -> None:
+        self.requests = requests
         self.answer: bytes | None = None
         self.deadline: float | None = None
         self.late: Callable[[], None] | None = None
-
-
-class PendingProduce(PendingResponse):
-    """A Produce of one batch; the ready loop answers it directly."""
-
-    __slots__ = ("asked", "connection", "head", "version")
-
-    def __init__(
-        self,
-        connection: ClientConnection,
-        head: bytes,
-        version: int,
-        asked: produce_fetch.PartitionData,
-        deadline: float,
-    ) -> None:
-        self.answer, self.deadline, self.late = None, deadline, self.time_out
-        self.connection, self.head, self.version, self.asked = connection, head, version, asked
-
-    def answered(self, outcome: Outcome) -> None:
-        """Send the outcome; the first one counts."""
-        if self.answer is None:
-            error = code(outcome.error)
-            offset = -1 if error else outcome.value
-            body = produce_fetch.write_produce_of_one(self.version, self.asked, error, offset)
-            self.connection.fill(self, self.head + body)
-
-    def time_out(self) -> None:
-        """Say that it took too long; it may be done yet."""
-        self.answered(UNKNOWN)
 
 
 class ClientConnection(asyncio.Protocol):
@@ -98,6 +70,7 @@ class ClientConnection(asyncio.Protocol):
         self._server, self._broker = server, server.broker
         self._buffer = bytearray()
         self._slots: deque[PendingResponse] = deque()
+        self._unanswered = 0
         self._transport: asyncio.Transport | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._backpressure = server.broker.backpressure
@@ -141,33 +114,30 @@ class ClientConnection(asyncio.Protocol):
 
     def _take_whole(self) -> None:
         buffer = self._buffer
-        at = 0
         try:
-            while len(buffer) - at >= 4:
-                length = int.from_bytes(buffer[at : at + 4], "big", signed=True)
+            while len(buffer) >= 4:
+                length = int.from_bytes(buffer[:4], signed=True)
                 length_max = _LOGIN_BYTES_MAX if self._login else self._broker.settings.request_bytes_max
                 if not _HEADER.size <= length <= length_max:
                     raise ProtocolError(f"a request has {length} bytes")
-                if len(buffer) - at - 4 < length:
+                if len(buffer) - 4 < length:
                     if not self.arriving and not self._may_arrive(length):
                         self._hold()
                     break
-                if (self.unread or len(self._slots) >= _REQUESTS_MAX) and not self._may_ask():
+                if (self.unread or self._unanswered >= _REQUESTS_MAX) and not self._may_ask():
                     self._hold()
                     break
-                if self._fetch and int.from_bytes(buffer[at + 4 : at + 6]) == FETCH:
+                if self._fetch and int.from_bytes(buffer[4:6]) == FETCH:
                     self._hold()  # one at a time, as in Kafka: answers that are not built yet escape back-pressure
                     break
                 if self.arriving:
                     self._backpressure.arrived(self)
-                self._take(bytes(memoryview(buffer)[at + 4 : at + 4 + length]))
-                at += 4 + length
+                request = bytes(memoryview(buffer)[4 : 4 + length])
+                del buffer[: 4 + length]  # which moves no bytes
+                self._take(request)
         except ProtocolError as error:
             log.info("closing a client's connection: protocol error: %s", error)
             self.close()
-            return
-        if at:
-            del buffer[:at]
 
     # --- back-pressure ------------------------------------------------------------------------------------
 
@@ -176,7 +146,7 @@ class ClientConnection(asyncio.Protocol):
         return self._backpressure.lets_arrive(self, length)
 
     def _may_ask(self) -> bool:
-        return len(self._slots) < _REQUESTS_MAX and self._backpressure.admits(self)
+        return self._unanswered < _REQUESTS_MAX and self._backpressure.admits(self)
 
     def _hold(self) -> None:
         """Read nothing more: what is asked next waits in the client's socket."""
@@ -265,16 +235,18 @@ class ClientConnection(asyncio.Protocol):
         return self._credentials is not None and not self._credentials.users.is_current(self.user)
 
     def _produce(self, version: int, head: bytes, request: bytes, at: int) -> None:
-        single = produce_fetch.read_produce_of_one(request, at)
-        if single is not None:
-            acks, timeout_ms, asked = single
-            if acks and (shard := self._broker.admit(self.user, acks, asked)) is not None:
-                deadline = time.monotonic() + self._bounded(timeout_ms)
-                slot = PendingProduce(self, head, version, asked, deadline)
-                self._slots.append(slot)
-                shard.ready_loop.propose(commands.append(*asked), slot.answered)
-                return
-        self._produce_many(version, head, request, at)  # which also says why a batch is refused
+        run = read_run(version, request, at)
+        room = _REQUESTS_MAX - self._unanswered
+        if run is None or (shard := self._broker.admit(self.user, run, self._buffer, room)) is None:
+            self._produce_many(version, head, request, at)  # which also says why a batch is refused
+            return
+        slot = self._slot(len(run.requests))
+
+        def answer(outcome: Outcome = UNKNOWN) -> None:
+            self._send(slot, run.responses(outcome))
+
+        slot.deadline, slot.late = time.monotonic() + self._bounded(run.timeout_ms), answer
+        shard.ready_loop.propose(run.command(), answer)
 
     def _bounded(self, timeout_ms: int) -> float:
         return min(max(timeout_ms, 1), self._broker.settings.produce_timeout_ms_max) / 1000
@@ -307,8 +279,9 @@ class ClientConnection(asyncio.Protocol):
         else:
             self.fill(slot, head + body)
 
-    def _slot(self) -> PendingResponse:
-        slot = PendingResponse()
+    def _slot(self, requests: int = 1) -> PendingResponse:
+        slot = PendingResponse(requests)
+        self._unanswered += requests
         self._slots.append(slot)
         return slot
 
@@ -316,9 +289,12 @@ class ClientConnection(asyncio.Protocol):
         """Answer a request, and write out all answers whose turn it is."""
         if slot is self._fetch:
             self._fetch = None
+        self._send(slot, len(answer).to_bytes(4) + answer)
+
+    def _send(self, slot: PendingResponse, answer: bytes) -> None:
         if slot.answer is not None:
             return
-        slot.answer = len(answer).to_bytes(4, "big") + answer
+        slot.answer = answer
         slot.late = None  # it holds the slot: without this, each request would be a cycle for the collector
         slots = self._slots
         if self._transport is None or slots[0] is not slot:
@@ -326,7 +302,7 @@ class ClientConnection(asyncio.Protocol):
         ready: list[bytes] = []
         while slots and (done := slots[0].answer) is not None:
             ready.append(done)
-            slots.popleft()
+            self._unanswered -= slots.popleft().requests
         if len(answer) > _TINY_BYTES:
             self._backpressure.note_unread(self, self.unread + sum(map(len, ready)))
         if self._held:

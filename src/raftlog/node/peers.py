@@ -79,14 +79,14 @@ class PeerLink:
         """Whether frames can be sent now."""
         return self._writer is not None
 
-    def send(self, kind: FrameKind, body: bytes) -> bool:
+    def send(self, pieces: list[bytes]) -> bool:
         """Queue a frame; return False when it is dropped."""
         writer = self._writer
         if writer is None:
             return False
         if writer.transport.get_write_buffer_size() > UNSENT_BYTES_MAX:
             return False
-        self._out.append(frame(kind, body))
+        self._out += pieces
         return True
 
     def flush(self) -> None:
@@ -394,7 +394,7 @@ class Peers:
         for message in messages:
             link = self.links.get(message.to)
             reaches = link is not None and sender.may_reach(message, link.store)
-            if link is not None and reaches and link.send(*frame_of(shard, message)):
+            if link is not None and reaches and link.send(frame_of(shard, message)):
                 self._unflushed.add(link)
             elif message.kind in _LOST_ON_DROP:
                 sender.unreachable(message.to)

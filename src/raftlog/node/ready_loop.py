@@ -6,6 +6,8 @@
                                                        callers told
 
 While a batch is on its way to the disk, everything that comes in gathers and makes the next one: group commit.
+Producers that each wait for their answer would drift apart into many small batches that way. So while fewer proposals
+have gathered than were under way last time, they wait a moment for the rest, as with PostgreSQL's commit_delay.
 """
 
 from __future__ import annotations
@@ -47,6 +49,10 @@ WAITING_BYTES_MAX: Final = FRAME_MAX - (1 << 10)
 """Also the largest command: with its message around it, it must fit a frame."""
 SLICE_S: Final = 0.01
 """So long is driven at a time."""
+COMMIT_DELAY_S: Final = 0.001
+"""The longest that a proposal waits for others. A lone producer never does."""
+_GATHERED_BYTES: Final = 64 << 10
+"""Enough to be worth a sync, however few proposals they are."""
 _READ_PATIENCE_TICKS: Final = 10
 _IGNORING_REFUSALS: Final = contextlib.suppress(UnknownPeer, ProposalDropped, ValueError)
 
@@ -107,6 +113,9 @@ class ReadyLoop:
         self._loop = asyncio.get_running_loop()
         self._proposals: list[tuple[Entry, Answer]] = []
         self._proposed_bytes = 0
+        self._expected = 0
+        """How many proposals were under way when the last were handed in."""
+        self._delay: asyncio.TimerHandle | None = None
         self._waiting: deque[tuple[int, int, float, Answer]] = deque()
         """(index, term, when proposed, whom to tell) of this leader's proposals, in log order."""
         self._reads: list[Answer] = []
@@ -134,7 +143,17 @@ class ReadyLoop:
         else:
             self._proposed_bytes += len(data)
             self._proposals.append((Entry(0, 0, data, kind), answer))
-            self.kick()
+            if self._is_gathered():
+                self.kick()
+            elif self._delay is None:
+                self._delay = self._loop.call_later(COMMIT_DELAY_S, self._end_delay)
+
+    def _is_gathered(self) -> bool:
+        return len(self._proposals) >= self._expected or self._proposed_bytes >= _GATHERED_BYTES
+
+    def _end_delay(self) -> None:
+        self._expected = 0
+        self.drive()
 
     def read(self, answer: Answer) -> None:
         """Call answer once this node's state is at least as new as all that was committed before (thesis §6.4)."""
@@ -271,9 +290,12 @@ class ReadyLoop:
 
     def _hand_in(self) -> None:
         """Give the core everything that was asked since it last looked: one entry each, one append for all."""
-        if self._proposals:
+        if self._proposals and self._is_gathered():
             proposals, self._proposals = self._proposals, []
-            self._proposed_bytes = 0
+            self._proposed_bytes, self._expected = 0, len(proposals) + len(self._waiting)
+            if self._delay is not None:
+                self._delay.cancel()
+                self._delay = None
             entries = [entry for entry, _ in proposals]
             try:
                 if not self.core.leads:

@@ -35,6 +35,8 @@ log = logging.getLogger("raftlog")
 
 _SNAPSHOT_PATIENCE_S: Final = 60.0
 _APPEND_BYTES_MAX: Final = 512 << 10
+_APPLYING_BYTES_MAX: Final = 512 << 10
+"""Applied at a time. That may be 7,000 batches, and heartbeats wait for them."""
 _FIRST: Final = 1
 """The index of the snapshot that every founding node begins with: the first membership."""
 
@@ -139,7 +141,7 @@ class Shard:
                 inflight_max=256,
                 inflight_bytes_max=window,
                 uncommitted_bytes_max=32 * window,
-                applying_bytes_max=window,
+                applying_bytes_max=_APPLYING_BYTES_MAX,
                 applied=storage.point.index,
                 store=self._peers.identity["store"],
                 eager_commit=False,

@@ -155,7 +155,7 @@ class SnapshotFetcher:
             log.warning("cannot fetch the snapshot at %d: %s", point.index, error or "time-out")
             await asyncio.sleep(self._pause_s)  # the leader offers it again as soon as it hears of this
             self._pause_s = min(2 * self._pause_s, _PAUSE_MAX_S)
-            link.send(FrameKind.FAILED, json.dumps(self._where).encode())
+            link.send([frame(FrameKind.FAILED, json.dumps(self._where).encode())])
             link.flush()
             return
         self._pause_s = _PAUSE_S

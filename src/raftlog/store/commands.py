@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import struct
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from enum import IntEnum
 from typing import Any, Final, NamedTuple
 
@@ -32,6 +32,7 @@ class CommandCode(IntEnum):
     CREATE_SHARDED_TOPIC = 14
     FOLLOW_CATALOG = 15
     RAISE_VERSION = 16
+    APPEND_MANY = 17
 
 
 class CompactionStep(IntEnum):
@@ -69,8 +70,13 @@ def append(topic: bytes, partition: int, batch: bytes) -> bytes:
     return _APPEND.pack(_APPEND_CODE, len(topic), partition) + topic + batch
 
 
+def append_many(topic: bytes, partition: int, batches: Iterable[bytes | bytearray]) -> bytes:
+    """Append batches that name no producer, as if one by one. The outcome is that of the first."""
+    return b"".join((_APPEND.pack(CommandCode.APPEND_MANY, len(topic), partition), topic, *batches))
+
+
 def read_append(data: bytes) -> tuple[bytes, int, memoryview]:
-    """Return topic, partition and batch, the batch without copying it."""
+    """Return topic, partition and batches of either command, the batches without copying them."""
     _, length, partition = _APPEND.unpack_from(data)
     at = _APPEND.size + length
     return data[_APPEND.size : at], partition, memoryview(data)[at:]

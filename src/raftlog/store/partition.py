@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 from array import array
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -20,6 +20,7 @@ from zlib import crc32
 from raftlog.errors import CorruptError
 from raftlog.store import record_batch
 from raftlog.store.open_files import OpenFiles
+from raftlog.store.record_batch import Appendable
 from raftlog.store.time_search import Stretch
 from raftlog.store.transaction_index import TransactionIndex
 from raftlog.wal.wal import storage_error
@@ -125,32 +126,28 @@ class Partition:
         self._staged: list[_File] = []
         """The file that compaction is filling, if any."""
         self._files: list[_File] = []
-        self._buffer: list[bytes | memoryview] = []
-        self._buffered = 0
+        self._buffer = bytearray()
 
     # --- writing ------------------------------------------------------------------------------------------
 
-    def append(
-        self, data: memoryview, last_delta: int, newest: int, epoch: int, file_bytes: int | None = None
-    ) -> int:
-        """Take a batch; return the offset of its first record. It reaches the file on flush().
+    def append(self, batches: Iterable[Appendable], epoch: int, file_bytes: int | None = None) -> int:
+        """Take batches; return the offset of their first record. They reach the file on flush().
 
-        last_delta, newest: from its header, the last offset delta and the latest timestamp. epoch: the leader's.
-        file_bytes: in place of FILE_BYTES.
+        epoch: the leader's. file_bytes: in place of FILE_BYTES.
         """
-        if (
-            not self._files
-            or self.end == self._sealed
-            or self._files[-1].length + self._buffered >= (file_bytes or FILE_BYTES)
-        ):
-            self.flush()
-            self._files.append(self._open(Piece(self.end, 0, 0)))
-        file, base = self._files[-1], self.end
-        file.index(base, file.length + self._buffered, newest, epoch)
-        self._buffer += record_batch.place(data, base, epoch)
-        self._buffered += len(data)
-        self.end = file.end = base + last_delta + 1
-        if self._buffered >= _BUFFER_BYTES:
+        base = end = self.end
+        buffer, full = self._buffer, file_bytes or FILE_BYTES
+        file = self._files[-1] if self._files and end != self._sealed else None
+        for data, last_delta, newest, _ in batches:
+            if file is None or file.length + len(buffer) >= full:
+                self.flush()
+                self._files.append(file := self._open(Piece(end, 0, 0)))
+            at = len(buffer)
+            file.index(end, file.length + at, newest, epoch)
+            buffer += data
+            record_batch.PLACE.pack_into(buffer, at, end, len(data) - 12, epoch & 0x7FFFFFFF)
+            self.end = file.end = end = end + last_delta + 1
+        if len(buffer) >= _BUFFER_BYTES:
             self.flush()
         if self.on_change is not None:
             self.on_change(self)
@@ -158,13 +155,11 @@ class Partition:
 
     def flush(self) -> None:
         """Hand what was taken to the operating system, in one write."""
-        if not self._buffer:
-            return
-        data = b"".join(self._buffer)
-        self._buffer, self._buffered = [], 0
-        self._write(self._files[-1], data)
+        if self._buffer:
+            self._write(self._files[-1], self._buffer)
+            self._buffer.clear()
 
-    def _write(self, file: _File, data: bytes) -> None:
+    def _write(self, file: _File, data: bytes | bytearray) -> None:
         try:
             at, descriptor = 0, self._open_files.descriptor(file.path)
             while at < len(data):
@@ -234,7 +229,7 @@ class Partition:
 
     def start_by_size(self, kept_bytes: int) -> int:
         """Return the start of the fewest last files that hold at least kept_bytes."""
-        size = self._buffered
+        size = len(self._buffer)
         for file in reversed(self._files):
             size += file.length
             if size >= kept_bytes:
@@ -245,8 +240,8 @@ class Partition:
 
     def dirty_ratio(self) -> float:
         """Return the share of its bytes that lie in files with records that were never compacted."""
-        dirty = self._buffered + sum(file.length for file in self._files if file.end > self.compacted.end)
-        return dirty / max(1, self._buffered + sum(file.length for file in self._files))
+        dirty = len(self._buffer) + sum(file.length for file in self._files if file.end > self.compacted.end)
+        return dirty / max(1, len(self._buffer) + sum(file.length for file in self._files))
 
     def seal(self) -> int:
         """Have the next batch begin a new file; return its offset."""
@@ -403,23 +398,23 @@ class Partition:
         """Close its files."""
         self._let_go(self._files)
         self.unstage()
-        self._files, self._buffer, self._buffered = [], [], 0
+        self._files, self._buffer = [], bytearray()
         if self.on_change is not None:
             self.on_change(self)
 
 
 def _index_chunk(file: _File, data: bytes, place: int, transactions: TransactionIndex | None) -> bytes:
     """Index the whole batches in data, which begins at place; return what is left of a cut one."""
-    at = 0
-    while len(data) - at >= record_batch.HEAD_BYTES:
-        head = record_batch.parse(data, at)
-        if len(data) - at < head.size:
+    at, size = 0, len(data)
+    while size - at >= record_batch.HEAD_BYTES:
+        base, length, epoch, flags, last_delta, newest = record_batch.INDEXED.unpack_from(data, at)
+        if size - at < length + 12:
             break
-        file.index(head.base_offset, place + at, head.max_timestamp, head.leader_epoch)
-        if head.flags & record_batch.TRANSACTIONAL and transactions is not None:
-            transactions.note(head, head.base_offset, data, at)
-        file.end = head.base_offset + head.last_delta + 1
-        at += head.size
+        file.index(base, place + at, newest, epoch)
+        if flags & record_batch.TRANSACTIONAL and transactions is not None:
+            transactions.note(record_batch.parse(data, at), base, data, at)
+        file.end = base + last_delta + 1
+        at += length + 12
     return data[at:]
 
 

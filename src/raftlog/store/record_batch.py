@@ -17,10 +17,16 @@ HEAD: Final = struct.Struct(">qiibIhiqqqhii")
 HEAD_BYTES: Final = HEAD.size
 TRANSACTIONAL: Final = 0x10
 CONTROL: Final = 0x20
-_PLACE: Final = struct.Struct(">qii")
+PLACE: Final = struct.Struct(">qii")
+"""How a batch begins: base offset, length, leader epoch."""
+INDEXED: Final = struct.Struct(">QIi5xhi8xq")
+"""What an index needs: base offset, length, leader epoch, attributes, last offset delta, latest timestamp."""
 _CHECKED_FROM: Final = 21
 _MAGIC: Final = 2
-_APPENDING: Final = struct.Struct(">23xi8xqq")
+_APPENDING: Final = struct.Struct(">8xI11xi8xqq10x")
+
+Appendable = tuple[memoryview, int, int, int]
+"""A batch, its last offset delta, its latest timestamp in ms, and its producer's id or −1."""
 
 
 class RecordBatch(NamedTuple):
@@ -43,7 +49,7 @@ class RecordBatch(NamedTuple):
         return self.length + 12
 
 
-def parse(data: bytes | memoryview, at: int = 0) -> RecordBatch:
+def parse(data: bytes | bytearray | memoryview, at: int = 0) -> RecordBatch:
     """Return the header of the batch at `at`. Raises ProtocolError when it is not one."""
     if len(data) - at < HEAD_BYTES:
         raise ProtocolError("a record batch is truncated")
@@ -57,12 +63,12 @@ def parse(data: bytes | memoryview, at: int = 0) -> RecordBatch:
     return RecordBatch(base, length, count, last, newest, producer, epoch, sequence, term, flags)
 
 
-def check(data: bytes) -> RecordBatch:
+def check(data: bytes | bytearray) -> RecordBatch:
     """Return the header of the one batch that data holds, its checksum verified. Raises ProtocolError."""
     batch = parse(data)
     if not batch.records:
         raise ProtocolError("a record batch is empty")
-    if batch.size != len(data):
+    if batch.length + 12 != len(data):
         raise ProtocolError(f"a record batch has {batch.size} bytes, its request {len(data)}")
     crc = int.from_bytes(data[17:21], "big")
     if calc_crc32c(data[_CHECKED_FROM:]) != crc:
@@ -76,12 +82,10 @@ def with_flags(batch: bytes, flags: int) -> bytes:
     return b"".join((batch[: _CHECKED_FROM - 4], calc_crc32c(checked).to_bytes(4, "big"), checked))
 
 
-def place(data: memoryview, offset: int, epoch: int) -> tuple[bytes, memoryview]:
-    """Return the batch with its base offset and leader epoch set, in two parts, the second not copied."""
-    return _PLACE.pack(offset, len(data) - 12, epoch & 0x7FFFFFFF), data[16:]
-
-
-def what_appending_needs(data: memoryview) -> tuple[int, int, int]:
-    """Return a checked batch's last offset delta, its latest timestamp in ms, and its producer's id or −1."""
-    last, newest, producer = _APPENDING.unpack_from(data)
-    return last, newest, producer
+def split(data: memoryview) -> list[Appendable]:
+    """Return the checked batches that lie one behind the other in data, not copied. Raises struct.error."""
+    batches, at = [], 0
+    while at < len(data):
+        length, last_delta, newest, producer = _APPENDING.unpack_from(data, at)
+        batches.append((data[at : (at := at + length + 12)], last_delta, newest, producer))
+    return batches

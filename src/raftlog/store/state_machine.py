@@ -25,7 +25,7 @@ from raftlog.store.consumer_groups import ConsumerGroups
 from raftlog.store.open_files import OpenFiles
 from raftlog.store.partition import Compacted, Partition, Piece
 from raftlog.store.producers import Producers
-from raftlog.store.record_batch import parse, what_appending_needs
+from raftlog.store.record_batch import parse, split
 from raftlog.store.topic import SEGMENT_BYTES, Topic
 from raftlog.store.transactions import Transactions
 from raftlog.store.versions import NEWEST, needed_by, too_old
@@ -37,7 +37,7 @@ ALL_PARTITIONS_MAX: Final = 10_000
 _FOLDER_CHARS: Final = 200
 REGISTERS_MAX: Final = 10_000
 VALUE_MAX: Final = 64 << 10
-_APPEND: Final = int(CommandCode.APPEND)
+_APPENDS: Final = (int(CommandCode.APPEND), int(CommandCode.APPEND_MANY))
 
 
 class StateMachine:
@@ -75,7 +75,7 @@ class StateMachine:
             return Outcome()
         code = data[0]
         try:
-            if code == _APPEND:
+            if code in _APPENDS:
                 return self._append(data, entry.term)
             if code in (CommandCode.KV_SET, CommandCode.KV_CAS):
                 return self._write(code, *commands.read_kv(data))
@@ -100,16 +100,13 @@ class StateMachine:
         topic = self.topics.get(name)
         if topic is None or number not in topic.partitions:
             return Outcome("UNKNOWN_TOPIC_OR_PARTITION")
-        last_delta, newest, producer = what_appending_needs(batch)
-        partition = topic.partitions[number]
-        if producer < 0:
-            offset = partition.append(batch, last_delta, newest, term, topic.settings.get(SEGMENT_BYTES))
-        else:
-            head = parse(batch)
-            seen = topic.producers[number].check(head)
-            if seen is not None:
-                return seen
-            offset = partition.append(batch, last_delta, newest, term, topic.settings.get(SEGMENT_BYTES))
+        batches, partition = split(batch), topic.partitions[number]
+        *_, producer = batches[0]
+        head = parse(batch) if producer >= 0 else None
+        if head is not None and (seen := topic.producers[number].check(head)) is not None:
+            return seen
+        offset = partition.append(batches, term, topic.settings.get(SEGMENT_BYTES))
+        if head is not None:
             topic.producers[number].note(head, offset)
         self._touched.add(partition)
         return Outcome("", offset)

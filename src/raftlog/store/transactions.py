@@ -293,7 +293,7 @@ class Transactions:
             topic = self._topics[name.encode()]
             partition = topic.partitions[number]
             if head.producer in partition.transactions.open:
-                offset = partition.append(batch, 0, at_ms, term, topic.settings.get(SEGMENT_BYTES))
+                offset = partition.append(record_batch.split(batch), term, topic.settings.get(SEGMENT_BYTES))
                 partition.transactions.note(head, offset, batch)
                 partition.flush()
         for group, offsets in held.open.offsets.items():

@@ -32,6 +32,7 @@ class Version(IntEnum):
     TRANSACTIONS = 4
     GUARDED = 5
     """The first that keeps these rules; earlier ones skip what they do not know."""
+    RUNS = 6
 
 
 NEWEST: Final = max(Version)
@@ -47,6 +48,7 @@ SINCE: Final[Mapping[int, Version]] = {
     CommandCode.TRANSACTIONAL_APPEND: Version.TRANSACTIONS,
     CommandCode.CREATE_SHARDED_TOPIC: Version.TRANSACTIONS,
     CommandCode.FOLLOW_CATALOG: Version.TRANSACTIONS,
+    CommandCode.APPEND_MANY: Version.RUNS,
 }
 """The version that brought each command. RAISE_VERSION names its own."""
 

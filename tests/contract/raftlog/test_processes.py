@@ -40,7 +40,7 @@ def test_leader_kill_loses_nothing_and_a_new_one_rules_in_time(cluster: LocalClu
 
 def test_stopped_follower_catches_up_by_snapshot(cluster: LocalCluster) -> None:
     make_topic(cluster)
-    writer = Writer(cluster)
+    writer = Writer(cluster, idempotent=True)
     writer.write(50)
     behind = cluster.followers()[0]
     assert behind.stop() == 0
@@ -65,7 +65,7 @@ def test_stopped_follower_catches_up_by_snapshot(cluster: LocalCluster) -> None:
 
 def test_total_outage_brings_every_acked_message_back(cluster: LocalCluster) -> None:
     make_topic(cluster)
-    writer = Writer(cluster)
+    writer = Writer(cluster, idempotent=True)
     writer.write(400)
     for node in cluster.nodes.values():
         node.kill()

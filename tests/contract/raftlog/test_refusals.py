@@ -81,7 +81,7 @@ def test_second_node_with_the_same_id_is_refused_by_its_peers(cluster: LocalClus
 def test_full_disk_stops_that_node_alone_and_loses_nothing(tmp_path: Path) -> None:
     with LocalCluster(tmp_path).start() as cluster:
         make_topic(cluster)
-        writer = Writer(cluster)
+        writer = Writer(cluster, idempotent=True)
         writer.write(50)
         victim = cluster.followers()[0]
         victim.stop()

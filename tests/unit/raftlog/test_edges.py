@@ -73,8 +73,12 @@ def test_damaged_entry_is_never_taken(place: int, flip: int) -> None:
 
 
 def test_largest_command_that_is_taken_fits_a_frame() -> None:
-    _, around = frame_of(1, append(b""))
-    assert 1 + len(around) + WAITING_BYTES_MAX <= FRAME_MAX
+    assert len(b"".join(frame_of(1, append(b"")))) + WAITING_BYTES_MAX <= FRAME_MAX
+
+
+def test_frames_to_several_followers_share_the_entries_records() -> None:
+    message = append(b"x" * 1000)
+    assert frame_of(0, message)[-1] is frame_of(0, message)[-1] is message.entries[0].record
 
 
 def test_entries_out_of_order_are_refused() -> None:
