@@ -10,7 +10,8 @@
 
 A node with [security] is asked with --user NAME [--ca-file FILE].
 Data goes to stdout as JSON, everything else to stderr. Exit: 0 done, 1 the node said no, 64 bad usage or
-config, 65 damaged data, 69 the node cannot be reached, 74 the disk refuses, 78 the data needs a newer raftlog.
+config, 65 damaged data, 69 the node cannot be reached, 71 out of memory, 74 the disk refuses,
+78 the data needs a newer raftlog.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ from urllib.request import Request, urlopen
 from uuid import uuid4
 
 from raftlog.config import NodeConfig, load
-from raftlog.errors import ConfigError, RaftlogError
+from raftlog.errors import ConfigError, RaftlogError, failure_of
 
 SECONDS_MAX = 86_400.0
 UNSAFE_NO_SYNC = "RAFTLOG_UNSAFE_NO_FSYNC"
@@ -71,11 +72,12 @@ def main(arguments: list[str] | None = None) -> int:
         print(f"raftlog: a package that it needs is not installed: {error.name}", file=sys.stderr)
         print("hint: install Outlast with its extra raftlog: outlast[raftlog]", file=sys.stderr)
         return 64
-    except RaftlogError as error:
-        print(f"raftlog: {error}", file=sys.stderr)
-        if error.hint:
-            print(f"hint: {error.hint}", file=sys.stderr)
-        return error.exit_code
+    except (RaftlogError, MemoryError) as cause:
+        failure = failure_of(cause)
+        print(f"raftlog: {failure}", file=sys.stderr)
+        if failure.hint:
+            print(f"hint: {failure.hint}", file=sys.stderr)
+        return failure.exit_code
 
 
 def _seconds(text: str) -> float:
@@ -155,6 +157,9 @@ def _serve(options: argparse.Namespace) -> int:
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
     # kio imports Hypothesis wherever that is installed, which would take a fifth of a node's start.
     sys.modules.setdefault("hypothesis", None)  # type: ignore[arg-type]
+    sys.setswitchinterval(
+        0.0005
+    )  # so long the event loop waits for a snapshot's thread, after each system call
     try:
         import uvloop
     except ImportError:

@@ -4,11 +4,14 @@ RaftlogError            everything below; carries a hint
 ├── ConfigError         the config file or a command line is wrong           (exit 64)
 ├── CorruptError        what is on disk is not what was written              (exit 65)
 ├── VersionError        the data was written by a newer raftlog              (exit 78)
+├── OutOfMemory         this node ran out of memory                          (exit 71)
 ├── StorageError        the disk refuses: full, read-only, failing           (exit 74)
 └── ProtocolError       a peer or a client broke the protocol                (that connection is closed)
 """
 
 from __future__ import annotations
+
+import logging
 
 
 class RaftlogError(Exception):
@@ -40,6 +43,12 @@ class VersionError(RaftlogError):
     exit_code = 78
 
 
+class OutOfMemory(RaftlogError):
+    """The node stops: what it did half must not be served, and its log can rebuild it."""
+
+    exit_code = 71
+
+
 class StorageError(RaftlogError):
     """The disk refuses. The node stops: after a failed write or sync nobody knows what is stored."""
 
@@ -48,3 +57,17 @@ class StorageError(RaftlogError):
 
 class ProtocolError(RaftlogError):
     """The other side of a connection sent what it must not; the connection is closed."""
+
+
+def failure_of(error: BaseException) -> RaftlogError:
+    """Return what a node that must stop says of an error. One that nobody expected is logged with its traceback."""
+    if isinstance(error, RaftlogError):
+        return error
+    if isinstance(error, MemoryError):
+        return OutOfMemory(
+            "out of memory", hint="give this node more memory and start it again; its data is intact"
+        )
+    if isinstance(error, AssertionError):
+        return RaftlogError(f"a Raft invariant is violated: {error}")
+    logging.getLogger("raftlog").error("unexpected", exc_info=error)
+    return RaftlogError(f"{type(error).__name__}: {error}")

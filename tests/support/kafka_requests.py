@@ -9,7 +9,7 @@ from dataclasses import fields, is_dataclass, replace
 from typing import Any, get_args, get_type_hints
 
 from kio.index import load_request_schema, load_response_schema
-from kio.serial import entity_reader, entity_writer
+from kio.serial import entity_reader
 
 from outlast.pace import scaled
 from raftlog.config import split_address
@@ -56,7 +56,7 @@ def request(api: str, version: int | None = None, /, **values: Any) -> bytes:
     """Return a request's frame, by default in the highest version that is served."""
     key = KEYS[api]
     kind = load_request_schema(key, APIS[key].versions[1] if version is None else version)
-    body = b"\0" * kind.__flexible__ + schemas.packed(entity_writer(kind), build(kind, values))
+    body = b"\0" * kind.__flexible__ + schemas.packed(build(kind, values))
     return struct.pack(">ihhih", 10 + len(body), key, kind.__version__, 1, 0) + body
 
 

@@ -94,6 +94,24 @@ class Writer:
             self.failed += 1
 
 
+def settings(cluster: LocalCluster) -> dict[str, Any]:
+    return {"bootstrap.servers": cluster.bootstrap, "reconnect.backoff.max.ms": 200, "log_level": 0}
+
+
+def begun(
+    cluster: LocalCluster, topic: str, value: str, name: str = "", timeout_ms: int = 600_000
+) -> Producer:
+    """Return a new producer whose open transaction has a message."""
+    own = {"transactional.id": name or topic, "transaction.timeout.ms": timeout_ms}
+    producer = Producer(settings(cluster) | own)
+    producer.init_transactions(scaled(30))
+    producer.list_topics(topic, scaled(30))
+    producer.begin_transaction()
+    producer.produce(topic, value, partition=0)
+    assert producer.flush(scaled(30)) == 0
+    return producer
+
+
 def read_all(cluster: LocalCluster, count: int, topic: str = "t", timeout_s: float = 30) -> list[bytes]:
     """Consume until `count` different messages have been seen, or time is up."""
     consumer = Consumer(

@@ -78,6 +78,7 @@ class AdminApi:
 
     async def handle(self, request: HttpRequest) -> HttpResponse:
         """Answer one request."""
+        await self._node.turns.wait()
         first, _, rest = request.path.lstrip("/").partition("/")
         route = self._routes.get((request.method, first))
         if route is None:

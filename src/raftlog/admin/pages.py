@@ -190,4 +190,8 @@ def _clients(page: MetricsPage, held: Backpressure) -> None:
     ):
         page.gauge(f"raftlog_{name}", f"{text}.", value)
         page.gauge(f"raftlog_{name}_max", f"{text}: the bound.", bound)
-    page.gauge("raftlog_held_connections", "Connections that are not read from: they do not read.", held.held)
+    page.gauge(
+        "raftlog_held_connections",
+        "Connections that are not read from: they do not read, or wait for their turn.",
+        held.held,
+    )

@@ -25,6 +25,8 @@ class RaftLog:
 
     def __init__(self, storage: Storage, applying_bytes_max: int = NO_LIMIT) -> None:
         self._storage = storage
+        self.paused = False
+        """Whether the caller wants nothing to apply for now."""
         self._applying_bytes_max = applying_bytes_max
         self._unstable: list[Entry] = []
         self._offset = storage.last_index + 1
@@ -174,7 +176,7 @@ class RaftLog:
 
     def to_apply(self) -> Sequence[Entry]:
         """Return committed entries not yet applied, within the size bound. None while a snapshot waits."""
-        if self.pending is not None or self.applied >= self.committed:
+        if not self.has_to_apply:
             return ()
         end = min(self.committed, self.applied + APPLYING_MAX) + 1
         return self.entries(self.applied + 1, end, self._applying_bytes_max)
@@ -182,7 +184,7 @@ class RaftLog:
     @property
     def has_to_apply(self) -> bool:
         """Whether to_apply() would return any."""
-        return self.pending is None and self.applied < self.committed
+        return self.applied < self.committed and self.pending is None and not self.paused
 
     def unapplied_config_change(self) -> bool:
         """Whether a membership change is committed and not yet applied: then nobody may campaign (thesis §4.1)."""

@@ -207,6 +207,10 @@ class RawNode:
         """Say that a snapshot of what is applied now is being taken; snapshot_wanted becomes false."""
         self._raft.snapshot_wanted = False
 
+    def pause_applying(self, *, paused: bool) -> None:
+        """Have Ready hand out no committed entries for now, or again. All else goes on."""
+        self._raft.log.paused = paused
+
     def may_reach(self, message: Message, store: str) -> bool:
         """Whether a message of this node's may go to its receiver, whose data folder has the id store.
 

@@ -12,7 +12,8 @@ from typing import Any, Final, NamedTuple
 from raftlog.kafka import group_requests, requests, topic_settings, transaction_requests
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.errors import code
-from raftlog.kafka.schemas import NO_THROTTLE, make, packed, parse, schema
+from raftlog.kafka.schemas import NO_THROTTLE, make, schema
+from raftlog.kafka.sliced_codec import SlicedReader, packed_in_turns
 
 
 class Api(NamedTuple):
@@ -28,15 +29,16 @@ async def answer(broker: KafkaBroker, api: Api, version: int, data: bytes, at: i
 
     at: where the client's id ends in data.
     """
-    read, write, types, tagged = schema(api.name, version)
+    kind, types, tagged = schema(api.name, version)
+    turns = broker.node.turns
     if api.name == "metadata" and tagged and data[at + 1 : -4] == bytes(4):
         # librdkafka writes "all topics" as four zeros instead of one, and Kafka puts up with it.
         # https://github.com/confluentinc/librdkafka/issues/5049
         at += 3
-    request = parse(read, data, at + tagged)
+    request = await SlicedReader(data, at + tagged, turns).read(kind)
     assert api.handle is not None
     head = b"\0" * (tagged and api.name != "api_versions")  # which must be readable before versions are known
-    return head + packed(write, await api.handle(broker, request, types))
+    return head + await packed_in_turns(await api.handle(broker, request, types), turns)
 
 
 async def api_versions(_broker: KafkaBroker, _request: Any, types: ModuleType) -> Any:

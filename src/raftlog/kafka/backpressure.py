@@ -4,7 +4,8 @@
     arriving    requests of which only a part is here
 
 A request that has to wait stays in its client's socket, so that TCP slows this client down and nobody else. Whoever
-reads what it is sent is never made to wait for those who do not.
+reads what it is sent is never made to wait for those who do not, but gets smaller answers while the node is full. If
+that is not enough, the connection that has left answers unread for longest is closed.
 """
 
 from __future__ import annotations
@@ -16,6 +17,8 @@ from raftlog.config import KafkaSettings
 
 SMALL_BYTES: Final = 64 << 10
 """A request up to this long arrives without leave."""
+_EXCESS_BYTES_MAX: Final = 256 << 20
+"""Beyond the bound for all: a client that has nothing unread is answered, and the answer may be one large batch."""
 
 
 class Client(Protocol):
@@ -24,6 +27,9 @@ class Client(Protocol):
     host: str
     unread: int
     arriving: int
+
+    def abort(self) -> None:
+        """Hang up, and drop what it has not read."""
 
 
 class Backpressure:
@@ -37,6 +43,13 @@ class Backpressure:
         self.held = 0
         """Connections that are not read from at present."""
         self._unread_by_host: Counter[str] = Counter()
+        self._lagging: dict[Client, None] = {}
+        """The clients with unread answers, by how long they have had some."""
+
+    @property
+    def is_full(self) -> bool:
+        """Whether more is unread in all than may be."""
+        return self.unread > self.settings.unread_bytes_max
 
     def connected(self, client: Client) -> bool:
         """Count a connection; return whether it may stay."""
@@ -63,6 +76,13 @@ class Backpressure:
             self._unread_by_host[client.host] += change
             if not self._unread_by_host[client.host]:
                 del self._unread_by_host[client.host]
+            if size:
+                self._lagging[client] = None
+            else:
+                del self._lagging[client]
+            while change > 0 and self.unread > self.settings.unread_bytes_max + _EXCESS_BYTES_MAX:
+                self.note_unread(slowest := next(iter(self._lagging)), 0)
+                slowest.abort()
 
     def admits(self, client: Client) -> bool:
         """Whether a client's next request may be taken."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import copy
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -51,7 +52,9 @@ class KafkaBroker:
         self.backpressure = Backpressure(self.settings)
         self.groups = GroupService(node.controller.ready_loop, node.config.groups)
         self.transactions = TransactionService(node)
-        self.fetches = FetchService(node)
+        self.fetches = FetchService(node, self.backpressure)
+        self.time_searches = asyncio.Semaphore(2)
+        """Each may hold a batch that unpacks to 64 MiB."""
         self._listener = "kafka"
         self._ready_loop = node.controller.ready_loop
         self._core = node.controller.core

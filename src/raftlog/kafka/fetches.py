@@ -12,9 +12,10 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Final
+from typing import Final, Protocol
 
 from raftlog.core.types import NOBODY, ProgressState
+from raftlog.kafka.backpressure import SMALL_BYTES, Backpressure
 from raftlog.kafka.errors import code
 from raftlog.kafka.produce_fetch import NO_REPLICA, Fetch, Fetched, PartitionFetch
 from raftlog.node.node import Node
@@ -22,23 +23,33 @@ from raftlog.node.shard import Shard
 from raftlog.security.users import User
 from raftlog.store.commands import Outcome
 from raftlog.store.partition import Partition
+from raftlog.turns import SLICE_S
 
 _RESPONSE_BYTES_MAX: Final = 50 << 20
+_READ_BYTES_MAX: Final = 4 << 20
+"""Of one partition, but for a batch that is larger: that may be 60,000 batches to step over."""
 _WAIT_MS_MAX: Final = 60_000
 _CONFIRM_S: Final = 2.0
 _LAG_ENTRIES_MAX: Final = 10_000
 """No consumer is sent to a follower that is further behind."""
 
 
+class FetchOwner(Protocol):
+    """A connection. It has one fetch at a time."""
+
+    def out_of_memory(self) -> None:
+        """Hang up, because there is no memory for the answer."""
+
+
 @dataclass(slots=True, eq=False)
 class PendingFetch:
     """A fetch that is not answered yet. owner: its connection. answer: called once."""
 
-    owner: object
+    owner: FetchOwner
     user: User
     fetch: Fetch
     answer: Callable[[list[Fetched]], None]
-    timer: asyncio.TimerHandle = field(init=False)
+    timer: asyncio.TimerHandle | None = None
     by_shard: dict[Shard, list[PartitionFetch]] = field(default_factory=dict)
     refused: set[Shard] = field(default_factory=set)
     """The shards that this node does not serve, or not until it has made sure that it is up to date."""
@@ -48,11 +59,13 @@ class PendingFetch:
 class FetchService:
     """Answers the fetches of all listeners of a node. count, sent_bytes: so far."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Node, backpressure: Backpressure) -> None:
         self.count = self.sent_bytes = 0
-        self._node = node
+        self._node, self._backpressure = node, backpressure
+        self._unanswered: dict[FetchOwner, PendingFetch] = {}
         self._settings = node.config.kafka
         self._confirming: set[PendingFetch] = set()
+        self._woken: set[PendingFetch] = set()
         self._waiting: dict[Shard, set[PendingFetch]] = {shard: set() for shard in node.shards}
         self._waiting_for: dict[Partition, set[PendingFetch]] = {}
         self._changed: dict[Shard, set[Partition]] = {shard: set() for shard in node.shards}
@@ -64,6 +77,7 @@ class FetchService:
     def fetch(self, pending: PendingFetch) -> None:
         """Answer with what there is, or wait for records, wait_ms at most."""
         self.count += 1
+        self._unanswered[pending.owner] = pending
         for wanted in pending.fetch.wanted:
             shard = self._node.shard_of(wanted.topic, wanted.partition)
             pending.by_shard.setdefault(shard, []).append(wanted)
@@ -75,13 +89,29 @@ class FetchService:
         else:
             self._serve(pending)
 
-    def forget(self, owner: object) -> None:
-        """Drop the fetches of a connection that is gone."""
-        for pending in [one for one in self._confirming.union(*self._waiting.values()) if one.owner is owner]:
+    def forget(self, owner: FetchOwner) -> None:
+        """Drop the fetch of a connection that is gone."""
+        if (pending := self._unanswered.pop(owner, None)) is not None:
             self._release(pending)
 
+    def _in_turn(self, step: Callable[[PendingFetch], None], pending: PendingFetch) -> None:
+        """Go on with a fetch when clients may, unless it is over by then: one entry can wake a thousand."""
+
+        def go_on() -> None:
+            try:
+                if self._unanswered.get(pending.owner) is pending:
+                    step(pending)
+            except MemoryError:
+                pending.owner.out_of_memory()
+
+        self._node.turns.run(go_on)
+
     def _may_serve(self, shard: Shard) -> bool:
-        return shard.core.leads or (self._settings.follower_fetch and shard.core.leader != NOBODY)
+        return shard.core.leads or (
+            self._settings.follower_fetch
+            and shard.core.leader != NOBODY
+            and not shard.ready_loop.is_installing
+        )
 
     def _may_be_behind(self, pending: PendingFetch, shard: Shard) -> bool:
         bound_s = self._settings.fetch_staleness_ms / 1000
@@ -105,10 +135,12 @@ class FetchService:
             asked.discard(shard)
             if not asked and pending in self._confirming:
                 self._release(pending)
-                self._serve(pending)
+                self._in_turn(self._serve, pending)
 
         self._confirming.add(pending)
-        pending.timer = asyncio.get_running_loop().call_later(_CONFIRM_S, self._end_wait, pending)
+        pending.timer = asyncio.get_running_loop().call_later(
+            _CONFIRM_S, self._in_turn, self._end_wait, pending
+        )
         for shard in list(asked):
             shard.ready_loop.read(partial(confirmed, shard))
 
@@ -124,7 +156,7 @@ class FetchService:
             self._answer(pending, replicas)
             return
         wait_s = min(fetch.wait_ms, _WAIT_MS_MAX) / 1000
-        pending.timer = asyncio.get_running_loop().call_later(wait_s, self._end_wait, pending)
+        pending.timer = asyncio.get_running_loop().call_later(wait_s, self._in_turn, self._end_wait, pending)
         for shard, all_wanted in pending.by_shard.items():
             self._waiting[shard].add(pending)
             for wanted in all_wanted:
@@ -168,7 +200,13 @@ class FetchService:
         if woken and self._may_serve(shard):
             woken = {pending for partition in changed for pending in self._waiting_for.get(partition, ())}
         changed.clear()
-        for pending in [one for one in woken if self._has_news(one, shard)]:
+        for pending in woken - self._woken:
+            self._woken.add(pending)
+            self._in_turn(self._look, pending)
+
+    def _look(self, pending: PendingFetch) -> None:
+        self._woken.discard(pending)
+        if any(self._has_news(pending, shard) for shard in pending.by_shard):
             self._end_wait(pending)
 
     def _end_wait(self, pending: PendingFetch) -> None:
@@ -176,7 +214,9 @@ class FetchService:
         self._answer(pending, {})
 
     def _release(self, pending: PendingFetch) -> None:
-        pending.timer.cancel()
+        if pending.timer is not None:
+            pending.timer.cancel()
+        self._woken.discard(pending)
         self._confirming.discard(pending)
         for shard in pending.by_shard:
             self._waiting[shard].discard(pending)
@@ -187,7 +227,11 @@ class FetchService:
                 del self._waiting_for[partition]
 
     def _answer(self, pending: PendingFetch, replicas: dict[Shard, int]) -> None:
-        left = min(pending.fetch.bytes_max, _RESPONSE_BYTES_MAX)
+        del self._unanswered[pending.owner]
+        left = min(
+            pending.fetch.bytes_max, SMALL_BYTES if self._backpressure.is_full else _RESPONSE_BYTES_MAX
+        )
+        until = time.thread_time() + SLICE_S
         answers, read_committed = [], pending.fetch.read_committed
         for wanted in pending.fetch.wanted:
             shard = self._node.shard_of(wanted.topic, wanted.partition)
@@ -204,11 +248,12 @@ class FetchService:
             elif left <= 0 or replica != NO_REPLICA or wanted.offset >= (stable if read_committed else end):
                 answers.append(Fetched(wanted, 0, start, end, stable, b"", replica))
             else:
-                records = partition.read(wanted.offset, min(wanted.bytes_max, left))
+                records = partition.read(wanted.offset, min(wanted.bytes_max, left, _READ_BYTES_MAX))
                 aborted: Sequence[tuple[int, int]] = ()
                 if read_committed:
                     records, aborted = partition.transactions.for_read_committed(records, stable)
-                left -= len(records)
+                # Out of time is like out of room: the other partitions have their turn in the next fetch.
+                left = left - len(records) if time.thread_time() < until else 0
                 self.sent_bytes += len(records)
                 answers.append(Fetched(wanted, 0, start, end, stable, records, replica, aborted))
         pending.answer(answers)

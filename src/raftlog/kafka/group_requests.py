@@ -125,7 +125,7 @@ async def leave_group(broker: KafkaBroker, request: Any, types: ModuleType) -> A
     """Let members go at once, so that nobody waits for their sessions to end."""
     many = getattr(request, "members", None)
     replies: list[tuple[Any, str]] = []
-    for member in [request] if many is None else many:
+    async for member in broker.node.turns.each([request] if many is None else many):
         leave = Leave(member.member_id, getattr(member, "group_instance_id", None))
         replies.append((member, (await _ask(broker, request.group_id, leave)).error))
     of_all = group_denied("read", request.group_id) or next(
@@ -185,7 +185,7 @@ async def offset_commit(broker: KafkaBroker, request: Any, types: ModuleType) ->
     return make(
         types.OffsetCommitResponse,
         throttle_time=NO_THROTTLE,
-        topics=tuple(
+        topics=(
             make(
                 types.OffsetCommitResponseTopic,
                 name=topic.name,
@@ -210,7 +210,7 @@ async def offset_fetch(broker: KafkaBroker, request: Any, types: ModuleType) -> 
     """
     error = group_denied("describe", request.group_id) or await broker.groups.fresh()
     group = broker.groups.stored(request.group_id)
-    offsets = group.offsets if group is not None and not error else {}
+    offsets = dict(group.offsets) if group is not None and not error else {}
     must_be_stable = getattr(request, "require_stable", False)
     unstable = (
         broker.machine.transactions.unstable(request.group_id) if must_be_stable and not error else set()
@@ -221,7 +221,7 @@ async def offset_fetch(broker: KafkaBroker, request: Any, types: ModuleType) -> 
         wanted = [(topic.name, number) for topic in request.topics for number in topic.partition_indexes]
     nothing = Committed(-1, -1, "", 0)
     topics: dict[str, list[Any]] = {}
-    for topic, number in wanted:
+    async for topic, number in broker.node.turns.each(dict.fromkeys(wanted)):
         refused = error or topic_denied("describe", topic)
         if not refused and (topic, number) in unstable:
             refused = "UNSTABLE_OFFSET_COMMIT"
@@ -294,7 +294,7 @@ async def describe_groups(broker: KafkaBroker, request: Any, types: ModuleType) 
     return make(
         types.DescribeGroupsResponse,
         throttle_time=NO_THROTTLE,
-        groups=tuple(_describe(broker, name, error, types) for name in request.groups),
+        groups=(_describe(broker, name, error, types) for name in dict.fromkeys(request.groups)),
     )
 
 
@@ -329,7 +329,7 @@ def _describe(broker: KafkaBroker, name: str, error: str, types: ModuleType) -> 
 
 async def list_groups(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """List the groups that this node coordinates; clients ask every node and put the lists together."""
-    wanted = getattr(request, "states_filter", ())
+    wanted = set(getattr(request, "states_filter", ()))
     return make(
         types.ListGroupsResponse,
         throttle_time=NO_THROTTLE,
@@ -359,7 +359,7 @@ async def delete_groups(broker: KafkaBroker, request: Any, types: ModuleType) ->
                         or await broker.groups.write(consumer_groups.delete(name))
                     ),
                 )
-                for name in request.groups_names
+                async for name in broker.node.turns.each(request.groups_names)
             ]
         ),
     )

@@ -43,9 +43,9 @@ class Login:
         expected = SASL_AUTHENTICATE if self._mechanism else SASL_HANDSHAKE
         if self.failure or key != expected or version not in (0, 1):
             raise ProtocolError(f"API key {key} before logging in: the client must use SASL_SSL")
-        read, write, types, _ = schema("sasl_authenticate" if self._mechanism else "sasl_handshake", version)
+        kind, types, _ = schema("sasl_authenticate" if self._mechanism else "sasl_handshake", version)
         handle = self._authenticate if self._mechanism else self._handshake
-        return packed(write, handle(parse(read, data, at), types))
+        return packed(handle(parse(kind, data, at), types))
 
     def _handshake(self, request: Any, types: ModuleType) -> Any:
         if request.__version__ == 0:  # its messages would come without Kafka's framing

@@ -15,7 +15,8 @@ from raftlog.errors import ProtocolError
 _I16: Final = struct.Struct(">h")
 _I32: Final = struct.Struct(">i")
 _I64: Final = struct.Struct(">q")
-_TOPICS_MAX: Final = 10_000
+_ELEMENTS_MAX: Final = 20_000
+"""Of all lists of a request together: every partition, each under a topic of its own."""
 NO_REPLICA: Final = -1
 
 
@@ -39,10 +40,10 @@ class Produce(NamedTuple):
 class RequestReader:
     """Reads a request's body. Raises ProtocolError beyond its end, and for lengths that make no sense."""
 
-    __slots__ = ("at", "data")
+    __slots__ = ("_elements", "at", "data")
 
     def __init__(self, data: bytes, at: int) -> None:
-        self.data, self.at = data, at
+        self.data, self.at, self._elements = data, at, 0
 
     def number(self, form: struct.Struct) -> int:
         """Return the next number."""
@@ -68,10 +69,11 @@ class RequestReader:
 
     def count(self) -> int:
         """Return the length of an array, 0 for null."""
-        count = self.number(_I32)
-        if count > _TOPICS_MAX:
-            raise ProtocolError(f"an array has {count} elements; at most {_TOPICS_MAX} are allowed")
-        return max(0, count)
+        count = max(0, self.number(_I32))
+        self._elements += count
+        if self._elements > _ELEMENTS_MAX:
+            raise ProtocolError(f"the lists of a request have more than {_ELEMENTS_MAX} elements")
+        return count
 
 
 def read_produce(data: bytes, at: int) -> Produce:

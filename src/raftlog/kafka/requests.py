@@ -46,13 +46,13 @@ async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     names = (
         [name for name in sorted(broker.machine.topics) if not topic_denied("describe", name.decode())]
         if wanted is None
-        else [topic.name.encode() for topic in wanted if topic.name is not None]
+        else dict.fromkeys(topic.name.encode() for topic in wanted if topic.name is not None)
     )
     auto_create = broker.auto_create_topics and getattr(request, "allow_auto_topic_creation", True)
     has_room = broker.machine.has_room_for(broker.default_partitions)
     racks, offline = broker.racks(), broker.offline()
     topics = []
-    for name in names:
+    async for name in broker.node.turns.each(names):
         may_create = auto_create and not topic_denied("create", name.decode())
         if name not in broker.machine.topics and may_create and valid_topic(name) and has_room:
             broker.forward(broker.node.catalog.creation(name, broker.default_partitions, {}))
@@ -111,7 +111,7 @@ def _describe_topic(broker: KafkaBroker, name: bytes, may_create: bool, types: M
         error_code=code(""),
         name=name.decode(),
         is_internal=False,
-        partitions=tuple(map(describe, range(topic.count))),
+        partitions=map(describe, range(topic.count)),
     )
 
 
@@ -138,7 +138,7 @@ async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> 
     topics = []
     for topic in request.topics:
         answers = []
-        for asked in topic.partitions:
+        async for asked in broker.node.turns.each(topic.partitions):
             shard = broker.node.shard_of(topic.name.encode(), asked.partition_index)
             partition = shard.machine.partition(topic.name.encode(), asked.partition_index)
             error, offset, timestamp = topic_denied("describe", topic.name) or errors[shard], -1, -1
@@ -146,7 +146,7 @@ async def list_offsets(broker: KafkaBroker, request: Any, types: ModuleType) -> 
                 error = "UNKNOWN_TOPIC_OR_PARTITION"
             elif not error and partition is not None:
                 offset, timestamp = await _offset_at(
-                    partition, _milliseconds(asked.timestamp), read_committed
+                    broker, partition, _milliseconds(asked.timestamp), read_committed
                 )
             answers.append(
                 make(
@@ -189,14 +189,16 @@ async def offset_for_leader_epoch(broker: KafkaBroker, request: Any, types: Modu
             end_offset=end,
         )
 
-    topics = tuple(
+    topics = [
         make(
             types.OffsetForLeaderTopicResult,
             topic=topic.topic,
-            partitions=tuple(answer(topic.topic, asked) for asked in topic.partitions),
+            partitions=tuple(
+                [answer(topic.topic, asked) async for asked in broker.node.turns.each(topic.partitions)]
+            ),
         )
         for topic in request.topics
-    )
+    ]
     return make(types.OffsetForLeaderEpochResponse, throttle_time=NO_THROTTLE, topics=topics)
 
 
@@ -204,16 +206,19 @@ def _milliseconds(value: Any) -> int:
     return int(value) if isinstance(value, int) else int(value.timestamp() * 1000)
 
 
-async def _offset_at(partition: Partition, asked: int, read_committed: bool) -> tuple[int, int]:
-    """Return an offset and its timestamp, (−1, −1) for a time after the last record. The disk is read in a thread."""
+async def _offset_at(
+    broker: KafkaBroker, partition: Partition, asked: int, read_committed: bool
+) -> tuple[int, int]:
+    """Return an offset and its timestamp, (−1, −1) for a time after the last record."""
     end = partition.stable if read_committed else partition.end
     if asked == LATEST:
         return end, -1
     if asked == EARLIEST:
         return partition.start, -1
-    near = partition.around(asked)
     try:
-        found = (-1, -1) if near is None else await asyncio.to_thread(first_at, near, asked)
+        async with broker.time_searches:
+            near = partition.around(asked)
+            found = (-1, -1) if near is None else await first_at(near, asked, broker.node.turns)
     except FileNotFoundError:  # deleted meanwhile
         return partition.start, -1
     return found if found[0] < end else (-1, -1)
@@ -232,7 +237,7 @@ async def create_topics(broker: KafkaBroker, request: Any, types: ModuleType) ->
     """Make topics; only the controller that metadata names does."""
     catalog, reasons, messages = broker.node.catalog, [], []
     unsettled = await catalog.settle() if broker.leads else ""
-    for topic in request.topics:
+    async for topic in broker.node.turns.each(request.topics):
         reason = "NOT_CONTROLLER"
         settings, message = topic_settings.requested(broker, topic.configs)
         if denied := topic_denied("create", topic.name):
@@ -268,7 +273,7 @@ async def create_topics(broker: KafkaBroker, request: Any, types: ModuleType) ->
 async def create_partitions(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """Give topics more partitions; what they hold stays where it is."""
     reasons = []
-    for topic in request.topics:
+    async for topic in broker.node.turns.each(request.topics):
         reason = "" if broker.leads else "NOT_CONTROLLER"
         known = broker.machine.topics.get(topic.name.encode())
         if not broker.machine.has_room_for(topic.count - (known.count if known else 0)):
@@ -304,7 +309,7 @@ async def delete_topics(broker: KafkaBroker, request: Any, types: ModuleType) ->
         (await _delete(broker, broker.node.controller, name, commands.delete_topic(name.encode()))).error
         if broker.leads
         else "NOT_CONTROLLER"
-        for name in request.topic_names
+        async for name in broker.node.turns.each(request.topic_names)
     ]
     results = tuple(
         make(types.DeletableTopicResult, name=name, error_code=code(reason))
@@ -318,7 +323,7 @@ async def delete_records(broker: KafkaBroker, request: Any, types: ModuleType) -
     topics = []
     for topic in request.topics:
         results = []
-        for asked in topic.partitions:
+        async for asked in broker.node.turns.each(topic.partitions):
             name, number = topic.name.encode(), asked.partition_index
             command = commands.delete_records(name, number, asked.offset)
             error, start = await _delete(broker, broker.node.shard_of(name, number), topic.name, command)

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import io
-from collections.abc import Callable
 from dataclasses import MISSING, Field, fields, is_dataclass
 from datetime import UTC, datetime, timedelta
-from functools import lru_cache
+from functools import cache, lru_cache
 from importlib import import_module
 from types import ModuleType, NoneType
 from typing import Any, Final, NamedTuple, get_args, get_type_hints
@@ -16,16 +15,19 @@ from kio.serial import entity_reader, entity_writer
 
 from raftlog.errors import ProtocolError
 from raftlog.kafka.errors import code
+from raftlog.kafka.sliced_codec import SlicedReader
+from raftlog.turns import Turns
 
 NO_THROTTLE: Final = timedelta(0)
+_REFUSED_ELEMENTS_MAX: Final = 1_000
+_hints = cache(get_type_hints)
 
 
 class Schema(NamedTuple):
-    """How to read the request and write the response of one version, and the response's types. tagged: whether it has
+    """The request's type in one version, and the module with the response's types. tagged: whether it has
     tagged fields (KIP-482), which its headers have then too; none are used, so that each list of them is one zero."""
 
-    read: Callable[..., Any]
-    write: Callable[..., None]
+    request: Any
     types: ModuleType
     tagged: bool
 
@@ -36,8 +38,7 @@ def schema(name: str, version: int) -> Schema:
     types = import_module(f"kio.schema.{name}.v{version}.response")
     title = "".join(word.capitalize() for word in name.split("_"))
     request = getattr(import_module(f"kio.schema.{name}.v{version}.request"), f"{title}Request")
-    response = getattr(types, f"{title}Response")
-    return Schema(entity_reader(request), entity_writer(response), types, request.__flexible__)
+    return Schema(request, types, request.__flexible__)
 
 
 def make(kind: type, **values: Any) -> Any:
@@ -46,23 +47,23 @@ def make(kind: type, **values: Any) -> Any:
     return kind(**{name: value for name, value in values.items() if name in has})
 
 
-def parse(read: Callable[..., Any], data: bytes, at: int) -> Any:
-    """Return the request in data from at on. Raises ProtocolError."""
+def parse(kind: Any, data: bytes, at: int) -> Any:
+    """Return the request in data from at on; only for kinds without lists. Raises ProtocolError."""
     try:
-        request, _ = read(memoryview(data), at)
+        request, _ = entity_reader(kind)(memoryview(data), at)
     except Exception as error:  # kio raises many kinds for one thing: this is not the request it says it is
         raise ProtocolError("a request is not what its header says") from error
     return request
 
 
-def packed(write: Callable[..., None], response: Any) -> bytes:
-    """Return a response's bytes."""
+def packed(message: Any) -> bytes:
+    """Return the bytes of a small message."""
     buffer = io.BytesIO()
-    write(buffer, response)
+    entity_writer(type(message))(buffer, message)
     return buffer.getvalue()
 
 
-def refusal(key: int, version: int, data: bytes, at: int) -> bytes:
+async def refusal(key: int, version: int, data: bytes, at: int, turns: Turns) -> bytes:
     """Return the response to a request that is not served: UNSUPPORTED_VERSION wherever it has room for an error.
 
     at: where the client's id ends in data. A client that is hung up on takes that for a broken network and tries for
@@ -73,19 +74,19 @@ def refusal(key: int, version: int, data: bytes, at: int) -> bytes:
     except KioIndexError:
         return code("UNSUPPORTED_VERSION").to_bytes(2, "big")
     tagged = request.__flexible__
-    asked = parse(entity_reader(request), data, at + tagged)
-    return b"\0" * tagged + packed(entity_writer(response), refused(response, asked))
+    asked = await SlicedReader(data, at + tagged, turns, _REFUSED_ELEMENTS_MAX).read(request)
+    return b"\0" * tagged + packed(refused(response, asked))
 
 
 def refused(kind: Any, asked: Any) -> Any:
     """Build a response's part that refuses a part of a request, with what both have, such as names, taken over."""
-    hints = get_type_hints(kind)
+    hints = _hints(kind)
     return kind(**{field.name: _value(field, hints[field.name], asked) for field in fields(kind)})
 
 
 def _value(field: Field[Any], hint: Any, asked: Any) -> Any:
     name = field.name
-    if name == "error_code":
+    if name.endswith("error_code"):
         return code("UNSUPPORTED_VERSION")
     if name == "error_message":
         return "raftlog does not serve this request"

@@ -1,7 +1,7 @@
 """Connections of Kafka clients: requests are taken as they come and answered in that order, as the protocol demands.
 
-A request waits in its connection's queue until it can be answered, so that a producer may have many under
-way. A client that breaks the protocol loses its connection and nothing else.
+A request waits in its connection's queue until it can be answered, so that a producer may have many under way.
+Other requests are taken one at a time. A client that breaks the protocol loses its connection and nothing else.
 """
 
 from __future__ import annotations
@@ -12,7 +12,8 @@ import secrets
 import struct
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Final, cast
 
 from raftlog.errors import ProtocolError
@@ -46,6 +47,10 @@ _LOGIN_S: Final = 10.0
 _LOGIN_BYTES_MAX: Final = 4 << 10
 _LOGIN_REQUESTS_MAX: Final = 8
 PRODUCE, FETCH, API_VERSIONS = 0, 1, 18
+_PRODUCES: Final = tuple(
+    struct.pack(">hh", PRODUCE, version) for version in range(3, apis.APIS[PRODUCE].versions[1] + 1)
+)
+"""How the Produce requests that are served begin."""
 
 
 class PendingResponse:
@@ -72,10 +77,12 @@ class ClientConnection(asyncio.Protocol):
         self._slots: deque[PendingResponse] = deque()
         self._unanswered = 0
         self._transport: asyncio.Transport | None = None
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._task: asyncio.Task[None] | None = None
         self._backpressure = server.broker.backpressure
         self._held = False
-        self._fetch: PendingResponse | None = None
+        self._turns = server.broker.node.turns
+        self._current: PendingResponse | None = None
+        """The request other than a Produce that is being answered."""
         self._arrives_until = 0.0
         self.host = ""
         self._origin = Origin(secrets.randbits(62), server.broker.node.controller.ready_loop.applied)
@@ -101,14 +108,18 @@ class ClientConnection(asyncio.Protocol):
         self._backpressure.disconnected(self)
         self._backpressure.held -= self._held
         self._broker.fetches.forget(self)
-        for task in self._tasks:
-            task.cancel()
+        if self._task is not None:
+            self._task.cancel()
 
     def data_received(self, data: bytes) -> None:
         """Take whole requests out of the stream."""
         if self._transport is None or self._transport.is_closing():
             return  # TLS still hands over what it had received before
-        self._buffer += data
+        try:
+            self._buffer += data
+        except MemoryError:
+            self.out_of_memory()
+            return
         if not self._held:
             self._take_whole()
 
@@ -120,6 +131,10 @@ class ClientConnection(asyncio.Protocol):
                 length_max = _LOGIN_BYTES_MAX if self._login else self._broker.settings.request_bytes_max
                 if not _HEADER.size <= length <= length_max:
                     raise ProtocolError(f"a request has {length} bytes")
+                if self._turns.is_over():
+                    self._hold()
+                    self._turns.later(self.look_again)
+                    break
                 if len(buffer) - 4 < length:
                     if not self.arriving and not self._may_arrive(length):
                         self._hold()
@@ -127,7 +142,7 @@ class ClientConnection(asyncio.Protocol):
                 if (self.unread or self._unanswered >= _REQUESTS_MAX) and not self._may_ask():
                     self._hold()
                     break
-                if self._fetch and int.from_bytes(buffer[4:6]) == FETCH:
+                if self._current and not buffer.startswith(_PRODUCES, 4):
                     self._hold()  # one at a time, as in Kafka: answers that are not built yet escape back-pressure
                     break
                 if self.arriving:
@@ -138,6 +153,8 @@ class ClientConnection(asyncio.Protocol):
         except ProtocolError as error:
             log.info("closing a client's connection: protocol error: %s", error)
             self.close()
+        except MemoryError:
+            self.out_of_memory()
 
     # --- back-pressure ------------------------------------------------------------------------------------
 
@@ -196,11 +213,11 @@ class ClientConnection(asyncio.Protocol):
             self.fill(self._slot(), head + body)
         elif api is None or not low <= version <= high or (key == PRODUCE and version < 3):
             log.info("a client was refused: API key %d, version %d", key, version)
-            self.fill(self._slot(), head + refusal(key, version, request, at))
+            self._begin(partial(refusal, key, version, request, at, self._turns), head, request[:at])
         elif key == PRODUCE:
             self._produce(version, head, request, at)
         elif key == FETCH:
-            slot = self._fetch = self._slot()
+            slot = self._current = self._slot()
             fetch = produce_fetch.read_fetch(version, request, at)
             pending = PendingFetch(
                 self,
@@ -213,13 +230,9 @@ class ClientConnection(asyncio.Protocol):
             log.info(
                 "a client was refused: it uses SASL, but has logged in already or there is no [security]"
             )
-            self.fill(self._slot(), head + refusal(key, version, request, at))
+            self._begin(partial(refusal, key, version, request, at, self._turns), head, request[:at])
         else:
-            task = asyncio.get_running_loop().create_task(
-                self._cold(api, version, head, request, at, self._slot())
-            )
-            self._tasks.add(task)
-            task.add_done_callback(self._tasks.discard)
+            self._begin(partial(apis.answer, self._broker, api, version, request, at), head, request[:at])
 
     def _follow_login(self, login: Login) -> None:
         if login.failure:
@@ -266,18 +279,27 @@ class ClientConnection(asyncio.Protocol):
 
         slot.late = self._broker.produce(self.user, produce, done)
 
-    async def _cold(
-        self, api: apis.Api, version: int, head: bytes, request: bytes, at: int, slot: PendingResponse
-    ) -> None:
-        client = request[_HEADER.size : at].decode(errors="replace")
-        CALLER.set(Caller(client, self.host, self.user, self._origin))
-        try:
-            body = await apis.answer(self._broker, api, version, request, at)
-        except ProtocolError as error:
-            log.info("closing a client's connection: protocol error: %s", error)
-            self.close()
-        else:
-            self.fill(slot, head + body)
+    def _begin(self, answer: Callable[[], Awaitable[bytes]], head: bytes, header: bytes) -> None:
+        """Answer a request in a task. head: of the response. header: of the request."""
+
+        async def run() -> None:
+            CALLER.set(
+                Caller(header[_HEADER.size :].decode(errors="replace"), self.host, self.user, self._origin)
+            )
+            try:
+                self.fill(slot, head + await answer())
+            except ProtocolError as error:
+                log.info("closing a client's connection: protocol error: %s", error)
+                self.close()
+            except MemoryError:
+                self.out_of_memory()
+            except Exception as error:  # noqa: BLE001 - the client must not wait for ever, and the node decides
+                self.close()
+                loop.call_exception_handler({"message": "a request failed", "exception": error})
+
+        slot = self._current = self._slot()
+        loop = asyncio.get_running_loop()
+        self._task = loop.create_task(run())
 
     def _slot(self, requests: int = 1) -> PendingResponse:
         slot = PendingResponse(requests)
@@ -287,8 +309,8 @@ class ClientConnection(asyncio.Protocol):
 
     def fill(self, slot: PendingResponse, answer: bytes) -> None:
         """Answer a request, and write out all answers whose turn it is."""
-        if slot is self._fetch:
-            self._fetch = None
+        if slot is self._current:
+            self._current = None
         self._send(slot, len(answer).to_bytes(4) + answer)
 
     def _send(self, slot: PendingResponse, answer: bytes) -> None:
@@ -342,6 +364,18 @@ class ClientConnection(asyncio.Protocol):
         if self._transport is not None and not self._transport.is_closing():
             self._transport.close()
 
+    def abort(self) -> None:
+        """Hang up, and drop what the client has not read."""
+        if self._transport is not None:
+            log.warning("closing the connection of a client at %s to free memory", self.host)
+            self._transport.abort()
+
+    def out_of_memory(self) -> None:
+        """Give up this client, not the node: a request that stopped its node would stop each leader in turn."""
+        self._buffer.clear()
+        log.error("out of memory for a request")
+        self.abort()
+
 
 class KafkaServer:
     """Listens for clients."""
@@ -362,7 +396,10 @@ class KafkaServer:
     def _flush(self) -> None:
         out, self._out = self._out, {}
         for connection, answers in out.items():
-            connection.write(answers)
+            try:
+                connection.write(answers)
+            except MemoryError:
+                connection.out_of_memory()
 
     async def start(self) -> None:
         """Listen. Raises ConfigError."""

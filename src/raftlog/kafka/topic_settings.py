@@ -97,7 +97,7 @@ async def _alter(
     broker: KafkaBroker, request: Any, types: ModuleType, unnamed: dict[str, int | None]
 ) -> tuple[Any, ...]:
     responses = []
-    for resource in request.resources:
+    async for resource in broker.node.turns.each(request.resources):
         changes, refusal = requested(broker, resource.configs)
         error, message = await _find(broker, resource, "alter")
         if not error and refusal:
@@ -149,7 +149,12 @@ async def describe_configs(broker: KafkaBroker, request: Any, types: ModuleType)
     return make(
         types.DescribeConfigsResponse,
         throttle_time=NO_THROTTLE,
-        results=tuple([await _describe(broker, resource, types) for resource in request.resources]),
+        results=tuple(
+            [
+                await _describe(broker, resource, types)
+                async for resource in broker.node.turns.each(request.resources)
+            ]
+        ),
     )
 
 

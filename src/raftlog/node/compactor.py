@@ -46,12 +46,12 @@ async def compact_all(machine: StateMachine, commit: Commit, now_ms: Callable[[]
             if topic.needs_compaction(partition, now_ms()):
                 try:
                     await CompactionPass(topic, number, commit, now_ms).run()
-                except (OSError, RaftlogError) as error:
+                except (OSError, RaftlogError, MemoryError) as error:  # else each leader in turn would stop
                     log.warning(
                         "compaction of %s/%d stopped and will be tried again: %s",
                         topic.name.decode(),
                         number,
-                        error,
+                        str(error) or type(error).__name__,
                     )
 
 

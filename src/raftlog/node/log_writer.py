@@ -23,6 +23,8 @@ from raftlog.wal.wal import ShardWrite, Wal
 Done = Callable[[Exception | None], None]
 
 _SLOW_S: Final = 0.02
+_LARGE_BYTES: Final = 4 << 20
+"""No disk is trusted to sync so much quickly."""
 _PROBATION: Final = 100
 """After a slow sync, so many in the thread, all quick, before the disk is trusted again."""
 
@@ -79,7 +81,7 @@ class LogWriter:
 
     def _begin(self, writes: list[ShardWrite], waiting: list[Done]) -> bool:
         data = self.wal.stage(writes)
-        if self._distrust:
+        if self._distrust or len(data) > _LARGE_BYTES:
             self.is_busy = True
             self._queue.put((data, waiting))
             return False
@@ -96,7 +98,7 @@ class LogWriter:
         elif self._distrust:
             self._distrust -= 1
 
-    def _written(self, waiting: list[Done], error: StorageError | None) -> None:
+    def _written(self, waiting: list[Done], error: Exception | None) -> None:
         self.is_busy = False
         self._failure = self._failure or error
         if self._gathered:
@@ -122,7 +124,7 @@ class LogWriter:
             failure = None
             try:
                 self._write(data)
-            except StorageError as error:
+            except Exception as error:  # noqa: BLE001 - the node stops with it
                 failure = error
             if not self._loop.is_closed():
                 self._loop.call_soon_threadsafe(self._written, waiting, failure)

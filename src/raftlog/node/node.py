@@ -12,7 +12,7 @@ import time
 from typing import Any, Final
 
 from raftlog.config import NodeConfig
-from raftlog.errors import CorruptError, ProtocolError, RaftlogError
+from raftlog.errors import CorruptError, ProtocolError, RaftlogError, StorageError, failure_of
 from raftlog.node.balancer import LeaderBalancer
 from raftlog.node.catalog import Catalog, comes_true
 from raftlog.node.data_folder import DataFolder, format_fields, how_to_replace
@@ -27,11 +27,14 @@ from raftlog.snapshot.transfer import shard_in
 from raftlog.store.commands import raise_version
 from raftlog.store.open_files import file_budget
 from raftlog.store.versions import FLAGS, NEWEST, ClusterVersion, too_old
+from raftlog.turns import Turns
 from raftlog.wal.wal import Wal
 
 log = logging.getLogger("raftlog")
 
 _STEP_ASIDE_S: Final = 1.0
+_TIMER_SLACK_S: Final = 0.002
+"""Timers count whole milliseconds: a tick that is so little behind is not overdue."""
 
 
 class Node:
@@ -41,6 +44,7 @@ class Node:
         self.config = config
         self.credentials = Credentials(config.security) if config.security else None
         self.stopped = asyncio.Event()
+        self.turns = Turns()
         self.failure: RaftlogError | None = None
         self.started_at = time.time()
         self.shards: list[Shard] = []
@@ -72,6 +76,7 @@ class Node:
         """Recover and join. Raises RaftlogError with what a person must do."""
         begun = time.perf_counter()
         config = self.config
+        asyncio.get_running_loop().set_exception_handler(self._unhandled)
         self._recover()
         self.controller = self.shards[CONTROLLER]
         self.catalog = Catalog(self.shards)
@@ -148,6 +153,7 @@ class Node:
         # Late ticks are not made up for: a node that was frozen must not think that its leader was silent.
         self._next_tick = max(self._next_tick + self._tick_s, now + self._tick_s / 2)
         self._ticker = loop.call_at(self._next_tick, self._tick)
+        self.turns.until = time.monotonic() + self._next_tick - now + _TIMER_SLACK_S
         if self.failure is not None:
             return
         self._balance()
@@ -188,6 +194,13 @@ class Node:
 
     # --- stopping -----------------------------------------------------------------------------------------
 
+    def _unhandled(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        """Stop when memory or the disk fails in any callback; only a client's request may fail by itself."""
+        if isinstance(error := context.get("exception"), MemoryError | StorageError):
+            self._fail(failure_of(error))
+        else:
+            loop.default_exception_handler(context)
+
     def _fail(self, error: RaftlogError) -> None:
         if self.failure is None:
             self.failure = error
@@ -212,7 +225,7 @@ class Node:
         await self.peers.close()
         for shard in self.shards:
             await shard.snapshotter.close()
-            with contextlib.suppress(RaftlogError):
+            with contextlib.suppress(RaftlogError, MemoryError):
                 shard.machine.close()
         self.wal.close()
         self._folder.close()

@@ -33,13 +33,14 @@ from raftlog.core.types import (
     Ready,
     SnapshotPoint,
 )
-from raftlog.errors import RaftlogError
+from raftlog.errors import RaftlogError, failure_of
 from raftlog.metrics import Histogram
 from raftlog.node.log_writer import LogWriter
 from raftlog.peer_protocol import FRAME_MAX
 from raftlog.store.commands import Outcome
 from raftlog.store.state_machine import StateMachine
 from raftlog.store.versions import NEWEST, ClusterVersion, too_old
+from raftlog.turns import SLICE_S
 from raftlog.wal.wal import ShardWrite
 
 log = logging.getLogger("raftlog")
@@ -47,8 +48,6 @@ log = logging.getLogger("raftlog")
 WAITING_MAX: Final = 100_000
 WAITING_BYTES_MAX: Final = FRAME_MAX - (1 << 10)
 """Also the largest command: with its message around it, it must fit a frame."""
-SLICE_S: Final = 0.01
-"""So long is driven at a time."""
 COMMIT_DELAY_S: Final = 0.001
 """The longest that a proposal waits for others. A lone producer never does."""
 _GATHERED_BYTES: Final = 64 << 10
@@ -86,8 +85,8 @@ class ReadyLoop:
     """Drives one shard's core. Everything runs in the event loop, save LogWriter.
 
     machine: holds the shard's newest snapshot. send: puts messages on the wire; some may be lost. install: swaps in
-    the state of a snapshot that was received. fail: called once with what stopped the node. version: told of every
-    entry before it is stored or sent.
+    the state of a snapshot that was received, but leaves the log alone. fail: called once with what stopped the node.
+    version: told of every entry before it is stored or sent.
     """
 
     def __init__(
@@ -97,7 +96,7 @@ class ReadyLoop:
         machine: StateMachine,
         send: Callable[[list[Message]], None],
         *,
-        install: Callable[[SnapshotPoint], None],
+        install: Callable[[], asyncio.Future[None]],
         fail: Callable[[RaftlogError], None],
         version: ClusterVersion,
     ) -> None:
@@ -108,7 +107,9 @@ class ReadyLoop:
         self.writes = 0
         """How often it had something to make durable."""
         self.on_applied: list[Callable[[], None]] = []
-        """Called after entries were applied: fetches that wait for messages."""
+        """Called after entries were applied, and when an install begins: fetches that wait for messages."""
+        self.is_installing = False
+        """Whether a thread is replacing the partitions' files; nothing may be read from them meanwhile."""
         self._writer, self._send, self._install, self._fail = writer, send, install, fail
         self._loop = asyncio.get_running_loop()
         self._proposals: list[tuple[Entry, Answer]] = []
@@ -126,7 +127,7 @@ class ReadyLoop:
         self._mark = f"{core.id}:{secrets.token_hex(4)}".encode()
         """Tells this process's reads from those of another node, or of this one before it was started again."""
         self._round = itertools.count()
-        self._busy = self._kicked = self.stopped = False
+        self._busy = self._kicked = self._paused = self.stopped = False
         self._held: list[Callable[[], None]] = []
 
     # --- asking -------------------------------------------------------------------------------------------
@@ -171,8 +172,11 @@ class ReadyLoop:
 
     def forward(self, data: bytes, kind: EntryKind = EntryKind.NORMAL) -> None:
         """Propose a command, here or through the leader, and do not wait; it may be lost."""
-        with contextlib.suppress(ProposalDropped):
-            self.core.propose_entries([Entry(0, 0, data, kind)])
+        try:
+            with contextlib.suppress(ProposalDropped):
+                self.core.propose_entries([Entry(0, 0, data, kind)])
+        except Exception as error:  # noqa: BLE001 - see _stop
+            self._stop(error)
         self.kick()
 
     def receive(self, messages: list[Message]) -> None:
@@ -213,6 +217,12 @@ class ReadyLoop:
         self._kicked = False
         self.drive()
 
+    def pause_applying(self, *, paused: bool) -> None:
+        """Keep the machine as it is, so that a thread can read it, or go on. Heartbeats and writes never pause."""
+        self._paused = paused
+        self.core.pause_applying(paused=paused)
+        self.kick()
+
     def between_writes(self, action: Callable[[], None]) -> None:
         """Call action as soon as no write is under way: now, or right after the present one.
 
@@ -249,10 +259,10 @@ class ReadyLoop:
             ready = core.ready()
             if ready.soft is not None:
                 self._leadership_changed()
-            if ready.snapshot is not None:
-                self._install(ready.snapshot)
-                self.applied, self.applied_term = ready.snapshot.index, ready.snapshot.term
             self.version.note_entries(ready.entries)
+            if ready.snapshot is not None:
+                self._begin_install(ready, ready.snapshot)
+                return
             if core.leads:
                 self._send([m for m in ready.messages if m.kind == Kind.APPEND])
                 ready.messages = [m for m in ready.messages if m.kind != Kind.APPEND]
@@ -262,6 +272,31 @@ class ReadyLoop:
             if time.perf_counter() > until:
                 self.kick()  # a long tail is being applied: let heartbeats and clients in between
                 return
+
+    def _begin_install(self, ready: Ready, point: SnapshotPoint) -> None:
+        """Treat a snapshot like a slow write: this shard's answers wait for it, and the event loop goes on."""
+
+        def installed() -> None:
+            if self._writer.is_busy:  # for another shard
+                self._writer.after_write(installed)
+                return
+            if self.stopped:
+                return
+            try:
+                installing.result()
+                self.wal.install(self.machine.shard, point)
+                log.info("installed the snapshot at %d of shard %d", point.index, self.machine.shard)
+                self.applied, self.applied_term, self.is_installing = point.index, point.term, False
+                if not ready.must_sync or self._write(ready):
+                    self._written(ready, None)
+            except Exception as error:  # noqa: BLE001 - see _stop
+                self._stop(error)
+
+        self._busy = self.is_installing = True
+        installing = self._install()
+        installing.add_done_callback(lambda _: installed())
+        for notify in self.on_applied:
+            notify()
 
     def _write(self, ready: Ready) -> bool:
         """Store a batch; return whether it is durable now, else _written is called once it is."""
@@ -315,6 +350,8 @@ class ReadyLoop:
 
     def _finish(self, ready: Ready) -> None:
         self._send(ready.messages)
+        if self._paused:
+            ready.committed = []  # the core hands them out again
         if ready.committed:
             self._apply(ready.committed)
         for read in ready.reads:
@@ -373,12 +410,7 @@ class ReadyLoop:
         """Stop for good. The disk failed, memory ran out, or a rule that safety rests on is broken: what was done half
         must not be done again, and going on could only lose more. The other members go on."""
         self.close()
-        if isinstance(error, AssertionError):
-            error = RaftlogError(f"a Raft invariant is violated: {error}")
-        elif not isinstance(error, RaftlogError):
-            log.error("unexpected", exc_info=error)
-            error = RaftlogError(f"{type(error).__name__}: {error}")
-        self._fail(error)
+        self._fail(failure_of(error))
 
     def close(self) -> None:
         """Stop: nothing more is taken, written or answered, save that everyone who waits is told UNKNOWN."""

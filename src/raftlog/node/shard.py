@@ -95,7 +95,7 @@ class Shard:
         fail: Callable[[RaftlogError], None],
     ) -> None:
         self.machine, self.number = files.machine, files.machine.shard
-        self._config, self._snapshots, self._peers, self._fail = config, files.snapshots, peers, fail
+        self._config, self._peers = config, peers
         self.core = self._core(writer)
         self.may_reach = self.core.may_reach
         self.ready_loop = ReadyLoop(
@@ -103,7 +103,7 @@ class Shard:
             writer,
             self.machine,
             partial(peers.send, self.number),
-            install=self._install,
+            install=lambda: self.snapshotter.install(self.snapshot_fetcher),
             fail=fail,
             version=peers.version,
         )
@@ -183,15 +183,11 @@ class Shard:
     # --- time ---------------------------------------------------------------------------------------------
 
     def tick(self) -> None:
-        """Let a tick pass."""
+        """Let a tick pass. Raises StorageError."""
         self.ready_loop.tick()
-        if self.ready_loop.stopped:
+        if self.ready_loop.stopped or self.ready_loop.is_installing:
             return
-        try:
-            self.machine.flush()
-        except RaftlogError as error:
-            self._fail(error)
-            return
+        self.machine.flush()
         self.snapshotter.tick()
         self._expire_records()
         self._watch_snapshots()
@@ -235,22 +231,13 @@ class Shard:
         self._snapshot_since.pop(node, None)
         self.core.report_snapshot(node, sent=False)
 
-    def _install(self, point: SnapshotPoint) -> None:
-        """Become what a received snapshot says: its files, then the snapshot itself, then the log's new beginning."""
-        snapshot = self.snapshot_fetcher.install(self.machine.folder)
-        self._peers.version.note(snapshot.version, "the leader's snapshot")
-        self._snapshots.save(snapshot)
-        self.machine.restore(snapshot.state)  # only now: it removes files that the snapshot before names
-        self.ready_loop.wal.install(self.number, point)
-        self.snapshotter.newest = point
-        log.info("installed the snapshot at %d of shard %d", point.index, self.number)
-
     def _snapshot_fetched(self, message: Message) -> None:
-        """Offer the core a snapshot whose messages are here; if it takes it, _install follows at once."""
+        """Offer the core a snapshot whose messages are here; if it takes it, the install begins at once."""
 
         def offer() -> None:
             self.ready_loop.receive([message])
-            self.snapshot_fetcher.pending = None
+            if not self.ready_loop.is_installing:
+                self.snapshot_fetcher.pending = None
 
         self.ready_loop.between_writes(offer)
 

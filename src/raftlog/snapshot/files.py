@@ -12,7 +12,7 @@ import gzip
 import json
 import os
 import struct
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -29,8 +29,14 @@ from raftlog.store.versions import Version
 from raftlog.wal.wal import storage_error, sync_folder
 
 _HEAD: Final = struct.Struct(">4sBI")
+HEAD_BYTES: Final = _HEAD.size
+"""So many first bytes tell one snapshot's file from another."""
 _MAGIC: Final = b"RSNP"
 _CODECS: Final = {"none": 0, "gzip": 1, "zstd": 2}
+_DEPTH: Final = 3
+"""JSON is written and read by topic, group and register: one call for all would keep the interpreter's lock from the
+event loop, in whichever thread it is made."""
+_dumps, _loads = json.JSONEncoder(separators=(",", ":")).encode, json.JSONDecoder().raw_decode
 UNPACKED_MAX: Final = 1 << 30
 """No packed piece may unpack to more: rubbish from a bucket must not fill the memory."""
 
@@ -79,10 +85,32 @@ def unpack(data: bytes, codec: str) -> bytes:
     return data
 
 
+def _json_parts(value: Any, depth: int) -> Iterator[str]:
+    """Yield a value as JSON without spaces, objects down to a depth member by member."""
+    if not depth or not isinstance(value, dict) or not value:
+        yield _dumps(value)
+        return
+    for position, (key, member) in enumerate(value.items()):
+        yield f"{',' if position else '{'}{_dumps(key)}:"
+        yield from _json_parts(member, depth - 1)
+    yield "}"
+
+
+def _json_at(text: str, at: int, depth: int) -> tuple[Any, int]:
+    """Return the value at a place in what _json_parts() wrote, and where it ends. Raises ValueError or IndexError."""
+    if not depth or not text.startswith('{"', at):
+        return _loads(text, at)
+    members = {}
+    while text[at] != "}":
+        key, at = _loads(text, at + 1)
+        members[key], at = _json_at(text, at + 1, depth - 1)
+    return members, at + 1
+
+
 def encode(snapshot: Snapshot, codec: str) -> bytes:
     """Return a snapshot as the bytes of its file."""
     document = {"point": asdict(snapshot.point), "state": snapshot.state, "version": snapshot.version}
-    packed = pack(json.dumps(document, separators=(",", ":")).encode(), codec)
+    packed = pack(b"".join(part.encode() for part in _json_parts(document, _DEPTH)), codec)
     return _HEAD.pack(_MAGIC, _CODECS[codec], crc32(packed)) + packed
 
 
@@ -96,11 +124,11 @@ def decode(data: bytes, name: str) -> Snapshot:
     if magic != _MAGIC or codec not in names or crc32(packed) != crc:
         raise CorruptError(f"{name}: wrong checksum")
     try:
-        document = json.loads(unpack(packed, names[codec]))
+        document, _ = _json_at(unpack(packed, names[codec]).decode(), 0, _DEPTH)
         raw = document["point"]
         point = SnapshotPoint(raw["index"], raw["term"], membership_of(raw["membership"]))
         return Snapshot(point, document["state"], int(document.get("version", Version.FIRST)))
-    except (ValueError, KeyError, TypeError) as error:
+    except (ValueError, LookupError, TypeError) as error:
         raise CorruptError(f"{name} is not valid: {error}") from error
 
 

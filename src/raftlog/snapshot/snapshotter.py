@@ -1,4 +1,7 @@
-"""Takes snapshots while the node goes on: the state is named in the event loop, synced and saved in a thread."""
+"""Takes snapshots, and installs them, one at a time and in a thread, while the node goes on.
+
+Nothing is applied while the thread reads the state; syncing and saving come after that.
+"""
 
 from __future__ import annotations
 
@@ -7,14 +10,18 @@ import logging
 import shutil
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from raftlog.config import SnapshotSettings
 from raftlog.core.types import ProgressState, SnapshotPoint
-from raftlog.errors import RaftlogError
+from raftlog.errors import RaftlogError, failure_of
 from raftlog.metrics import Histogram
 from raftlog.node.ready_loop import ReadyLoop
 from raftlog.snapshot.files import Snapshot, SnapshotFolder, sync_files
+from raftlog.snapshot.transfer import SnapshotFetcher, place_tails
+from raftlog.store.state_machine import StateMachine
+from raftlog.wal.wal import storage_error
 
 log = logging.getLogger("raftlog")
 
@@ -43,6 +50,8 @@ class Snapshotter:
         self._fail, self._saved = fail, saved
         self._since = time.monotonic() - settings.min_interval_secs
         self._task: asyncio.Task[None] | None = None
+        self._thread = ThreadPoolExecutor(1, "raftlog-snapshots")
+        """Its own: entries must not wait to be applied behind what clients have asked of the others."""
         self._unnamed: list[tuple[int, list[Path]]] = []
         """Garbage, with the index of the first snapshot on the disk that no longer names it."""
 
@@ -67,12 +76,8 @@ class Snapshotter:
             ready_loop = self._ready_loop
             ready_loop.core.snapshot_started()
             point = SnapshotPoint(ready_loop.applied, ready_loop.applied_term, ready_loop.core.membership)
-            machine = ready_loop.machine
-            snapshot = Snapshot(point, machine.state(), ready_loop.version.needed)
-            garbage, machine.garbage = machine.garbage, []
-            self._task = asyncio.get_running_loop().create_task(
-                self._save(snapshot, machine.take_unsynced(), garbage)
-            )
+            ready_loop.pause_applying(paused=True)
+            self._task = asyncio.get_running_loop().create_task(self._take(point))
         return self._task
 
     async def cover_applied(self) -> None:
@@ -82,18 +87,26 @@ class Snapshotter:
         if self.newest.index < applied:
             await self.take()
 
-    async def _save(self, snapshot: Snapshot, unsynced: list[Path], garbage: list[Path]) -> None:
-        start = time.perf_counter()
-        loop = asyncio.get_running_loop()
+    async def _take(self, point: SnapshotPoint) -> None:
+        start, loop = time.perf_counter(), asyncio.get_running_loop()
+        ready_loop, machine = self._ready_loop, self._ready_loop.machine
+        if ready_loop.stopped:
+            return  # an entry may be applied half
         try:
-            await loop.run_in_executor(None, sync_files, unsynced)
-            await loop.run_in_executor(None, self._folder.save, snapshot)
-        except RaftlogError as error:
-            self._fail(error)
-            return
+            machine.flush()
+            garbage, machine.garbage = machine.garbage, []
+            state, unsynced = await loop.run_in_executor(
+                self._thread, lambda: (machine.state(), machine.take_unsynced())
+            )
+            ready_loop.pause_applying(paused=False)
+            snapshot = Snapshot(point, state, ready_loop.version.needed)
+            await loop.run_in_executor(self._thread, sync_files, unsynced)
+            await loop.run_in_executor(self._thread, self._folder.save, snapshot)
         except OSError as error:
-            if snapshot.point.index >= self.newest.index:  # else one from the leader has replaced its files
-                self._fail(RaftlogError(f"cannot take a snapshot: {error}"))
+            self._fail(storage_error("cannot take a snapshot", error))
+            return
+        except Exception as error:  # noqa: BLE001 - the node stops with it
+            self._fail(failure_of(error))
             return
         if snapshot.point.index > self.newest.index:
             self.newest = snapshot.point
@@ -105,6 +118,33 @@ class Snapshotter:
         self.seconds.observe(time.perf_counter() - start)
         log.info("snapshot at %d taken in %.3f s", snapshot.point.index, time.perf_counter() - start)
         self._saved(snapshot)
+
+    def install(self, fetcher: SnapshotFetcher) -> asyncio.Task[None]:
+        """Have the machine become what was fetched; return the task that does it, which raises what goes wrong."""
+        self._task = asyncio.get_running_loop().create_task(self._install(fetcher, self._task))
+        return self._task
+
+    async def _install(self, fetcher: SnapshotFetcher, before: asyncio.Task[None] | None) -> None:
+        machine = self._ready_loop.machine
+        assert fetcher.pending is not None, "the core takes only a snapshot that was fetched"
+        snapshot, tails = fetcher.pending
+
+        def restored() -> StateMachine:
+            place_tails(snapshot, tails, machine.folder)
+            self._folder.save(snapshot)
+            return machine.successor(
+                snapshot.state
+            )  # only now: it removes files that the snapshot before names
+
+        if before is not None:
+            await before
+        self._ready_loop.version.note(snapshot.version, "the leader's snapshot")
+        machine.flush()
+        try:
+            machine.become(await asyncio.get_running_loop().run_in_executor(self._thread, restored))
+        except OSError as error:
+            raise storage_error("cannot install a snapshot", error) from error
+        self.newest, fetcher.pending = snapshot.point, None
 
     def _collect_garbage(self) -> None:
         """Remove the files of deleted records, unless somebody is reading an earlier snapshot that names them."""
@@ -135,9 +175,9 @@ class Snapshotter:
         self.freed_bytes += self._ready_loop.wal.compact(self._ready_loop.machine.shard, upto)
 
     async def close(self) -> None:
-        """Wait for the one that is being taken."""
+        """Wait for the one that is being taken or installed: no other process may open the folder before."""
         if self._task is not None:
-            await asyncio.wait([self._task], timeout=10)
+            await asyncio.wait([self._task])
 
 
 def _remove(paths: list[Path]) -> None:

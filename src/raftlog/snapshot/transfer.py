@@ -7,12 +7,15 @@ files until its checksums agree with the snapshot; only then does the core hear 
 from __future__ import annotations
 
 import asyncio
+import itertools
 import json
 import logging
 import os
+import shutil
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 from zlib import crc32
@@ -21,7 +24,16 @@ from raftlog.core.types import Message, SnapshotPoint
 from raftlog.errors import CorruptError, ProtocolError, RaftlogError
 from raftlog.node.peers import InboundPeer, Peers
 from raftlog.peer_protocol import FrameKind, FrameReader, frame
-from raftlog.snapshot.files import Snapshot, SnapshotFolder, decode, pack, pieces_of, sync_files, unpack
+from raftlog.snapshot.files import (
+    HEAD_BYTES,
+    Snapshot,
+    SnapshotFolder,
+    decode,
+    pack,
+    pieces_of,
+    sync_files,
+    unpack,
+)
 from raftlog.store.partition import Piece
 from raftlog.store.state_machine import StateMachine, valid_topic
 
@@ -66,12 +78,18 @@ class SnapshotServer:
         try:
             asked = json.loads(body)
             path = self._path(asked)
+            head = bytes.fromhex(asked.get("head", ""))
             offset, length = int(asked.get("offset", 0)), int(asked.get("length", 0))
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise ProtocolError(f"invalid pull request: {error}") from error
         if offset < 0 or not 0 <= length <= PIECE_BYTES:
             raise ProtocolError(f"invalid pull request: {length} bytes at {offset}")
-        task = asyncio.get_running_loop().create_task(self._answer(inbound, path, offset, length))
+        read = (
+            partial(self._read, path, offset, length)
+            if path
+            else partial(self._read_snapshot, head, offset, length)
+        )
+        task = asyncio.get_running_loop().create_task(self._answer(inbound, read))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
@@ -84,22 +102,27 @@ class SnapshotServer:
         piece = Piece(int(asked["base"]), 0, 0, int(asked.get("generation", 0)))
         return self._machine.folder / folder / str(int(asked["partition"])) / piece.name
 
-    async def _answer(self, inbound: InboundPeer, path: Path | None, offset: int, length: int) -> None:
+    async def _answer(self, inbound: InboundPeer, read: Callable[[], bytes]) -> None:
         async with self._slots:
             loop = asyncio.get_running_loop()
             try:
-                body = await loop.run_in_executor(None, self._read, path, offset, length)
-            except OSError as error:
-                log.warning("cannot answer a pull request: %s", error)
+                inbound.send(FrameKind.PIECE, await loop.run_in_executor(None, read))
+            except (OSError, ProtocolError, MemoryError) as error:
+                log.warning("cannot answer a pull request: %r", error)
                 inbound.close()
                 return
-            inbound.send(FrameKind.PIECE, body)
             self._busy_until = time.monotonic() + _NEXT_PULL_S
 
-    def _read(self, path: Path | None, offset: int, length: int) -> bytes:
-        if path is None:
-            paths = self._folder.paths()
-            return paths[-1].read_bytes() if paths else b""
+    def _read_snapshot(self, head: bytes, offset: int, length: int) -> bytes:
+        """Return a part of the newest snapshot that begins with head; all of it for an earlier version's length 0."""
+        for path in reversed(self._folder.paths()):
+            with path.open("rb") as file:
+                if file.read(len(head)) == head:
+                    file.seek(offset)
+                    return file.read(length or -1)
+        raise FileNotFoundError("the snapshot is no longer kept")
+
+    def _read(self, path: Path, offset: int, length: int) -> bytes:
         with path.open("rb") as file:
             data = os.pread(file.fileno(), length, offset)
         return pack(data, self._codec)
@@ -138,6 +161,7 @@ class SnapshotFetcher:
         self._where = {"shard": machine.shard} if machine.shard else {}
         self._task: asyncio.Task[None] | None = None
         self._pause_s = _PAUSE_S
+        self._tail_numbers = itertools.count()
 
     def offered(self, point: SnapshotPoint, message: Message) -> None:
         """Begin to fetch, unless a fetch is under way."""
@@ -151,8 +175,10 @@ class SnapshotFetcher:
         try:
             async with asyncio.timeout(_TIMEOUT_S * 10):
                 snapshot, tails = await self._pull_all(link.address)
-        except (OSError, TimeoutError, RaftlogError, ValueError, KeyError, TypeError) as error:
-            log.warning("cannot fetch the snapshot at %d: %s", point.index, error or "time-out")
+        except (OSError, TimeoutError, RaftlogError, ValueError, KeyError, TypeError, MemoryError) as error:
+            log.warning(
+                "cannot fetch the snapshot at %d: %s", point.index, str(error) or type(error).__name__
+            )
             await asyncio.sleep(self._pause_s)  # the leader offers it again as soon as it hears of this
             self._pause_s = min(2 * self._pause_s, _PAUSE_MAX_S)
             link.send([frame(FrameKind.FAILED, json.dumps(self._where).encode())])
@@ -167,13 +193,16 @@ class SnapshotFetcher:
     async def _pull_all(self, address: str) -> tuple[Snapshot, list[FileTail]]:
         puller = await SnapshotConnection.connect(address, self._peers)
         try:
-            snapshot = decode(await puller.pull({**self._where, "what": "snapshot"}), "the leader's snapshot")
+            snapshot = await self._pull_snapshot(puller)
+            await asyncio.to_thread(shutil.rmtree, self._folder, ignore_errors=True)
             self._folder.mkdir(parents=True, exist_ok=True)
-            for old in self._folder.iterdir():
-                old.unlink()
             tails: list[FileTail] = []
-            own = pieces_of(Snapshot(snapshot.point, self._machine.state()))
-            local = {(topic, number, piece.name): piece for topic, number, piece in own}
+            local = {
+                (topic.folder.name, number, piece.name): piece
+                for topic in self._machine.topics.values()
+                for number, partition in topic.partitions.items()
+                for piece in partition.pieces() + partition.staged()
+            }
             for topic, number, piece in pieces_of(snapshot):
                 have = local.get((topic, number, piece.name), Piece(piece.base, 0, 0))
                 if tail := await self._pull_tail(puller, topic, number, piece, have):
@@ -182,12 +211,21 @@ class SnapshotFetcher:
         finally:
             puller.close()
 
+    async def _pull_snapshot(self, puller: SnapshotConnection) -> Snapshot:
+        """Pull the leader's newest snapshot, and keep to that one if it takes another meanwhile."""
+        asked = {**self._where, "what": "snapshot", "length": PIECE_BYTES}
+        parts = [await puller.pull(asked)]
+        while len(parts[-1]) == PIECE_BYTES:
+            more = {"head": parts[0][:HEAD_BYTES].hex(), "offset": len(parts) * PIECE_BYTES}
+            parts.append(await puller.pull(asked | more))
+        return await asyncio.to_thread(lambda: decode(b"".join(parts), "the leader's snapshot"))
+
     async def _pull_tail(
         self, puller: SnapshotConnection, topic: str, number: int, piece: Piece, have: Piece
     ) -> FileTail | None:
         if have.length >= piece.length:
             return None  # committed here already; restore() verifies it
-        path = self._folder / f"{len(list(self._folder.iterdir())):08d}.tail"
+        path = self._folder / f"{next(self._tail_numbers):08d}.tail"
         crc, at = have.crc, have.length
         with path.open("wb") as file:
             while at < piece.length:
@@ -210,23 +248,18 @@ class SnapshotFetcher:
             raise CorruptError(f"{topic}/{number}/{piece.base} does not match the snapshot")
         return FileTail(topic, number, piece, have.length, path)
 
-    def install(self, topics: Path) -> Snapshot:
-        """Put what was pulled behind what the local files hold; return the snapshot to be restored."""
-        if self.pending is None:
-            raise RaftlogError("cannot install a snapshot that was not fetched")
-        snapshot, tails = self.pending
-        for _, _, partition in self._machine.each():
-            partition.flush()
-        for tail in tails:
-            folder = topics / tail.topic / str(tail.partition)
-            folder.mkdir(parents=True, exist_ok=True)
-            with (folder / tail.piece.name).open("ab") as file:
-                os.ftruncate(file.fileno(), tail.start)  # what was applied meanwhile is in the tail too
-                file.write(tail.path.read_bytes())
-            tail.path.unlink()
-        # Also those that were complete here: the log that could rebuild them is about to go.
-        sync_files(topics / topic / str(number) / piece.name for topic, number, piece in pieces_of(snapshot))
-        return snapshot
+
+def place_tails(snapshot: Snapshot, tails: list[FileTail], topics: Path) -> None:
+    """Put what was pulled behind what the local files hold, for good. Raises OSError. O(bytes pulled + files)."""
+    for tail in tails:
+        folder = topics / tail.topic / str(tail.partition)
+        folder.mkdir(parents=True, exist_ok=True)
+        with (folder / tail.piece.name).open("ab") as file, tail.path.open("rb") as pulled:
+            file.truncate(tail.start)  # what was applied meanwhile is in the tail too
+            shutil.copyfileobj(pulled, file, PIECE_BYTES)
+        tail.path.unlink()
+    # Also those that were complete here: the log that could rebuild them is about to go.
+    sync_files(topics / topic / str(number) / piece.name for topic, number, piece in pieces_of(snapshot))
 
 
 class SnapshotConnection:

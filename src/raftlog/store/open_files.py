@@ -43,7 +43,7 @@ class OpenFiles:
         if known is not None:
             self._descriptors.move_to_end(path)
             return known
-        self._close_down_to(self.most_open - 1)
+        self.close_down_to(self.most_open - 1)
         flags = os.O_RDWR | os.O_CLOEXEC | (os.O_CREAT if create else 0)
         while True:
             try:
@@ -53,12 +53,13 @@ class OpenFiles:
                     raise
                 # Others in this process have taken more than their share, and may need some more.
                 self.most_open = len(self._descriptors) // 2 + 1
-                self._close_down_to(self.most_open - 1)
+                self.close_down_to(self.most_open - 1)
             else:
                 self._descriptors[path] = opened
                 return opened
 
-    def _close_down_to(self, count: int) -> None:
+    def close_down_to(self, count: int) -> None:
+        """Close the files that were used longest ago, until so many are open."""
         while len(self._descriptors) > count:
             os.close(self._descriptors.popitem(last=False)[1])
 

@@ -120,7 +120,7 @@ class Partition:
         self.compacted = Compacted()
         self.transactions = TransactionIndex()
         self.on_change: Callable[[Partition], None] | None = None
-        """Told when it has taken a batch or was closed."""
+        """Told when it has taken a batch, deleted records or was closed."""
         self._sealed = 0
         """The files before this offset take no more batches."""
         self._staged: list[_File] = []
@@ -166,8 +166,8 @@ class Partition:
                 at += os.pwrite(descriptor, data[at:] if at else data, file.length + at)
         except OSError as error:
             raise storage_error("cannot write a partition", error) from error
-        file.length += len(data)
-        file.crc = crc32(data, file.crc)
+        # Both or neither: a flush that fails for a client's fetch is done again.
+        file.length, file.crc = file.length + len(data), crc32(data, file.crc)
         file.dirty = True
 
     def take_unsynced(self) -> list[Path]:
@@ -182,6 +182,10 @@ class Partition:
         self.flush()
         return [file.piece for file in self._files]
 
+    def staged(self) -> list[Piece]:
+        """Return what there is of the file that compaction is filling, if any."""
+        return [file.piece for file in self._staged]
+
     def state(self) -> dict[str, Any]:
         """Return what restore() needs, as JSON values. Versions without compaction can read it until that is used."""
         state: dict[str, Any] = {
@@ -190,9 +194,8 @@ class Partition:
         }
         if self.transactions.open:
             state["open"] = list(self.transactions.open.items())
-        staged = [file.piece for file in self._staged]
         return (
-            {**state, "sealed": self._sealed, "staged": staged, "compacted": self.compacted}
+            {**state, "sealed": self._sealed, "staged": self.staged(), "compacted": self.compacted}
             if self._sealed
             else state
         )
@@ -206,6 +209,8 @@ class Partition:
         self.transactions.forget_before(self.start)
         count = bisect_right(self._files, self.start, key=lambda file: file.base) - (self.start < self.end)
         dropped, self._files = self._files[:count], self._files[count:]
+        if self.on_change is not None:
+            self.on_change(self)
         return self._let_go(dropped) + (self.unstage() if dropped else [])
 
     def _let_go(self, dropped: list[_File]) -> list[Path]:

@@ -351,6 +351,20 @@ class StateMachine:
         self.transactions = Transactions(self.topics, self.consumers, state.get("transactions"))
         self.addresses = {int(node): address for node, address in state["addresses"].items()}
 
+    def successor(self, state: dict[str, Any]) -> StateMachine:
+        """Return a machine restored from state, for become(). Raises what restore() raises.
+
+        It may run in a thread, if nothing is applied to this one or read from its files meanwhile.
+        """
+        self._open_files.close_down_to(0)
+        successor = StateMachine(self.folder, self._open_files.most_open, self.shard, self.shards)
+        successor.restore(state)
+        return successor
+
+    def become(self, successor: StateMachine) -> None:
+        """Take a successor's place, for all who know this machine."""
+        vars(self).update(vars(successor))
+
     def take_unsynced(self) -> list[Path]:
         """Return the files that were written since the last call."""
         return [path for _, _, partition in self.each() for path in partition.take_unsynced()]

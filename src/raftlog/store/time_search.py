@@ -1,20 +1,22 @@
 """Finding the first record of a time: a partition's index says near which batch, and this reads on from there.
 
-It may run in any thread, and reads one stretch of the index and one batch, however long the partition is. Only
-where deleted records were newer than those after them does it read on, to the end of that file at most.
+It reads one stretch of the index and one batch, however long the partition is. Only where deleted records were newer
+than those after them does it read on, to the end of that file at most. A batch is read and unpacked in a thread; its
+records are gone through in turns.
 """
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
-from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
 from raftlog.errors import ProtocolError
-from raftlog.store.batch_records import BatchRecord, records_of, unpacked
+from raftlog.store.batch_records import records_of, unpacked
 from raftlog.store.record_batch import HEAD_BYTES, parse
+from raftlog.turns import Turns
 
 
 class Stretch(NamedTuple):
@@ -30,7 +32,7 @@ class Stretch(NamedTuple):
     then: Stretch | None = None
 
 
-def first_at(stretch: Stretch, asked_ms: int) -> tuple[int, int]:
+async def first_at(stretch: Stretch, asked_ms: int, turns: Turns) -> tuple[int, int]:
     """Return offset and timestamp of the first record of a stretch that is not older than asked_ms; (−1, −1) for none.
 
     In a batch that cannot be read, it is the batch's first record. Raises OSError.
@@ -38,20 +40,24 @@ def first_at(stretch: Stretch, asked_ms: int) -> tuple[int, int]:
     with stretch.path.open("rb") as file:
         at = stretch.start
         while at < stretch.end:
+            await turns.wait()
             head = parse(os.pread(file.fileno(), HEAD_BYTES, at))
             if head.max_timestamp >= asked_ms and head.base_offset + head.last_delta >= stretch.kept_from:
                 readable = 0
-                for record in _records(os.pread(file.fileno(), head.size, at)):
-                    if record.timestamp >= asked_ms and record.offset >= stretch.kept_from:
-                        return record.offset, record.timestamp
-                    readable += 1
+                with contextlib.suppress(ProtocolError):
+                    batch, data = await asyncio.to_thread(_batch_at, stretch.path, at, head.size)
+                    async for record in turns.each(records_of(batch, data)):
+                        if record.timestamp >= asked_ms and record.offset >= stretch.kept_from:
+                            return record.offset, record.timestamp
+                        readable += 1
                 if readable < head.records or head.base_offset >= stretch.kept_from:
                     return max(head.base_offset, stretch.kept_from), head.max_timestamp
             at += head.size
-    return (-1, -1) if stretch.then is None else first_at(stretch.then, asked_ms)
+    return (-1, -1) if stretch.then is None else await first_at(stretch.then, asked_ms, turns)
 
 
-def _records(batch: bytes) -> Iterator[BatchRecord]:
-    """Yield each record that can be read."""
-    with contextlib.suppress(ProtocolError):
-        yield from records_of(batch, unpacked(batch))
+def _batch_at(path: Path, at: int, size: int) -> tuple[bytes, bytes]:
+    """Return a batch, and its records' bytes unpacked."""
+    with path.open("rb") as file:
+        batch = os.pread(file.fileno(), size, at)
+    return batch, unpacked(batch)

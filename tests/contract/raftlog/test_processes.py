@@ -243,9 +243,17 @@ def test_client_that_does_not_read_is_not_read_from(cluster: LocalCluster) -> No
 
         def held() -> bool:
             text = leader.ask("GET", "/metrics")[1].decode()
-            return re.findall(r"^raftlog_held_connections\{[^}]*\} (\S+)$", text, re.M) == ["1"]
+            is_held = re.findall(r"^raftlog_held_connections\{[^}]*\} (\S+)$", text, re.M) == ["1"]
+            return (
+                is_held
+                and float(re.findall(r"^raftlog_unread_bytes\{[^}]*\} (\S+)$", text, re.M)[0]) > 1 << 20
+            )
 
         wait_for("it to be held", held)
+        shown = dict(
+            re.findall(r"^raftlog_(\w+)\{[^}]*\} (\S+)$", leader.ask("GET", "/metrics")[1].decode(), re.M)
+        )
+        assert {"connections_max", "unread_bytes_max", "arriving_bytes", "arriving_bytes_max"} <= shown.keys()
         after = int(re.findall(r"VmRSS:\s+(\d+)", status.read_text())[0])
         assert after - before < 100_000, "kilobytes held for one client"
         assert len(read_all(cluster, 1)) >= 1, "others are served"

@@ -8,9 +8,12 @@ from pathlib import Path
 import pytest
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
-from message_log import QUICK_SNAPSHOTS, Writer, assert_nothing_lost, cli, make_topic
+from hostile_clients import produce
+from kafka_requests import connect, errors, receive
+from message_log import QUICK_SNAPSHOTS, Writer, assert_nothing_lost, cli, make_topic, planted
 
 from outlast.pace import scaled
+from outlast.workloads.kafka_wire import record_batch
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 
 
@@ -98,6 +101,25 @@ def test_full_disk_stops_that_node_alone_and_loses_nothing(tmp_path: Path) -> No
         victim.environment = {}
         victim.start()
         assert_nothing_lost(cluster, writer)
+
+
+@pytest.mark.slow
+def test_more_partitions_than_descriptors_stop_no_node(tmp_path: Path) -> None:
+    few = planted(tmp_path, "import resource\nresource.setrlimit(resource.RLIMIT_NOFILE, (128, 128))")
+    with LocalCluster(tmp_path, profile="default", environment=few).start() as cluster:
+        make_topic(cluster, "t", 256)
+        with connect(cluster.leader().kafka) as connection:
+            connection.sendall(
+                sent := produce([(b"t", number) for number in range(256)], record_batch(b"x", 1))
+            )
+            assert not errors(receive(connection, sent))
+        for node in cluster.nodes.values():
+            assert node.ask("POST", "/snapshot", timeout_s=scaled(30))[0] == 200
+            node.kill()
+            node.start()
+            states = cluster.wait_equal()
+            assert [one["end_offset"] for one in states[0]["partitions"]] == [1] * 256
+        assert all(node.running for node in cluster.nodes.values())
 
 
 def test_emptied_disk_counts_for_nothing_until_it_is_replaced(tmp_path: Path) -> None:

@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, TopicPartition
 from kafka_requests import ask, connect, errors, found
-from message_log import QUICK_SNAPSHOTS, Writer, make_topic
+from message_log import QUICK_SNAPSHOTS, Writer, begun, make_topic, settings
 from waiting import until
 
 from outlast.pace import scaled
@@ -29,24 +29,6 @@ def alone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     with LocalCluster(tmp_path_factory.mktemp("transactions"), 1).start() as local:
         local.leader()
         yield local
-
-
-def settings(cluster: LocalCluster) -> dict[str, Any]:
-    return {"bootstrap.servers": cluster.bootstrap, "reconnect.backoff.max.ms": 200, "log_level": 0}
-
-
-def begun(
-    cluster: LocalCluster, topic: str, value: str, name: str = "", timeout_ms: int = 600_000
-) -> Producer:
-    """Return a new producer whose open transaction has a message."""
-    own = {"transactional.id": name or topic, "transaction.timeout.ms": timeout_ms}
-    producer = Producer(settings(cluster) | own)
-    producer.init_transactions(scaled(30))
-    producer.list_topics(topic, scaled(30))
-    producer.begin_transaction()
-    producer.produce(topic, value, partition=0)
-    assert producer.flush(scaled(30)) == 0
-    return producer
 
 
 def consumer_of(cluster: LocalCluster, group: str) -> Consumer:

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 from kafka_requests import ask, connect, errors, found, receive, request
-from message_log import make_topic
+from message_log import begun, make_topic
 from waiting import until
 
 from outlast.workloads.kafka_wire import record_batch
@@ -27,7 +27,7 @@ def single(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
 
 
 @contextmanager
-def waiting_fetch(cluster: LocalCluster, topic: str) -> Iterator[tuple[socket, list[Any]]]:
+def waiting_fetch(cluster: LocalCluster, topic: str, **more: Any) -> Iterator[tuple[socket, list[Any]]]:
     """Give a second connection while a fetch waits for a new topic; its response is in the list afterwards."""
     make_topic(cluster, topic)
     node = cluster.leader()
@@ -36,7 +36,7 @@ def waiting_fetch(cluster: LocalCluster, topic: str) -> Iterator[tuple[socket, l
         return str(re.findall(r"^raftlog_fetches_total.*", node.ask("GET", "/metrics")[1].decode(), re.M))
 
     sizes = {"min_bytes": 1, "max_bytes": 1 << 20, "partition_max_bytes": 1 << 20}
-    sent, before = request("fetch", topic=topic, max_wait=MINUTE, **sizes), fetches()
+    sent, before = request("fetch", topic=topic, max_wait=MINUTE, **sizes, **more), fetches()
     responses: list[Any] = []
     with connect(node.kafka) as waiting, connect(node.kafka) as other:
         waiting.sendall(sent)
@@ -57,6 +57,16 @@ def test_a_record_wakes_it_and_one_of_another_topic_does_not(single: LocalCluste
         assert found(produced, "base_offset") == [0]
     [records] = found(responses[0], "records")
     assert f"t{version}".encode() in records
+
+
+def test_the_deletion_of_records_that_it_waits_behind_wakes_it(single: LocalCluster) -> None:
+    """It waits at an open transaction: only there can records be deleted that a waiting fetch has not had."""
+    make_topic(single, "trimmed")
+    producer = begun(single, "trimmed", "undecided")
+    with waiting_fetch(single, "trimmed", isolation_level=1) as (other, responses):
+        assert not errors(ask(other, "delete_records", name="trimmed", offset=-1))
+    assert errors(responses[0]) == {"OFFSET_OUT_OF_RANGE"}
+    producer.abort_transaction()
 
 
 def test_the_deletion_of_its_topic_wakes_it(single: LocalCluster) -> None:

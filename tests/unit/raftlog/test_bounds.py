@@ -14,11 +14,23 @@ from raftlog.store.open_files import RESERVED, file_budget
 from raftlog.store.versions import NEWEST, ClusterVersion
 
 
-@dataclass
+@dataclass(eq=False)
 class Counted:
     host: str
     unread: int = 0
     arriving: int = 0
+    is_aborted: bool = False
+
+    def abort(self) -> None:
+        self.is_aborted = True
+
+
+def test_far_beyond_the_bound_for_all_the_longest_unread_answers_are_dropped() -> None:
+    held, clients = Backpressure(KafkaSettings()), [Counted("a") for _ in range(70)]
+    for client in clients:
+        held.note_unread(client, 8 << 20)
+    assert [client.is_aborted for client in clients] == [True] * 6 + [False] * 64
+    assert (held.unread, held.is_full) == (512 << 20, True)
 
 
 def test_connections_are_bounded_for_each_client_and_in_all() -> None:

@@ -131,7 +131,7 @@ def test_produce_request_is_read_and_its_count_is_bounded() -> None:
     )
     produce = produce_fetch.read_produce(body, 0)
     assert produce == produce_fetch.Produce(None, -1, 1500, [produce_fetch.PartitionData(b"t", 4, b"abc")])
-    with pytest.raises(ProtocolError, match="array"):
+    with pytest.raises(ProtocolError, match="lists of a request"):
         produce_fetch.read_produce(struct.pack(">hhi", -1, -1, 1) + struct.pack(">i", 1 << 30), 0)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import resource
 import time
 from pathlib import Path
@@ -17,6 +18,7 @@ from raftlog.store import commands, partition, record_batch
 from raftlog.store.commands import Outcome
 from raftlog.store.state_machine import StateMachine, valid_topic
 from raftlog.store.time_search import first_at
+from raftlog.turns import Turns
 
 
 def records(*values: bytes, producer: int = -1, epoch: int = -1, sequence: int = -1) -> bytes:
@@ -233,7 +235,7 @@ def test_time_is_found_at_the_record_and_without_reading_the_partition(tmp_path:
         if near is None:
             return -1, -1
         assert near.end - near.start < 10_000
-        return first_at(near, asked)
+        return asyncio.run(first_at(near, asked, Turns()))
 
     again = StateMachine(tmp_path)
     again.restore(machine.state())

@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any
 
 import pytest
 from kio.index import load_request_schema, load_response_schema
 from kio.schema.errors import ErrorCode
 from kio.schema.index import api_key_map, schema_name_map
-from kio.serial import entity_reader, entity_writer
+from kio.serial import entity_reader
 from kio.static.constants import EntityType
 
 from raftlog.errors import ProtocolError
 from raftlog.kafka import schemas
+from raftlog.turns import Turns
 
 REFUSED = ErrorCode.unsupported_version
+
+
+def refusal(key: int, version: int, data: bytes, at: int) -> bytes:
+    return asyncio.run(schemas.refusal(key, version, data, at, Turns()))
 
 
 @pytest.mark.parametrize("key", api_key_map)
@@ -23,8 +29,8 @@ def test_refusal_is_a_response_that_clients_can_read(key: int) -> None:
     version = max(versions)
     request, response = load_request_schema(key, version), load_response_schema(key, version)
     tagged = b"\0" * request.__flexible__
-    emptiest = schemas.packed(entity_writer(request), schemas.refused(request, None))
-    answer = schemas.refusal(key, version, tagged + emptiest, 0)
+    emptiest = schemas.packed(schemas.refused(request, None))
+    answer = refusal(key, version, tagged + emptiest, 0)
     assert answer.startswith(tagged)
     found, size = entity_reader(response)(memoryview(answer), len(tagged))
     assert size + len(tagged) in (len(answer), len(answer) + len(tagged))
@@ -34,16 +40,16 @@ def test_refusal_is_a_response_that_clients_can_read(key: int) -> None:
 def test_refusal_names_what_was_asked_for() -> None:
     request, response = load_request_schema(20, 1), load_response_schema(20, 1)
     asked = schemas.make(request, topic_names=("a", "b"), timeout=schemas.NO_THROTTLE)
-    answer = schemas.refusal(20, 1, schemas.packed(entity_writer(request), asked), 0)
+    answer = refusal(20, 1, schemas.packed(asked), 0)
     found: Any = entity_reader(response)(memoryview(answer), 0)[0]
     assert [(one.name, one.error_code) for one in found.responses] == [("a", REFUSED), ("b", REFUSED)]
 
 
 def test_request_that_kafka_does_not_have_is_answered_too() -> None:
-    assert schemas.refusal(9999, 0, b"", 0) == b"\0\x23"
-    assert schemas.refusal(3, 999, b"", 0) == b"\0\x23"
+    assert refusal(9999, 0, b"", 0) == b"\0\x23"
+    assert refusal(3, 999, b"", 0) == b"\0\x23"
 
 
 def test_request_that_is_cut_short_breaks_the_protocol() -> None:
     with pytest.raises(ProtocolError):
-        schemas.refusal(20, 1, b"\0", 0)
+        refusal(20, 1, b"\0", 0)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import random
 import shutil
@@ -14,6 +15,7 @@ from raftlog.core.types import Entry
 from raftlog.store import commands, record_batch
 from raftlog.store.state_machine import StateMachine
 from raftlog.store.time_search import first_at
+from raftlog.turns import Turns
 
 
 def batch(times_ms: list[int]) -> bytes:
@@ -72,7 +74,7 @@ def test_only_what_may_go_goes_and_a_crash_changes_nothing(seed: int, tmp_path: 
         asked = now + rng.randint(-40, 20)
         near = kept.around(asked)
         first = next((offset for offset in range(kept.start, kept.end) if times[offset] >= asked), -1)
-        assert (-1 if near is None else first_at(near, asked)[0]) == first
+        assert (-1 if near is None else asyncio.run(first_at(near, asked, Turns()))[0]) == first
     machine.close()
 
 

@@ -1,0 +1,136 @@
+"""Reading requests and writing responses with kio, an element of a list at a time, so that none keeps the event loop.
+
+kio itself reads and writes a whole message in one call, and a request of 32 MiB can list sixteen million names. Tagged
+fields are skipped and none are written: no version that is served has any that matter.
+"""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Callable
+from dataclasses import fields, is_dataclass
+from functools import cache
+from typing import Any, Final, NamedTuple, get_args, get_type_hints
+
+from kio.serial import entity_writer, readers, writers
+from kio.serial._parse import get_field_reader
+from kio.serial._serialize import get_field_writer
+from kio.static.primitive import i32
+
+from raftlog.errors import ProtocolError
+from raftlog.turns import Turns
+
+ELEMENTS_MAX: Final = 25_000
+"""Of all lists of a request together: enough to name every partition, each under a topic of its own."""
+RESPONSE_BYTES_MAX: Final = 100 << 20
+
+
+class FieldLayout(NamedTuple):
+    """A field. element: the type of its elements if it is a list, else None. has_parts: they have fields too."""
+
+    name: str
+    element: Any
+    read: Callable[..., Any]
+    write: Callable[..., None]
+    has_parts: bool
+
+
+@cache
+def _layout(kind: Any) -> list[FieldLayout]:
+    hints, layout = get_type_hints(kind), []
+    for field in fields(kind):
+        if "tag" not in field.metadata:
+            lists = [get_args(hint) for hint in (hints[field.name], *get_args(hints[field.name]))]
+            element = next((inner[0] for inner in lists if Ellipsis in inner), None)
+            read = get_field_reader(kind, field, False, False)
+            write = get_field_writer(field, kind.__flexible__, False, False)
+            layout.append(FieldLayout(field.name, element, read, write, is_dataclass(element)))
+    return layout
+
+
+@cache
+def _flat_writer(kind: Any) -> Callable[..., None] | None:
+    """Return kio's writer for a part that has no list of parts, else None."""
+    return None if any(field.has_parts for field in _layout(kind)) else entity_writer(kind)
+
+
+class SlicedReader:
+    """Reads one request from data. at: where it begins. elements_max: of all its lists together."""
+
+    def __init__(self, data: bytes, at: int, turns: Turns, elements_max: int = ELEMENTS_MAX) -> None:
+        self._data, self._at, self._turns = memoryview(data), at, turns
+        self._elements, self._elements_max = 0, elements_max
+
+    async def read(self, kind: Any) -> Any:
+        """Return the request of a type. Raises ProtocolError."""
+        try:
+            return await self._entity(kind)
+        except (ProtocolError, MemoryError):
+            raise
+        except Exception as error:  # kio raises many kinds for one thing
+            raise ProtocolError("a request is not what its header says") from error
+
+    def _next(self, read: Callable[..., Any]) -> Any:
+        value, size = read(self._data, self._at)
+        self._at += size
+        return value
+
+    def _count(self, elements: int) -> int:
+        self._elements += max(0, elements)
+        if self._elements > self._elements_max:
+            raise ProtocolError(f"the lists of a request have more than {self._elements_max} elements")
+        return elements
+
+    async def _entity(self, kind: Any) -> Any:
+        await self._turns.wait()
+        read_length = (
+            readers.read_compact_array_length if kind.__flexible__ else readers.read_legacy_array_length
+        )
+        values = {}
+        for name, element, read, _, has_parts in _layout(kind):
+            length = self._count(read_length(self._data, self._at)[0] or 0) if element else 0
+            if length > 0 and has_parts:
+                self._next(read_length)
+                values[name] = tuple([await self._entity(element) for _ in range(length)])
+            else:
+                values[name] = self._next(read)
+        for _ in range(self._count(self._next(readers.read_unsigned_varint)) if kind.__flexible__ else 0):
+            self._next(readers.read_unsigned_varint)
+            size = self._next(readers.read_unsigned_varint)
+            self._at += size
+        return kind(**values)
+
+
+async def packed_in_turns(response: Any, turns: Turns) -> bytes:
+    """Return a response's bytes. A list of parts may be a generator, which is then run in turns too.
+
+    Raises ProtocolError beyond RESPONSE_BYTES_MAX.
+    """
+    buffer = io.BytesIO()
+    await _write(buffer, response, turns)
+    return buffer.getvalue()
+
+
+async def _write(buffer: io.BytesIO, entity: Any, turns: Turns) -> None:
+    kind, is_flexible = entity.__class__, entity.__flexible__
+    write_length = writers.write_compact_array_length if is_flexible else writers.write_legacy_array_length
+    for name, element, _, write, has_parts in _layout(kind):
+        value = getattr(entity, name)
+        if value is None or not has_parts:
+            write(buffer, value)
+            continue
+        parts, count = io.BytesIO(), 0
+        write_flat = _flat_writer(element)
+        for part in value:
+            if write_flat:
+                write_flat(parts, part)
+            else:
+                await _write(parts, part, turns)
+            count += 1
+            if parts.tell() > RESPONSE_BYTES_MAX:
+                raise ProtocolError(f"a response would have more than {RESPONSE_BYTES_MAX} bytes")
+            await turns.wait()
+        write_length(buffer, i32(count))
+        buffer.write(parts.getbuffer())
+    if is_flexible:
+        buffer.write(b"\0")
