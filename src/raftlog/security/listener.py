@@ -10,7 +10,7 @@ import asyncio
 import logging
 import socket
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Final
 
 from raftlog.config import split_address
@@ -19,6 +19,9 @@ from raftlog.errors import ConfigError
 log = logging.getLogger("raftlog")
 
 HANDSHAKES_MAX: Final = 128
+KEEPALIVE: Final = {socket.TCP_KEEPIDLE: 15, socket.TCP_KEEPINTVL: 15, socket.TCP_KEEPCNT: 4}
+"""Seconds, seconds and probes (tcp(7)). A peer that gives up on a connection during a partition cannot say so, nor can
+a client whose machine dies. Nothing is written to either, so without probes their descriptors stay open for ever."""
 _TIMEOUT_S: Final = 10.0
 _PAUSE_S: Final = 0.01
 
@@ -88,9 +91,20 @@ async def listen(address: str, factory: ProtocolFactory, context: CurrentContext
     loop = asyncio.get_running_loop()
     try:
         if context is None:
-            return await loop.create_server(factory, host, port)
+            server = await loop.create_server(factory, host, port)
+            _keep_alive(server.sockets)
+            return server
         found = set(await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM))
         sockets = [socket.create_server(place, family=family) for family, _, _, _, place in found]
     except OSError as error:
         raise ConfigError(f"cannot listen on {address}: {error.strerror or error}") from error
+    _keep_alive(sockets)
     return TlsListener(sockets, factory, context)
+
+
+def _keep_alive(sockets: Iterable[socket.socket]) -> None:
+    """Have the connections that these sockets accept probed while they are silent."""
+    for listening in sockets:
+        listening.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for option, value in KEEPALIVE.items():
+            listening.setsockopt(socket.IPPROTO_TCP, option, value)
