@@ -146,7 +146,7 @@ class KafkaBroker:
                 answered(position, outcome)
                 continue
             command = commands.append(*data) if name is None else transactions.append(name, *data)
-            shard.ready_loop.propose(command, partial(answered, position))
+            shard.ready_loop.propose(self.in_sequence(shard, data, command), partial(answered, position))
         return finish
 
     def admit(self, user: User, run: ProduceRun, stream: bytearray, requests_max: int) -> Shard | None:
@@ -162,6 +162,20 @@ class KafkaBroker:
             self.traffic.produced += records
             self.traffic.produced_bytes += size
         return shard
+
+    def in_sequence(self, shard: Shard, data: produce_fetch.PartitionData, command: bytes) -> bytes:
+        """Return the command for an admitted batch, guarded if it might overtake its producer's first (KAFKA-15591).
+
+        A partition that never had a batch has forgotten no producer, so there each must begin at 0. Whether an earlier
+        batch is still on its way is known only when this one is applied. A topic that was made again is exempt: its
+        producers go on with their sequences, and librdkafka takes a refusal as fatal.
+        """
+        partition = shard.machine.partition(data.topic, data.partition)
+        if partition is None or partition.end or not self.node.version.allows(Version.FIRST_BATCHES):
+            return command
+        head = record_batch.parse(data.records)
+        is_later = head.producer >= 0 and head.sequence > 0 and data.topic not in self.machine.deleted
+        return commands.unless_first(data.topic, data.partition, command) if is_later else command
 
     def _refusal(self, shard: Shard, acks: int) -> Outcome | None:
         if not shard.core.leads:

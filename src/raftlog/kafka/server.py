@@ -259,7 +259,7 @@ class ClientConnection(asyncio.Protocol):
             self._send(slot, run.responses(outcome))
 
         slot.deadline, slot.late = time.monotonic() + self._bounded(run.timeout_ms), answer
-        shard.ready_loop.propose(run.command(), answer)
+        shard.ready_loop.propose(self._broker.in_sequence(shard, run.first, run.command()), answer)
 
     def _bounded(self, timeout_ms: int) -> float:
         return min(max(timeout_ms, 1), self._broker.settings.produce_timeout_ms_max) / 1000

@@ -33,6 +33,7 @@ class CommandCode(IntEnum):
     FOLLOW_CATALOG = 15
     RAISE_VERSION = 16
     APPEND_MANY = 17
+    UNLESS_FIRST = 18
 
 
 class CompactionStep(IntEnum):
@@ -73,6 +74,11 @@ def append(topic: bytes, partition: int, batch: bytes) -> bytes:
 def append_many(topic: bytes, partition: int, batches: Iterable[bytes | bytearray]) -> bytes:
     """Append batches that name no producer, as if one by one. The outcome is that of the first."""
     return b"".join((_APPEND.pack(CommandCode.APPEND_MANY, len(topic), partition), topic, *batches))
+
+
+def unless_first(topic: bytes, partition: int, command: bytes) -> bytes:
+    """Refuse a command that appends a batch as out of order if the partition never had one. See read_append()."""
+    return _APPEND.pack(CommandCode.UNLESS_FIRST, len(topic), partition) + topic + command
 
 
 def read_append(data: bytes) -> tuple[bytes, int, memoryview]:

@@ -11,6 +11,7 @@ import contextlib
 import json
 import shutil
 import struct
+from collections import deque
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
@@ -60,6 +61,8 @@ class StateMachine:
         self.garbage: list[Path] = []
         """Files and folders of deleted records. They stay until a snapshot is saved that does not name them."""
         self._touched: set[Partition] = set()
+        self.deleted = deque[bytes](maxlen=TOPICS_MAX)
+        """The last topics that this process saw deleted. Members differ in it, so no command may read it."""
         self._serial = 0
         """0 until a topic is deleted; from then on it numbers the folders of new topics, so that none is used twice."""
 
@@ -87,6 +90,8 @@ class StateMachine:
                 return self.transactions.apply(entry)
             if code == CommandCode.COMPACT:
                 return self._compact(entry)
+            if code == CommandCode.UNLESS_FIRST:
+                return self._unless_first(entry)
             if (version := needed_by(data)) > NEWEST:
                 raise too_old(f"entry {entry.index} (command {code})", version)
             if code == CommandCode.RAISE_VERSION:
@@ -94,6 +99,13 @@ class StateMachine:
             return self._administer(CommandCode(code), *commands.read_topic(data))
         except (ProtocolError, ValueError, LookupError, TypeError, AttributeError, struct.error):
             return Outcome("INVALID_REQUEST")
+
+    def _unless_first(self, entry: Entry) -> Outcome:
+        name, number, command = commands.read_append(entry.data)
+        partition = self.partition(name, number)
+        if partition is not None and not partition.end:
+            return Outcome("OUT_OF_ORDER_SEQUENCE_NUMBER")
+        return self.apply(Entry(entry.term, entry.index, bytes(command)))
 
     def _append(self, data: bytes, term: int) -> Outcome:
         name, number, batch = commands.read_append(data)
@@ -176,6 +188,7 @@ class StateMachine:
         self.consumers.topic_deleted(topic.name.decode("ascii"))
         self.transactions.topic_deleted(topic.name.decode("ascii"))
         self.garbage.append(topic.folder)
+        self.deleted.append(topic.name)
         self._serial += 1
 
     def _compact(self, entry: Entry) -> Outcome:

@@ -33,6 +33,7 @@ class Version(IntEnum):
     GUARDED = 5
     """The first that keeps these rules; earlier ones skip what they do not know."""
     RUNS = 6
+    FIRST_BATCHES = 7
 
 
 NEWEST: Final = max(Version)
@@ -49,6 +50,7 @@ SINCE: Final[Mapping[int, Version]] = {
     CommandCode.CREATE_SHARDED_TOPIC: Version.TRANSACTIONS,
     CommandCode.FOLLOW_CATALOG: Version.TRANSACTIONS,
     CommandCode.APPEND_MANY: Version.RUNS,
+    CommandCode.UNLESS_FIRST: Version.FIRST_BATCHES,
 }
 """The version that brought each command. RAISE_VERSION names its own."""
 
