@@ -36,6 +36,11 @@ def test_it_comes_up_is_watched_and_fails_over(system: str, tmp_path: Path) -> N
         others = [node.name for node in spec.nodes if node.name != first]
         until(lambda: all(project.written(node) == [1] for node in others), "all standbys to follow", 60)
         until(lambda: "outlast" in project.watched(), "Prometheus to hear of the cluster", 30)
+        if system == "pgpool":
+            until(lambda: "successfully started" in project.ask("logs", "pgpool"), "Pgpool-II to start", 60)
+            assert "failover.sh" not in project.ask("logs", "pgpool"), (
+                "it gave up a server that was being made"
+            )
         project.ask("kill", first)
         second = until(lambda: project.write(2, without=first), "a write after the failover", 90)
         assert second in (others[-1:] if ranked else others)

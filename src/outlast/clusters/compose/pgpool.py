@@ -47,7 +47,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
     if balancer is not None:
         ports = {settings.MAIN_PORT: balancer.port, settings.PCP_PORT: spec.ports.get(f"{balancer.name}/pcp")}
         containers[balancer.name] = server(
-            balancer, ["sh", f"{CONFIG}/pgpool.sh"], ports, {**passwords, **PCP_PASSWORD}
+            balancer, ["sh", f"{CONFIG}/pgpool.sh", *names], ports, {**passwords, **PCP_PASSWORD}
         )
         own = {
             **dict.fromkeys(("socket_dir", "pcp_socket_dir", "wd_ipc_socket_dir"), "/tmp"),
