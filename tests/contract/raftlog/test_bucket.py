@@ -64,9 +64,8 @@ timeout_s = 1.0
 def produce(cluster: LocalCluster, count: int) -> int:
     """Produce; return how many were acked."""
     acked: list[object] = []
-    producer = Producer(
-        {"bootstrap.servers": cluster.bootstrap, "acks": "all", "batch.num.messages": 1, "linger.ms": 0}
-    )
+    an_entry_each = {"enable.idempotence": True, "batch.num.messages": 1, "linger.ms": 0}
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, **an_entry_each})
     for number in range(count):
         producer.produce("t", b"%d" % number, partition=0, on_delivery=lambda error, _: acked.append(error))
         producer.poll(0)
