@@ -231,9 +231,13 @@ def test_a_load_logs_in_and_stores_no_password(workload: str, cluster: LocalClus
 def test_nothing_is_served_before_logging_in(cluster: LocalCluster) -> None:
     leader = cluster.leader()
     early = [request(api, **about("t")) for api in KEYS.keys() - {"api_versions", "sasl_handshake"}]
-    for sent in (*early, (1 << 20).to_bytes(4, "big"), request("api_versions") * 20):
+    for sent in (*early, (1 << 20).to_bytes(4, "big")):
         with connect(leader.kafka, tls()) as connection:
             assert is_hung_up_on(connection, sent), sent
+    with connect(leader.kafka, tls()) as connection:
+        for _ in range(8):
+            assert not errors(ask(connection, "api_versions"))
+        assert is_hung_up_on(connection, request("api_versions"))
     with connect(leader.kafka) as connection:
         assert is_hung_up_on(connection, request("api_versions"))
 
