@@ -128,9 +128,7 @@ def _partition_gaps(
     partitions, firsts = np.unique(ops.key[asked], return_index=True)
     for partition, mine in zip(partitions.tolist(), np.split(asked, firsts[1:]), strict=False):
         since, reach = np.maximum(ops.invoke_ns[mine], begin_ns), np.maximum.accumulate(until[mine])
-        is_last = np.append(
-            since[1:] > reach[:-1], True
-        )  # of the ops that keep somebody waiting without a pause
+        is_last = np.append(since[1:] > reach[:-1], True)  # before a time in which nobody waits
         acks = np.sort(until[mine][survived[mine]])
         starts = np.sort(np.concatenate([since[np.roll(is_last, 1)], acks[acks < end_ns]]))
         ends = np.minimum(
@@ -140,7 +138,9 @@ def _partition_gaps(
         place = int(np.argmax(np.where(ends == NEVER, 0, ends - starts)))
         if ends[place] != NEVER:
             yield Gap(int(starts[place]), int(ends[place]), ended=True, partition=partition)
-        if ends[-1] == NEVER and end_ns - starts[-1] >= OPEN_NS_MIN:
+        # A client that is pinned to another node is refused all the time; the next ack may just not have been due.
+        pause_ns = 2 * int(np.median(np.diff(acks))) if len(acks) > 2 else 0
+        if ends[-1] == NEVER and end_ns - starts[-1] >= OPEN_NS_MIN + pause_ns:
             yield Gap(int(starts[-1]), end_ns, ended=False, partition=partition)
 
 

@@ -57,3 +57,9 @@ def test_a_partition_is_not_out_while_nobody_waits_for_it() -> None:
 
 def test_ops_that_no_client_took_are_of_no_partition() -> None:
     assert judge(SERVED, (8, 1, refused(3, 3.5))).verdict is Verdict.PASS
+
+
+def test_a_refusal_between_two_ops_of_a_slow_client_leaves_no_outage_open_at_the_end() -> None:
+    pinned_to_a_follower = [*steady(0, 0.1), *refused(9.6, 9.7)]
+    found = judge(SERVED, (1, 1, steady(0, 10, every=0.5)), (2, 1, pinned_to_a_follower))
+    assert found.verdict is Verdict.PASS
