@@ -61,9 +61,10 @@ class Authority:
             (lab / path).touch(0o600)
             (lab / path).write_bytes(content)
 
-    def issue(self, *names: str, expires: datetime | None = None) -> bytes:
-        """Return a new ECDSA key and its certificate for some names and addresses, as PEM."""
-        return self._ca.issue_cert(*names, not_after=expires).private_key_and_cert_chain_pem.bytes()
+    def issue(self, *names: str, expires: datetime | None = None, user: str | None = None) -> bytes:
+        """Return a new ECDSA key and its certificate for some names and addresses, as PEM. user: its common name."""
+        issued = self._ca.issue_cert(*names, common_name=user, not_after=expires)
+        return issued.private_key_and_cert_chain_pem.bytes()
 
     def issue_for(self, host: Host, expires: datetime | None = None) -> bytes:
         """Return the same for every address by which a host is reached."""

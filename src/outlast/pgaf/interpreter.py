@@ -28,9 +28,9 @@ LOOK_S: Final = 0.25
 _LOOK: Final = """
 SELECT jsonb_build_array(
     ARRAY(SELECT jsonb_build_array(nodename, nodehost, reportedstate, goalstate,
-                                   health <> 0 OR reportedstate IN ('init', 'wait_standby'))
+                                   health <> 0 OR reportedstate IN ('init', 'wait_standby'), groupid)
           FROM pgautofailover.node ORDER BY nodeid),
-    ARRAY(SELECT jsonb_build_array(nodename, nodehost, reportedstate, goalstate, true)
+    ARRAY(SELECT jsonb_build_array(nodename, nodehost, reportedstate, goalstate, true, groupid)
           FROM pgautofailover.event ORDER BY eventid OFFSET {}))
 """
 _POSITION: Final = (
@@ -50,6 +50,7 @@ class KeeperState:
     reported: str
     assigned: str
     healthy: bool
+    group: int
 
     def is_node(self, node: str) -> bool:
         """Whether it is that node, which may have been renamed."""
@@ -141,10 +142,16 @@ class Interpreter:
 
         await self._wait_monitor(holds, timeout_s)
 
-    async def _wait_states(self, states: Sequence[str], timeout_s: float | None) -> None:
+    async def _wait_states(self, states: Sequence[str], group: str | None, timeout_s: float | None) -> None:
+        members = [service.member for service in self._services.values() if service.member.formation]
+        size = sum(str(member.group) == group for member in members)
+        # Upstream also counts what it hears from other groups, so a file may ask more of a group than it has nodes.
+        is_any = group is None or 0 < size < len(states)
+
         async def holds() -> bool:
+            nodes = [node for node in self._nodes if is_any or str(node.group) == group]
             return Counter(states) <= Counter(
-                node.reported for node in self._nodes if node.reported == node.assigned
+                node.reported for node in nodes if node.reported == node.assigned
             )
 
         await self._wait_monitor(holds, timeout_s)
@@ -177,9 +184,10 @@ class Interpreter:
                 await self._query(f"SELECT {call} FROM pgautofailover.node WHERE nodehost = {literal(name)}")
                 await self._wait_nodes(StateGoal(name, False, "primary"), None)
 
-    async def _failover(self, formation: str | None) -> None:
+    async def _failover(self, formation: str | None, group: str | None) -> None:
         await self._look()
-        await self._query(f"SELECT pgautofailover.perform_failover({literal(formation or 'default')}, 0)")
+        call = f"perform_failover({literal(formation or 'default')}, {group or 0})"
+        await self._query(f"SELECT pgautofailover.{call}")
 
     async def _set_monitor(self, name: str) -> None:
         self._monitor, self._events = name, []
@@ -190,7 +198,7 @@ class Interpreter:
         name, *argv = program
         self._output = await self._services[name].output(*argv)
         if _MOVES_PRIMARY.match(" ".join(argv)):
-            await self._wait_states(("primary", "secondary"), 120)
+            await self._wait_states(("primary", "secondary"), None, 120)
         elif argv[:3] == ["pg_autoctl", "enable", "maintenance"]:
             await self._wait_nodes(StateGoal(name, False, "maintenance"), None)
 

@@ -17,12 +17,7 @@ from outlast.errors import ConfigError
 
 MONITOR: Final = "monitor"
 SERVICES_MAX: Final = 32
-_UNSUPPORTED: Final = {
-    r"coordinator|worker": "Citus",
-    r"image|image-target|bind-source": "a container image",
-    r"debian-cluster": "a cluster made by pg_createcluster",
-    r"(?:ssl|auth)\s+(?:verify-ca|verify-full|cert)": "a certificate authority",
-}
+_IMAGE: Final = re.compile(r'(?<!\S)(image(?!\s+"pgaf:current")|image-target|bind-source)(?!\S)')
 _MANUAL: Final = "docs/peers.md lists what Outlast runs"
 
 
@@ -37,6 +32,21 @@ class PgafMember:
     formation: str | None
     options: Mapping[str, str]
     volumes: tuple[str, ...] = ()
+
+    @property
+    def citus_role(self) -> str | None:
+        """``coordinator`` or ``worker``; None for a member without Citus."""
+        return next((role for role in ("coordinator", "worker") if role in self.options), None)
+
+    @property
+    def group(self) -> int:
+        """The group of its formation in which it replicates."""
+        return int(self.options.get("group", 0))
+
+    @property
+    def verifies(self) -> bool:
+        """Whether it verifies certificates, which an authority must then issue."""
+        return self.options["ssl"] in ("verify-ca", "verify-full")
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,11 +73,11 @@ Commands = tuple[PgafCommand, ...]
 
 @dataclass(frozen=True, slots=True)
 class PgafFile:
-    """A specification. members: monitors first. formations: with their ``num-sync``. steps: setup and teardown, too."""
+    """A specification. members: monitors first. formations: with their settings. steps: setup and teardown, too."""
 
     path: Path
     members: tuple[PgafMember, ...]
-    formations: Mapping[str, str | None]
+    formations: Mapping[str, Mapping[str, str]]
     steps: tuple[tuple[str, Commands], ...]
 
 
@@ -91,7 +101,7 @@ class _PgafReader:
         self._services: list[str] = []
 
     def read(self) -> PgafFile:
-        self._refuse_unsupported()
+        self._refuse_images()
         try:
             tree: Any = _parser().parse(self._text)
         except UnexpectedInput as error:
@@ -102,6 +112,8 @@ class _PgafReader:
         self._services = [member.name for member in members]
         if not 0 < len(members) == len(set(self._services)) <= SERVICES_MAX:
             raise self._error(f"needs 1 to {SERVICES_MAX} members with distinct names", cluster.meta.line)
+        if any(member.options["auth"] == "cert" and not member.verifies for member in members):
+            raise self._error("auth cert needs ssl verify-ca or verify-full", cluster.meta.line)
         bodies: dict[str, Commands] = {}
         for name, body in (block.children for block in blocks):
             if name in bodies:
@@ -114,19 +126,18 @@ class _PgafReader:
         if not order:
             raise self._error("has no step to run", None)
         formations = {
-            str(formation.children[0] or "default"): self._value(formation.children[1])
+            str(formation.children[0] or "default"): self._options(formation, "setting")
             for formation in cluster.find_data("formation")
         }
         named = tuple((name, bodies[name]) for name in ("setup", *order, "teardown") if name in bodies)
         return PgafFile(self._path, members, formations, named)
 
-    def _refuse_unsupported(self) -> None:
+    def _refuse_images(self) -> None:
         for number, line in enumerate(self._text.splitlines(), start=1):
             if re.match(r"\s*(setup|teardown|step)\b", line):
                 return
-            for words, what in _UNSUPPORTED.items():
-                if re.search(rf"(?<!\S)(?:{words})(?!\S)", line.partition("#")[0]):
-                    raise self._error(f"needs {what}, which labs do not offer", number, _MANUAL)
+            if _IMAGE.search(line.partition("#")[0]):
+                raise self._error("needs a container image, which labs do not offer", number, _MANUAL)
 
     def _members(self, cluster: Any) -> Iterator[PgafMember]:
         shared = {"ssl": "self-signed", "auth": "trust", **self._options(cluster, "option")}
@@ -135,8 +146,8 @@ class _PgafReader:
         for spare in cluster.find_data("spare"):
             yield PgafMember(str(spare.children[0]), None, {**shared, "stopped": ""})
         for formation in cluster.find_data("formation"):
-            name, _num_sync, *nodes = formation.children
-            for node in nodes:
+            name = formation.children[0]
+            for node in formation.find_data("node"):
                 paths = [
                     rule.children[2] for rule in node.find_data("modifier") if rule.children[0] == "volume"
                 ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 from typing import Final
 
@@ -13,9 +14,12 @@ ROOT: Final = "/run/fs"
 
 
 def main() -> None:
-    """Mount, in this host's namespace alone, from its folder, which is the current one."""
+    """Mount, in this host's namespace alone, from its folder, which is the current one.
+
+    Arguments: further paths that the host has of its own, below ROOT.
+    """
     for folder in (ROOT, "/run/postgresql"):
         Path(folder).mkdir(exist_ok=True)
     mount(FILES, ROOT, None, MS_BIND)
-    for path in ("/etc/hosts", "/etc/passwd"):
+    for path in ("/etc/hosts", "/etc/passwd", *sys.argv[1:]):
         mount(ROOT + path, path, None, MS_BIND)

@@ -6,7 +6,6 @@ The first step that fails ends it, since the others build on it. No port is publ
 from __future__ import annotations
 
 import asyncio
-import re
 import secrets
 from collections.abc import Mapping
 from dataclasses import replace
@@ -21,7 +20,7 @@ from outlast.clusters.lifecycle import empty_lab
 from outlast.config import ClusterSpec
 from outlast.errors import OutlastError
 from outlast.hosts.runtimes import LabPlan
-from outlast.pgaf.autoctl import refuse_newer_features
+from outlast.pgaf.image import PgafImage
 from outlast.pgaf.interpreter import Interpreter
 from outlast.pgaf.language import PgafFile
 from outlast.pgaf.service import PgafService
@@ -30,9 +29,8 @@ from outlast.run.node_logs import FOLDER, end_of
 from outlast.run.own_watch import OwnWatch
 from outlast.run.request import RunRequest
 from outlast.run.unjudged import Unjudged, code_report, error_finding
-from outlast.systems.builds import build_folders, postgres_origin, program_of
+from outlast.systems.builds import build_folders
 from outlast.systems.pg_auto_failover import keeper
-from outlast.systems.programs import self_description
 
 
 class PgafRun:
@@ -43,18 +41,12 @@ class PgafRun:
 
     def __init__(self, file: PgafFile, spec: ClusterSpec) -> None:
         self._file, self._spec = file, spec
-        self._program = program_of(spec, keeper.PROCESS)
-        self._postgres = keeper.find(spec.version, postgres_origin(spec))
-        self._is_older = not re.search(
-            r"^\s*pg_autoctl node$", self_description(self._program, "help"), re.MULTILINE
-        )
-        if self._is_older:
-            refuse_newer_features(file)
+        self._image = PgafImage(file, spec)
 
     async def run(self, request: RunRequest) -> CodeCheckReport:
         """Run it; unless it passes, it is stored with its logs. Raises UnavailableError, HostError without a lab."""
-        file, spec = self._file, self._spec
-        title = f"{self._program}, PostgreSQL {self._postgres.version}"
+        file, spec, image = self._file, self._spec, self._image
+        title = f"{image.program}, PostgreSQL {image.postgres.version}"
         what = Unjudged(file.path.stem, title, spec, request.seed, request.replay, now_ns(), timestamp())
         addresses = {
             member.name: str(ip_network(spec.subnet)[10 + at]) for at, member in enumerate(file.members)
@@ -67,10 +59,8 @@ class PgafRun:
             services = {}
             for member in file.members:
                 host = await lab.add_host(member.name, addresses[member.name], power=False)
-                services[member.name] = PgafService(
-                    file, member, host, self._postgres.bin_dir, self._is_older
-                )
-                await services[member.name].install(names, self._program)
+                services[member.name] = PgafService(file, member, host, image)
+                await services[member.name].install(names)
             report = await code_report(what, await self._steps(services, request), request)
             if report.store:
                 await asyncio.to_thread(_store_logs, services, Path(report.store, FOLDER))

@@ -15,7 +15,8 @@ from outlast.errors import ClusterError, HostError
 from outlast.hosts.base import Completed, Host, Process, Program
 from outlast.pace import scaled
 from outlast.pgaf import autoctl
-from outlast.pgaf.autoctl import HOME, NODE_INI, PGDATA
+from outlast.pgaf.autoctl import HOME, NODE_INI
+from outlast.pgaf.image import PROGRAM, RELEASES, PgafImage
 from outlast.pgaf.language import PgafFile, PgafMember
 from outlast.pgaf.mounts import FILES, ROOT
 from outlast.systems.pg_auto_failover.keeper import LOG, PROCESS
@@ -24,20 +25,19 @@ from outlast.systems.postgres.seed import POSTGRES_UID
 COMMAND_TIMEOUT_S: Final = 300.0
 STOP_GRACE_S: Final = 60.0
 LIFETIME_S: Final = 86_400.0
-_PASSWD: Final = f"root:x:0:0::/root:/bin/sh\ndocker:x:{POSTGRES_UID}:{POSTGRES_UID}::{ROOT}{HOME}:/bin/sh\n"
 
 
 class PgafService:
-    """One member on its host. bin_dir: of PostgreSQL. is_older: its pg_autoctl has no ``node run``."""
+    """One member on its host."""
 
-    def __init__(self, file: PgafFile, member: PgafMember, host: Host, bin_dir: Path, is_older: bool) -> None:
+    def __init__(self, file: PgafFile, member: PgafMember, host: Host, image: PgafImage) -> None:
         self.member = member
-        self.ini = autoctl.node_ini(file, member)
-        self._file, self._host, self._is_older = file, host, is_older
+        self._host, self._image, self._pgdata = host, image, image.pgdata(member)
+        self.ini = autoctl.node_ini(file, member, self._pgdata)
         self._env = {
-            "PATH": f"{ROOT}/bin:{bin_dir}:/usr/bin:/bin",
+            "PATH": f"{ROOT}/bin:{image.postgres.bin_dir}:/usr/bin:/bin",
             "HOME": ROOT + HOME,
-            "PGDATA": ROOT + PGDATA,
+            "PGDATA": self._relocate(self._pgdata),
             "PG_AUTOCTL_DEBUG": "1",
             "USER": "docker",
         }
@@ -47,6 +47,8 @@ class PgafService:
             self._env["PG_AUTOCTL_EXTENSION_VERSION"] = version
         if "suspended" in member.options:
             self._env["PG_AUTOCTL_SUSPENDED"] = "1"
+        if image.is_upgrade:  # or it would start its services by the path that the link once led to
+            self._env["PG_AUTOCTL_DEBUG_BIN_PATH"] = ROOT + PROGRAM
         self._deferred = {"create", "launch"} & member.options.keys()
         self._plugged = True
         self._in_use = asyncio.Lock()
@@ -62,14 +64,9 @@ class PgafService:
         """What its pg_autoctl has printed, in all its starts."""
         return self._host.folder / LOG
 
-    async def install(self, hosts_file: str, program: str) -> None:
-        """Write its files. program: the pg_autoctl that it is to find first."""
-        for path in (HOME, "/bin", "/etc/pgaf", *self.member.volumes):
-            self._outside(path).mkdir(parents=True, exist_ok=True)
-        self._outside(f"/bin/{PROCESS}").symlink_to(program)
-        self._outside("/etc/pgaf/specs").symlink_to(self._file.path.resolve().parent)
-        await self._host.put(f"{FILES}/etc/hosts", hosts_file.encode())
-        await self._host.put(f"{FILES}/etc/passwd", _PASSWD.encode())
+    async def install(self, hosts_file: str) -> None:
+        """Write its files."""
+        await asyncio.to_thread(self._image.lay_out, self.member, self._outside("/"), hosts_file)
         await self._host.put(LOG, b"")
         self.write_ini()
 
@@ -90,7 +87,11 @@ class PgafService:
             if self.is_on:
                 return
             await self._boot()
-        if not (self._is_older and self._deferred):
+        if "debian-cluster" in self.member.options and not self._outside(self._pgdata).exists():
+            # `node run` would do this through sudo, which no host has.
+            version, cluster = Path(self._pgdata).parts[-2:]
+            await self.output("pg_createcluster", "--port=5432", version, cluster, "--", "--auth=trust")
+        if not (self._image.is_older and self._deferred):
             await self._launch()
         elif "create" not in self._deferred:
             await self.output(*autoctl.create_words(self.ini))
@@ -117,7 +118,7 @@ class PgafService:
     async def run(self, *argv: str, may_boot: bool = False) -> Completed:
         """Run a program to its end. may_boot: for so long, if it is off. Raises ClusterError, TimeoutError."""
         if argv[:3] == (PROCESS, "node", "start"):
-            if self._is_older:
+            if self._image.is_older:
                 if self._deferred:
                     await self._launch()
                 return Completed(0, "", "")
@@ -134,8 +135,9 @@ class PgafService:
         """Return all that a program prints. Raises as ``run`` does, and ClusterError when the program fails."""
         done = await self.run(*argv, may_boot=may_boot)
         if done.code:
-            last = " ".join((done.stderr or done.stdout).splitlines()[-4:])
-            raise ClusterError(f"{argv[0]} exited with {done.code}: {last}")
+            lines = (done.stderr or done.stdout).splitlines()
+            cause = [line for line in lines[:-4] if " ERROR " in line][:1]  # pg_autoctl says much after it
+            raise ClusterError(f"{argv[0]} exited with {done.code}: {' '.join(cause + lines[-4:])}")
         return (done.stderr + done.stdout).strip()
 
     async def check_health(self) -> None:
@@ -143,7 +145,7 @@ class PgafService:
         if "node-active" not in await self.output(PROCESS, "status", "--json"):
             raise ClusterError(f"{self.member.name} is still being created")
         if (
-            self._is_older
+            self._image.is_older
         ):  # its base backups would wait minutes for a spread checkpoint; standbys inherit this
             hurry = "ALTER SYSTEM SET checkpoint_completion_target = 0"
             await self.output(
@@ -160,14 +162,17 @@ class PgafService:
         if not self._plugged:
             await self._host.plug(False)
         # Process ids begin anew, so the old server's would soon be another program's.
-        self._outside(f"{PGDATA}/postmaster.pid").unlink(missing_ok=True)
-        mounts = Program("mounts", ["outlast.pgaf.mounts:main"], LOG, module=True)
+        self._outside(f"{self._pgdata}/postmaster.pid").unlink(missing_ok=True)
+        argv = ["outlast.pgaf.mounts:main", *self._image.own_folders(self.member)]
+        mounts = Program("mounts", argv, LOG, module=True)
         if (done := await self._host.run(mounts, timeout_s=COMMAND_TIMEOUT_S)).code:
             raise HostError(f"cannot mount the files of {self.member.name}: {done.stderr[-200:]}")
 
     async def _launch(self) -> None:
-        argv = [PROCESS, "node", "run", NODE_INI]
-        if self._is_older:
+        # A keeper that is told to reload before its server runs sends SIGHUP to all processes, by kill(-1).
+        # In a container that spares `node run`, which is process 1 there.
+        argv = ["nohup", PROCESS, "node", "run", NODE_INI]
+        if self._image.is_older:
             exists = any(self._outside(f"{HOME}/.config").rglob("pg_autoctl.cfg"))
             argv = [PROCESS, "run"] if exists else [*autoctl.create_words(self.ini), "--run"]
         self._deferred = set()
@@ -184,12 +189,13 @@ class PgafService:
         words = [
             self._relocate(word) for word in argv[argv[0] == "sudo" :]
         ]  # all files are this user's anyway
-        spelled = autoctl.older_spelling(words) if self._is_older else words
-        return Program(Path(argv[0]).name, ["/usr/bin/env", *spelled], LOG, env=self._env, uid=POSTGRES_UID)
+        if self._image.is_older and not self._image.is_upgrade:
+            words = autoctl.older_spelling(words)
+        return Program(Path(argv[0]).name, ["/usr/bin/env", *words], LOG, env=self._env, uid=POSTGRES_UID)
 
     def _relocate(self, text: str) -> str:
         """Return text with the folders of upstream's image moved below ROOT: the machine's are read-only."""
-        folders = "|".join(map(re.escape, (HOME, "/etc/pgaf", *self.member.volumes)))
+        folders = "|".join(map(re.escape, (HOME, "/etc/pgaf", RELEASES, *self.member.volumes)))
         return re.sub(rf"(?<![\w/])(?={folders})(?!/var/lib/postgresql)", ROOT, text)
 
     def _outside(self, path: str) -> Path:

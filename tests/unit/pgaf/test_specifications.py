@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
+from types import SimpleNamespace
 from typing import cast
 
 import pytest
 
+from outlast.config import load_cluster
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Completed, Host
 from outlast.pgaf.autoctl import create_words, node_ini, older_spelling, refuse_newer_features
+from outlast.pgaf.image import PgafImage
 from outlast.pgaf.interpreter import Interpreter
 from outlast.pgaf.language import PgafFile, load_pgaf
 from outlast.pgaf.service import PgafService
+from outlast.systems.postgres.install import NEEDED, PostgresInstall
 
 
 def load(folder: Path, commands: str, nodes: str = "a b", more: str = "") -> PgafFile:
@@ -32,7 +36,9 @@ def load(folder: Path, commands: str, nodes: str = "a b", more: str = "") -> Pga
         ("exec a # nothing", "a", "", ":3: no program"),
         ("expect error", "a", "", ":3: cannot be understood"),
         ("", "a a", "", ":1: .*distinct names"),
-        ("", "a coordinator", "", ":1: needs Citus"),
+        ("", 'a image "mine"', "", ":1: needs a container image"),
+        ("", "a auth cert", "", ":1: auth cert needs ssl verify-ca"),
+        ("", "a worker group one", "", ":1: cannot be understood from 'one"),
         ("", 'a volume v "/../../etc"', "", ":1: .*not a plain absolute path"),
         ("", "a", "step one {}", ":5: one is defined twice"),
         ("", "a", "sequence two", ":5: there is no step two"),
@@ -49,12 +55,61 @@ def test_a_mistake_is_named_with_its_line(
 
 def test_an_older_pg_autoctl_is_told_the_same_or_refused(tmp_path: Path) -> None:
     file = load(tmp_path, "", "a async candidate-priority 0")
-    assert " ".join(create_words(node_ini(file, file.members[1]))).endswith(
+    assert " ".join(create_words(node_ini(file, file.members[1], "/data"))).endswith(
         "priority 0 --replication-quorum false"
     )
     assert older_spelling(["sh", "-c", "pg_autoctl manual service pgctl on"])[2] == "pg_autoctl do pgctl on"
     with pytest.raises(UnavailableError, match=r"fsm step \(line 3\)"):
         refuse_newer_features(load(tmp_path, "fsm step a"))
+
+
+def test_each_member_is_told_its_place_in_a_citus_formation(tmp_path: Path) -> None:
+    (tmp_path / "x.pgaf").write_text(
+        """cluster { monitor formation shop secondary false num-sync 0 {
+            head coordinator
+            node reader { worker group 2 citus-secondary citus-cluster-name reports }
+        } } step one {}"""
+    )
+    file = load_pgaf(tmp_path / "x.pgaf")
+    monitor, head, reader = (node_ini(file, member, "/data") for member in file.members)
+    assert dict(monitor["formation shop"]) == {
+        "kind": "citus",
+        "secondary": "false",
+        "num_sync_standbys": "0",
+    }
+    assert [
+        (ini["node"]["kind"], ini["formation"]["group"], dict(ini["citus"])) for ini in (head, reader)
+    ] == [
+        ("coordinator", "0", {}),
+        ("worker", "2", {"role": "secondary", "cluster_name": "reports"}),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("nodes", "said"), [("a coordinator", "Citus"), ("a ssl verify-ca", "ssl verify-ca")]
+)
+def test_an_older_pg_autoctl_is_refused_what_it_is_not_told(nodes: str, said: str, tmp_path: Path) -> None:
+    with pytest.raises(UnavailableError, match=f"uses {said},"):
+        refuse_newer_features(load(tmp_path, "", nodes))
+
+
+@pytest.mark.parametrize(
+    ("cluster", "said"),
+    [
+        ("formation { a coordinator }", "needs Citus, which the PostgreSQL in .* does not have"),
+        ("formation { a debian-cluster main }", "needs pg_createcluster, and Debian's own PostgreSQL 99"),
+        ('image "pgaf:current" formation { a }', "takes two builds"),
+    ],
+)
+def test_what_a_build_lacks_is_refused_before_a_lab_is_made(cluster: str, said: str, tmp_path: Path) -> None:
+    for name in (*(f"bin/{program}" for program in (*NEEDED, "pg_autoctl")), "lib/pgautofailover.so"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).touch(0o700)
+        (tmp_path / name).write_text("#!/bin/sh\necho 'postgres (PostgreSQL) 99.1\npg_autoctl node'")
+    (tmp_path / "x.pgaf").write_text(f"cluster {{ monitor {cluster} }} step one {{}}")
+    spec = load_cluster("pg_auto_failover", [f"bin.postgres={tmp_path}", f"bin.pg_autoctl={tmp_path}"])
+    with pytest.raises(UnavailableError, match=said):
+        PgafImage(load_pgaf(tmp_path / "x.pgaf"), spec)
 
 
 class Scripted(PgafService):
@@ -64,14 +119,23 @@ class Scripted(PgafService):
     log = Path(__file__)
 
     async def run(self, *argv: str, may_boot: bool = False) -> Completed:
-        nodes = [["a", "a", "primary", "primary", True], ["b", "b", "catchingup", "secondary", True]]
+        nodes = [["a", "a", "primary", "primary", True, 0], ["b", "b", "catchingup", "secondary", True, 0]]
+        nodes += [["c", "c", "single", "single", True, 1]]
+        if argv == ("wordy",):
+            return Completed(1, "", "7 INFO hello\n7 ERROR the cause\n" + "7 ERROR a consequence\n" * 5)
         if "jsonb" in argv[-1]:
-            return Completed(0, json.dumps([nodes, [["a", "a", "primary", "draining", True]]]), "")
+            return Completed(0, json.dumps([nodes, [["a", "a", "primary", "draining", True, 0]]]), "")
         return (
             Completed(1, "", "ERROR:  25006: no")
             if argv[-1] in ("INSERT", "false")
             else Completed(0, "1\n2\n", "")
         )
+
+
+def scripted(file: PgafFile) -> dict[str, Scripted]:
+    postgres = PostgresInstall("18.0", file.path.parent, "build")
+    image = cast(PgafImage, SimpleNamespace(postgres=postgres, is_upgrade=False, pgdata=lambda _: "/data"))
+    return {member.name: Scripted(file, member, cast(Host, None), image) for member in file.members}
 
 
 @pytest.mark.parametrize(
@@ -89,6 +153,8 @@ class Scripted(PgafService):
         ("wait until a %s is draining", "assigned-state", "state"),
         ("wait until a state is primary and b %s = secondary", "assigned-state", "state"),
         ("wait until primary%s", "", ", secondary"),
+        ("wait until single in group %s", "1", "0"),
+        ("wait until primary, single in group %s", "1", "0"),  # more than group 1 has nodes
     ],
 )
 async def test_each_assertion_can_fail(
@@ -96,9 +162,12 @@ async def test_each_assertion_can_fail(
 ) -> None:
     for name in ("TIMEOUT_S", "PAUSE_S", "LOOK_S"):
         monkeypatch.setattr(f"outlast.pgaf.interpreter.{name}", 0.0)
-    file = load(tmp_path, f"{command % true}\n{command % false}")
-    services = {
-        member.name: Scripted(file, member, cast(Host, None), tmp_path, False) for member in file.members
-    }
+    file = load(tmp_path, f"{command % true}\n{command % false}", "a b c worker group 1")
     with pytest.raises(ClusterError, match=r"^line 4"):
-        await Interpreter(services, print).run(file.steps[0][1])
+        await Interpreter(scripted(file), print).run(file.steps[0][1])
+
+
+async def test_a_program_that_fails_is_quoted_with_its_first_error(tmp_path: Path) -> None:
+    services = scripted(load(tmp_path, ""))
+    with pytest.raises(ClusterError, match="exited with 1: 7 ERROR the cause 7 ERROR a consequence"):
+        await services["a"].output("wordy")
