@@ -52,6 +52,8 @@ COMMIT_DELAY_S: Final = 0.001
 """The longest that a proposal waits for others. A lone producer never does."""
 _GATHERED_BYTES: Final = 64 << 10
 """Enough to be worth a sync, however few proposals they are."""
+_ENTRIES_A_LOOK: Final = 32
+"""Applied between two looks at the clock."""
 _READ_PATIENCE_TICKS: Final = 10
 _IGNORING_REFUSALS: Final = contextlib.suppress(UnknownPeer, ProposalDropped, ValueError)
 
@@ -364,6 +366,7 @@ class ReadyLoop:
                 answer(Outcome())
 
     def _apply(self, entries: list[Entry]) -> None:
+        """Apply entries for one slice, and take the rest off the list: each may have to make a partition's file."""
         machine, waiting = self.machine, self._waiting
         told: list[tuple[Answer, Outcome]] = []
         normal, now = EntryKind.NORMAL, time.perf_counter()
@@ -374,6 +377,9 @@ class ReadyLoop:
                 mine = index == entry.index and term == entry.term
                 self.commit_seconds.observe(now - since)
                 told.append((answer, outcome if mine else NOT_LEADER))
+            if not entry.index % _ENTRIES_A_LOOK and time.perf_counter() > now + SLICE_S:
+                del entries[entry.index - entries[0].index + 1 :]  # the core hands them out again
+                break
         self.applied, self.applied_term = entries[-1].index, entries[-1].term
         for answer, outcome in told:
             answer(outcome)

@@ -72,7 +72,7 @@ class Snapshotter:
 
     def take(self) -> asyncio.Task[None]:
         """Take a snapshot of what is applied now, unless one is being taken; return the task that does it."""
-        if self._task is None or self._task.done():
+        if self._task is None or (self._task.done() and not self._ready_loop.is_installing):
             ready_loop = self._ready_loop
             ready_loop.core.snapshot_started()
             point = SnapshotPoint(ready_loop.applied, ready_loop.applied_term, ready_loop.core.membership)
@@ -83,9 +83,9 @@ class Snapshotter:
     async def cover_applied(self) -> None:
         """Return once a snapshot holds all that is applied now; one that is already being taken may hold less."""
         applied = self._ready_loop.applied
-        await self.take()
+        await asyncio.shield(self.take())  # cancelled, it would leave applying paused
         if self.newest.index < applied:
-            await self.take()
+            await asyncio.shield(self.take())
 
     async def _take(self, point: SnapshotPoint) -> None:
         start, loop = time.perf_counter(), asyncio.get_running_loop()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 import resource
 from collections.abc import Callable, Iterator
 
@@ -70,8 +71,10 @@ def full(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
 
 
 def is_served(node: NodeProcess) -> bool:
-    """Write a register, which takes a majority and comes behind all that was proposed."""
-    return node.ask("PUT", "/kv/alive", b"yes", scaled(20))[0] == 200
+    """Whether all clients are gone and a register can be written, which comes behind all that they proposed."""
+    metrics = node.ask("GET", "/metrics", timeout_s=scaled(20))[1].decode()
+    is_alone = float(re.findall(r"^raftlog_connections\{.*\} (\S+)$", metrics, re.M)[0]) == 0
+    return is_alone and node.ask("PUT", "/kv/alive", b"yes", scaled(20))[0] == 200
 
 
 @pytest.mark.parametrize("name", ATTACKS)
@@ -85,7 +88,7 @@ def test_heartbeats_are_on_time(full: LocalCluster, name: str) -> None:
             await asyncio.wait_for(attack.run(leader.kafka), scaled(2))
 
     asyncio.run(for_a_while())
-    wait_for("the leader to serve", lambda: is_served(leader), 60)
+    wait_for("the leader to serve", lambda: is_served(leader), 60, pause_s=0.5)
     stalls = {node.id: longest_stall_s(node, since[node.id]) for node in full.nodes.values()}
     print(name, "leader:", leader.id, stalls)
     assert max(stalls.values()) < ELECTION_S
