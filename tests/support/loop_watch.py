@@ -4,7 +4,11 @@ from __future__ import annotations
 
 import re
 
+from raftlog.config import PROFILES
 from raftlog.testing.local_cluster import NodeProcess
+
+ELECTION_S = PROFILES["default"]["tick_ms"] * PROFILES["default"]["election_ticks"] / 1000
+"""No stall may be as long as the default election timeout."""
 
 WATCH = """
 import sys, time

@@ -11,17 +11,15 @@ from collections.abc import Callable, Iterator
 import pytest
 from hostile_clients import Attack, bomb, fetch, framed, list_offsets, metadata, produce, repeated
 from kafka_requests import ask, connect, errors, receive
-from loop_watch import WATCH, longest_stall_s
+from loop_watch import ELECTION_S, WATCH, longest_stall_s
 from message_log import make_topic, planted
 
 from outlast.pace import scaled
 from outlast.workloads.kafka_wire import record_batch
-from raftlog.config import PROFILES
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 
 pytestmark = pytest.mark.slow
 
-ELECTION_S = PROFILES["default"]["tick_ms"] * PROFILES["default"]["election_ticks"] / 1000
 ALL = [(b"t%d" % topic, number) for topic in range(40) for number in range(250)]
 SMALL, LARGE, BOMB, WRITTEN = ALL[:4]
 TINY = record_batch(b"x", 1)
@@ -36,7 +34,7 @@ ATTACKS: dict[str, Callable[[], Attack]] = {
     "fetches of all partitions": lambda: Attack(fetch(ALL, 1 << 20), 20),
     "fetches of one partition 10,000 times": lambda: Attack(fetch([SMALL] * 10_000, 1, offset=100)),
     "fetches of a million partitions": lambda: Attack(fetch(repeated(ALL, 1_000_000), 1), 1),
-    "thousands of connections": lambda: Attack(metadata(), 2_000),
+    "thousands of connections": lambda: Attack(metadata(0), 2_000),
     "readers that do not read": lambda: Attack(fetch([LARGE], 1 << 30), 200, reads=False),
     "produces without answers": lambda: Attack(produce([WRITTEN], TINY, acks=0)),
     "produces of 10,000 batches": lambda: Attack(produce([WRITTEN] * 10_000, TINY), 2),

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from kafka_requests import ask, connect, errors, receive, request
-from loop_watch import WATCH, longest_stall_s
+from loop_watch import ELECTION_S, WATCH, longest_stall_s
 from message_log import Writer, assert_nothing_lost, make_topic, planted
 
 from outlast.pace import scaled
@@ -68,7 +68,7 @@ def test_a_state_larger_than_a_frame_reaches_a_follower_and_stalls_nobody(tmp_pa
                 longest_stall_s(away, all_threads=True),
             )
         )
-        assert max(stalls) < 0.2
+        assert max(stalls) < ELECTION_S
 
 
 def test_a_node_answers_while_it_installs_and_sends_waiting_fetches_back_to_the_leader(
