@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from itertools import cycle, islice
 
 from aiokafka.record.util import calc_crc32c, encode_varint
+from waiting import for_s, forever, until_async
 
 from raftlog.config import split_address
 
@@ -19,7 +20,7 @@ Place = tuple[bytes, int]
 
 @dataclass(frozen=True)
 class Attack:
-    """One request, sent over and over without waiting for answers, on so many connections at once."""
+    """One request, sent in ten bursts a second without waiting for answers, on so many connections at once."""
 
     request: bytes
     connections: int = 4
@@ -35,16 +36,16 @@ class Attack:
         while True:
             with contextlib.suppress(OSError):
                 reader, writer = await asyncio.open_connection(*split_address(address))
-                reading = asyncio.create_task(_discard(reader) if self.reads else asyncio.sleep(0))
+                reading = asyncio.create_task(_discard(reader) if self.reads else forever())
                 try:
                     while True:
                         writer.write(burst)
                         await writer.drain()
-                        await asyncio.sleep(0.1)
+                        await until_async(for_s(0.1), "the next burst")
                 finally:
                     reading.cancel()
                     writer.transport.abort()
-            await asyncio.sleep(0.5)
+            await until_async(for_s(0.5), "the next connection")
 
 
 async def _discard(reader: asyncio.StreamReader) -> None:

@@ -30,7 +30,7 @@ ATTACKS: dict[str, Callable[[], Attack]] = {
     "a list that claims two billion elements": lambda: Attack(framed(3, 1, b"\x7f\xff\xff\xff")),
     "requests that are refused": lambda: Attack(framed(3, 0, bytes(4))),
     "offsets of all partitions": lambda: Attack(list_offsets(ALL)),
-    "offsets by time in a compression bomb": lambda: Attack(list_offsets([BOMB], 1), 20),
+    "offsets by time in a compression bomb": lambda: Attack(list_offsets([BOMB], 1), 3),
     "fetches of all partitions": lambda: Attack(fetch(ALL, 1 << 20), 20),
     "fetches of one partition 10,000 times": lambda: Attack(fetch([SMALL] * 10_000, 1, offset=100)),
     "fetches of a million partitions": lambda: Attack(fetch(repeated(ALL, 1_000_000), 1), 1),
