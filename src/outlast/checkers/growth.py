@@ -1,9 +1,10 @@
 """Growth: what the members would gain in a day, in memory, descriptors or disk, by the trend of a shorter run.
 
 The first half of a run is its warm-up. The second is cut into equal blocks, and the trend is that of their peaks: a log
-that is truncated, or a member that leads now and then, goes up and down, and it is the peak that has to fit. The slope
-is the median of those of all pairs of peaks, which a few outliers do not move, with its distribution-free interval.
-Source: Sen, "Estimates of the Regression Coefficient Based on Kendall's Tau", JASA 63 (1968).
+that is truncated, or a member that leads now and then, goes up and down, and it is the peak that has to fit. Of
+descriptors it is the troughs: their peaks count the clients of the moment, and a leak is what stays when those leave.
+The slope is the median of those of all pairs of blocks, which a few outliers do not move, with its distribution-free
+interval. Source: Sen, "Estimates of the Regression Coefficient Based on Kendall's Tau", JASA 63 (1968).
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ Resource = Literal["memory", "descriptors", "disk"]
 
 @dataclass(frozen=True, slots=True)
 class Trend:
-    """A slope and its interval of 95 %, in units a second. peak: the largest value that it was made of."""
+    """A slope and its interval of 95 %, in units a second. peak: the largest value after the warm-up."""
 
     slope: float
     low: float
@@ -47,10 +48,12 @@ class Trend:
     peak: float
 
 
-def trend(series: Sequence[tuple[int, float]], least_s: float = SLOPE_LEAST_S) -> Trend | None:
+def trend(
+    series: Sequence[tuple[int, float]], least_s: float = SLOPE_LEAST_S, *, troughs: bool = False
+) -> Trend | None:
     """Return the trend of the peaks after the warm-up; None where that is shorter than least_s or has too few samples.
 
-    series: (monotonic ns, value), in order of time. O(n).
+    series: (monotonic ns, value), in order of time. troughs: go by them instead. O(n).
     """
     if not series:
         return None
@@ -58,21 +61,21 @@ def trend(series: Sequence[tuple[int, float]], least_s: float = SLOPE_LEAST_S) -
     span_ns = series[-1][0] - settled_ns
     if span_ns <= 0 or span_ns < least_s * NS_PER_S:
         return None
-    peaks: dict[int, tuple[float, float]] = {}
+    blocks: defaultdict[int, list[tuple[float, float]]] = defaultdict(list)
     for at_ns, value in series:
         if at_ns >= settled_ns:
             block = min(BLOCKS - 1, int((at_ns - settled_ns) / span_ns * BLOCKS))
-            seen = value, (at_ns - settled_ns) / NS_PER_S
-            peaks[block] = max(peaks.get(block, seen), seen)
-    count = len(peaks)
+            blocks[block].append((value, (at_ns - settled_ns) / NS_PER_S))
+    count = len(blocks)
     if count < PEAKS_MIN:
         return None
-    values, times = np.array(list(peaks.values())).T
+    values, times = np.array([min(seen) if troughs else max(seen) for seen in blocks.values()]).T
     first, second = np.triu_indices(count, 1)
     slopes = np.sort((values[second] - values[first]) / (times[second] - times[first]))
     spread = Z_95 * math.sqrt(count * (count - 1) * (2 * count + 5) / 18)
     rank = max(0, round((len(slopes) - spread) / 2) - 1)
-    return Trend(float(np.median(slopes)), float(slopes[rank]), float(slopes[-1 - rank]), float(values.max()))
+    peak, _ = max(map(max, blocks.values()))
+    return Trend(float(np.median(slopes)), float(slopes[rank]), float(slopes[-1 - rank]), peak)
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,7 +127,8 @@ class Growth:
         if self.resource != "disk" and len({sample.pid for sample in samples}) > 1:
             said = f"{node} was restarted, so its {self.resource} cannot show a trend"
             return Verdict.UNKNOWN, None, Evidence(said, (), {"node": node})
-        found = trend([(sample.at_ns, self._amount(sample)) for sample in samples], self.least_s)
+        series = [(sample.at_ns, self._amount(sample)) for sample in samples]
+        found = trend(series, self.least_s, troughs=self.resource == "descriptors")
         if found is None:
             least_min = self.least_s / (1 - SETTLED_SHARE) / 60
             said = f"{node} was seen too briefly for a trend: that takes more than {least_min:g} minutes"

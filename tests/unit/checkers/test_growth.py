@@ -47,6 +47,12 @@ def test_neither_warming_up_nor_one_spike_is_growth() -> None:
     assert (found.verdict, found.value) == (Verdict.PASS, 0)
 
 
+def test_clients_that_come_in_ever_larger_bursts_and_leave_are_no_leak_of_descriptors() -> None:
+    bursts = sampled("n1", lambda second: 40 + (second / 10 if second % 60 < 10 else 0))
+    assert judge(bursts, resource="descriptors").verdict is Verdict.PASS
+    assert judge(bursts, resource="memory").verdict is Verdict.FAIL
+
+
 def test_an_interval_that_holds_the_limit_decides_nothing() -> None:
     levels = np.random.default_rng(1).normal(100, 10, 25)
     found = judge(sampled("n1", lambda second: float(levels[second // 100])))
