@@ -230,6 +230,7 @@ def snapshots(folder: Path, entries: int = 100_000) -> list[Case]:
         normal = _p99(leader)
         with _meanwhile(lambda: leader.ask("POST", "/snapshot", timeout_s=60)):
             during = _p99(leader)
+        cluster.wait_equal()  # an entry that it has not applied would keep its whole segment
         follower = cluster.followers()[0]
         follower.ask("POST", "/snapshot", timeout_s=60)
         wait_for("truncation", lambda: follower.status()["wal_bytes"] < before / 4)
