@@ -12,7 +12,8 @@ from __future__ import annotations
 import struct
 from enum import IntEnum
 from typing import Final
-from zlib import crc32
+
+from zlib_ng.zlib_ng import crc32
 
 from raftlog.core.types import Entry, EntryKind
 from raftlog.errors import ProtocolError

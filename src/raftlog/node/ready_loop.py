@@ -48,8 +48,8 @@ log = logging.getLogger("raftlog")
 WAITING_MAX: Final = 100_000
 WAITING_BYTES_MAX: Final = FRAME_MAX - (1 << 10)
 """Also the largest command: with its message around it, it must fit a frame."""
-COMMIT_DELAY_S: Final = 0.001
-"""The longest that a proposal waits for others. A lone producer never does."""
+COMMIT_DELAY_S: Final = 0.002
+"""The longest that a proposal waits for others; a lone producer never does. A timer of 1 ms may fire at once."""
 _GATHERED_BYTES: Final = 64 << 10
 """Enough to be worth a sync, however few proposals they are."""
 _ENTRIES_A_LOOK: Final = 32

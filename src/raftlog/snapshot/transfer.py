@@ -18,7 +18,8 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
-from zlib import crc32
+
+from zlib_ng.zlib_ng import crc32
 
 from raftlog.core.types import Message, SnapshotPoint
 from raftlog.errors import CorruptError, ProtocolError, RaftlogError

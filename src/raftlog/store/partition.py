@@ -15,7 +15,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, NamedTuple
-from zlib import crc32
+
+from zlib_ng.zlib_ng import crc32
 
 from raftlog.errors import CorruptError
 from raftlog.store import record_batch
@@ -30,6 +31,9 @@ FILE_BYTES: Final = 32 << 20
 _INDEX_BYTES: Final = 8 << 10
 """Also the same on every node: retention by time cuts at entries of the index."""
 _READ_BYTES: Final = 64 << 10
+_CHUNK_BYTES: Final = 1 << 20
+_OVERLAP_BYTES: Final = 1 << 10
+"""Read beyond a chunk, so that a header or a transaction's marker that begins in it is whole."""
 _BUFFER_BYTES: Final = 256 << 10
 """Taken batches are written once there are so many bytes of them, when one is read, and on every tick."""
 
@@ -260,7 +264,7 @@ class Partition:
             self._staged = [self._open(Piece(base, 0, 0, generation))]
         if not self._staged or (file := self._staged[0]).generation != generation:
             return False
-        _index_chunk(file, batches, file.length, None)
+        _index_batches(file, batches, 0, len(batches), None)
         self._write(file, batches)
         return True
 
@@ -373,15 +377,14 @@ class Partition:
             os.ftruncate(descriptor, piece.length)
         except OSError as error:
             raise storage_error("cannot restore a partition", error) from error
-        left = b""
-        while file.length < piece.length:
-            chunk = os.pread(descriptor, 4 << 20, file.length)
-            if not chunk:
-                break
-            file.crc = crc32(chunk, file.crc)
-            left = _index_chunk(file, left + chunk, file.length - len(left), transactions)
-            file.length += len(chunk)
-        if file.crc != piece.crc or left:
+        os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_WILLNEED)
+        at = 0
+        while chunk := os.pread(descriptor, _CHUNK_BYTES + _OVERLAP_BYTES, file.length):
+            size = min(len(chunk), _CHUNK_BYTES)
+            file.crc = crc32(memoryview(chunk)[:size], file.crc)
+            at = _index_batches(file, chunk, at, size, transactions) - size
+            file.length += size
+        if file.crc != piece.crc or at:
             raise CorruptError(
                 f"{file.path.name} in {self.folder.name} does not match the snapshot",
                 hint="replace the node: empty its data folder, start it with join = true, replace-node",
@@ -408,19 +411,17 @@ class Partition:
             self.on_change(self)
 
 
-def _index_chunk(file: _File, data: bytes, place: int, transactions: TransactionIndex | None) -> bytes:
-    """Index the whole batches in data, which begins at place; return what is left of a cut one."""
-    at, size = 0, len(data)
-    while size - at >= record_batch.HEAD_BYTES:
+def _index_batches(file: _File, data: bytes, at: int, end: int, transactions: TransactionIndex | None) -> int:
+    """Index the batches that begin in data[at:end]; return where the next one begins. data continues the file."""
+    end = min(end, len(data) - record_batch.HEAD_BYTES + 1)
+    while at < end:
         base, length, epoch, flags, last_delta, newest = record_batch.INDEXED.unpack_from(data, at)
-        if size - at < length + 12:
-            break
-        file.index(base, place + at, newest, epoch)
+        file.index(base, file.length + at, newest, epoch)
         if flags & record_batch.TRANSACTIONAL and transactions is not None:
             transactions.note(record_batch.parse(data, at), base, data, at)
         file.end = base + last_delta + 1
         at += length + 12
-    return data[at:]
+    return at
 
 
 def _whole(data: bytes, first: int, bytes_max: int) -> bytes:

@@ -57,6 +57,21 @@ def test_offsets_follow_on_and_batches_keep_their_checksum(tmp_path: Path) -> No
     assert record_batch.check(second).base_offset == 2
 
 
+@pytest.mark.parametrize("chunk_bytes", [50, 69, 1_000])
+def test_restored_files_are_indexed_alike_wherever_their_chunks_end(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, chunk_bytes: int
+) -> None:
+    machine = machine_with_topic(tmp_path)
+    for size in range(0, 3_000, 37):
+        append(machine, b"x" * size, b"y")
+    monkeypatch.setattr(partition, "_CHUNK_BYTES", chunk_bytes)
+    again = StateMachine(tmp_path)
+    again.restore(machine.state())
+    written, restored = (one.topics[b"t"].partitions[0] for one in (machine, again))
+    assert restored.end == written.end
+    assert all(restored.read(offset, 1) == written.read(offset, 1) for offset in range(written.end))
+
+
 def test_topic_grows_and_keeps_what_it_holds(tmp_path: Path) -> None:
     machine = machine_with_topic(tmp_path)
     append(machine, b"a")
