@@ -12,6 +12,7 @@ from outlast.checkers.base import Verdict
 from outlast.clusters import lifecycle
 from outlast.config import load_cluster, load_drill
 from outlast.errors import ClusterError
+from outlast.history.op import Outcome
 from outlast.run.drill import run_drill
 from outlast.run.prepare import plan_drill, prepare_drill
 from outlast.run.request import RunRequest
@@ -41,12 +42,15 @@ async def test_vectors_survive_and_neighbours_are_found_on_the_way(run: Any) -> 
     assert document["replicas_equal"] is True
 
 
-async def test_a_thousand_transactions_a_second_and_none_lost(run: Any) -> None:
+async def test_transactions_are_sent_as_fast_as_answers_come_and_none_is_lost(run: Any) -> None:
+    """How many that makes a second depends on the machine, and is measured by ``bench load``."""
     outcome = await run(drill("{transactions: {clients: 16}}"))
     assert outcome.verdict is Verdict.PASS, outcome.document.findings
-    document = outcome.report().to_document()
-    calm_s = 7 - document["outage_s"]
-    assert document["acked"] / calm_s > 300, "1,000 on a quiet machine: see docs/workloads.md"
+    ops = outcome.history.ops
+    before = ops.outcome_is(Outcome.OK) & (ops.complete_ns < outcome.history.faults[0].started_ns)
+    began_ns, ended_ns = ops.invoke_ns[before], ops.complete_ns[before]
+    in_flight = (ended_ns - began_ns).sum() / (ended_ns.max() - began_ns.min())
+    assert in_flight > 8, "clients that are not paced wait for an answer nearly all the time"
 
 
 async def test_a_load_without_its_tables_is_refused_with_the_servers_words(run: Any) -> None:
