@@ -13,7 +13,7 @@ import uvloop
 
 from benchmarks.case import Case
 from benchmarks.raftlog_clients import RaftlogLoad, run_load
-from benchmarks.raftlog_real_client import make_topic, raftlog_cluster, resident_mib
+from benchmarks.raftlog_real_client import make_topic, raftlog_cluster
 from raftlog.config import split_address
 from raftlog.testing.local_cluster import NodeProcess
 
@@ -33,9 +33,9 @@ def idle_clients(folder: Path) -> list[Case]:
         alone = _rate(leader)
         with _connections(leader, FETCHES, _waiting_fetch()):
             beside_fetches = _rate(leader)
-        before_mib = resident_mib(leader)
+        before_mib = leader.resident_mib()
         with _connections(leader, CONNECTIONS):
-            grown_mib = resident_mib(leader) - before_mib
+            grown_mib = leader.resident_mib() - before_mib
             beside_connections = _rate(leader)
     return [
         Case("beside-idle-fetches", beside_fetches, "msg/s", alone, "without them"),

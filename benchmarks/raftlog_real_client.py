@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import statistics
 import time
 from collections.abc import Iterator
@@ -14,7 +13,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from benchmarks.case import Case
-from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
+from raftlog.testing.local_cluster import LocalCluster, wait_for
 
 
 @contextlib.contextmanager
@@ -159,9 +158,9 @@ def ten_million(folder: Path, messages: int = 10_000_000) -> list[Case]:
     with raftlog_cluster(folder) as cluster:
         _produce_batched(cluster, "bench", messages // 10)
         leader = cluster.leader()
-        early_mib = resident_mib(leader)
+        early_mib = leader.resident_mib()
         _produce_batched(cluster, "bench", messages - messages // 10)
-        late_mib = resident_mib(leader)
+        late_mib = leader.resident_mib()
         cluster.wait_equal(60)
         follower = cluster.followers()[0]
         follower.ask("POST", "/snapshot", timeout_s=120)
@@ -174,10 +173,3 @@ def ten_million(folder: Path, messages: int = 10_000_000) -> list[Case]:
         Case("memory-10m", late_mib, "MiB", early_mib, "after a tenth of them"),
         Case("restart-10m", restart_s, "s"),
     ]
-
-
-def resident_mib(node: NodeProcess) -> float:
-    """Return a node's resident memory."""
-    assert node.process is not None
-    text = Path(f"/proc/{node.process.pid}/statm").read_text()
-    return int(text.split()[1]) * os.sysconf("SC_PAGE_SIZE") / (1 << 20)

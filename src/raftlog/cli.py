@@ -20,7 +20,6 @@ import argparse
 import asyncio
 import base64
 import contextlib
-import gc
 import getpass
 import json
 import logging
@@ -170,6 +169,7 @@ def _serve(options: argparse.Namespace) -> int:
 async def _run(config: NodeConfig) -> int:
     from raftlog.admin.api import AdminApi
     from raftlog.admin.http import HttpServer
+    from raftlog.cycles import collect_from_now_on
     from raftlog.kafka.broker import KafkaBroker
     from raftlog.kafka.server import KafkaServer
     from raftlog.node.node import Node
@@ -184,10 +184,7 @@ async def _run(config: NodeConfig) -> int:
     if config.exposed:
         logging.getLogger("raftlog").warning("no TLS and no login on %s", ", ".join(config.exposed))
     await node.start()
-    # What a node makes is freed by counting; the collector only looks for cycles, and there are next to none.
-    gc.collect()
-    gc.freeze()
-    gc.set_threshold(200_000, 20, 100)
+    collect_from_now_on()
     broker = KafkaBroker(node)
     listeners = [KafkaServer(broker)]
     if config.kafka.published_listen:

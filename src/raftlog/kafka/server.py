@@ -110,6 +110,7 @@ class ClientConnection(asyncio.Protocol):
         self._broker.fetches.forget(self)
         if self._task is not None:
             self._task.cancel()
+            self._task = None  # its CancelledError holds the request and this connection: a cycle
 
     def data_received(self, data: bytes) -> None:
         """Take whole requests out of the stream."""
@@ -277,7 +278,9 @@ class ClientConnection(asyncio.Protocol):
         ) -> None:
             self.fill(slot, head + produce_fetch.write_produce(version, results, reasons))
 
-        slot.late = self._broker.produce(self.user, produce, done)
+        late = self._broker.produce(self.user, produce, done)
+        if slot.answer is None:  # else it was refused at once; see _send
+            slot.late = late
 
     def _begin(self, answer: Callable[[], Awaitable[bytes]], head: bytes, header: bytes) -> None:
         """Answer a request in a task. head: of the response. header: of the request."""

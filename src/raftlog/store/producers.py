@@ -7,6 +7,7 @@ five requests under way. Source: Kafka KIP-98.
 from __future__ import annotations
 
 from collections import OrderedDict
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from raftlog.store.commands import Outcome
@@ -17,15 +18,17 @@ PRODUCERS_MAX: Final = 10_000
 """Producers remembered a partition; the one that was silent longest is forgotten first, on every node
 alike."""
 
-State = dict[str, list[list[int]]]
+Batches = tuple[tuple[int, ...], ...]
+"""Epoch, first and last sequence, and offset of each. The garbage collector skips tuples of numbers."""
+State = Mapping[str, Sequence[Sequence[int]]]
 
 
 class Producers:
     """What one partition remembers of its producers."""
 
     def __init__(self, state: State | None = None) -> None:
-        self._last: OrderedDict[int, list[list[int]]] = OrderedDict(
-            (int(producer), batches) for producer, batches in (state or {}).items()
+        self._last: OrderedDict[int, Batches] = OrderedDict(
+            (int(producer), tuple(map(tuple, batches))) for producer, batches in (state or {}).items()
         )
 
     def check(self, batch: RecordBatch) -> Outcome | None:
@@ -45,14 +48,13 @@ class Producers:
 
     def note(self, batch: RecordBatch, offset: int) -> None:
         """Remember an appended batch."""
-        known = self._last.setdefault(batch.producer, [])
+        known = self._last.get(batch.producer, ())[1 - _REMEMBERED :]
         last = (batch.sequence + batch.records - 1) & 0x7FFFFFFF
-        known.append([batch.epoch, batch.sequence, last, offset])
-        del known[:-_REMEMBERED]
+        self._last[batch.producer] = (*known, (batch.epoch, batch.sequence, last, offset))
         self._last.move_to_end(batch.producer)
         if len(self._last) > PRODUCERS_MAX:
             self._last.popitem(last=False)
 
     def state(self) -> State:
         """Return what is remembered, for a snapshot."""
-        return {str(producer): [list(batch) for batch in batches] for producer, batches in self._last.items()}
+        return {str(producer): batches for producer, batches in self._last.items()}

@@ -130,6 +130,12 @@ class NodeProcess:
         finally:
             connection.close()
 
+    def resident_mib(self) -> float:
+        """Return the resident memory of its process."""
+        assert self.process is not None
+        pages = Path(f"/proc/{self.process.pid}/statm").read_text().split()[1]
+        return int(pages) * os.sysconf("SC_PAGE_SIZE") / (1 << 20)
+
     def status(self) -> dict[str, Any]:
         """Return its status. Raises OSError when it does not answer."""
         code, body = self.ask("GET", "/status")

@@ -232,9 +232,7 @@ def test_client_that_does_not_read_is_not_read_from(cluster: LocalCluster) -> No
         producer.produce("t", b"x" * 100_000, partition=0)
     assert producer.flush(scaled(60)) == 0
     leader = cluster.leader()
-    assert leader.process is not None
-    status = Path(f"/proc/{leader.process.pid}/status")
-    before = int(re.findall(r"VmRSS:\s+(\d+)", status.read_text())[0])
+    before_mib = leader.resident_mib()
     topic = struct.pack(">i", 1) + b"\0\1t" + struct.pack(">iiqi", 1, 0, 0, 50 << 20)
     fetch = request(1, 4, struct.pack(">iiiib", -1, 0, 1, 50 << 20, 0) + topic)
     host, _, port = leader.kafka.rpartition(":")
@@ -254,8 +252,7 @@ def test_client_that_does_not_read_is_not_read_from(cluster: LocalCluster) -> No
             re.findall(r"^raftlog_(\w+)\{[^}]*\} (\S+)$", leader.ask("GET", "/metrics")[1].decode(), re.M)
         )
         assert {"connections_max", "unread_bytes_max", "arriving_bytes", "arriving_bytes_max"} <= shown.keys()
-        after = int(re.findall(r"VmRSS:\s+(\d+)", status.read_text())[0])
-        assert after - before < 100_000, "kilobytes held for one client"
+        assert leader.resident_mib() - before_mib < 100, "held for one client"
         assert len(read_all(cluster, 1)) >= 1, "others are served"
         for _ in range(30):  # and it is served too, once it reads
             left = int.from_bytes(slow.recv(4, socket.MSG_WAITALL), "big")
