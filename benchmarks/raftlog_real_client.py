@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import statistics
 import time
 from collections.abc import Iterator
@@ -14,6 +15,9 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from benchmarks.case import Case
 from raftlog.testing.local_cluster import LocalCluster, wait_for
+
+_COPIES = 6
+"""Three nodes share the disk, and each writes a message to its log and to its partition."""
 
 
 @contextlib.contextmanager
@@ -40,13 +44,27 @@ def kafka_client(folder: Path, seconds: float = 4.0) -> list[Case]:
         make_topic(cluster, "batched")
         batched = _produce_batched(cluster, "batched", 1_000_000)
         fetched = _fetch_all(cluster, "batched", 1_000_000)
+    disk = _disk_bytes_per_s(folder / "probe") / (256 * _COPIES)
     return [
         Case("kafka-client", rate, "msg/s"),
         Case("kafka-client-produce-p99", p99, "ms"),
         Case("kafka-client-fetch-p50", fetch, "ms"),
-        Case("kafka-client-batched", batched, "msg/s"),
+        Case(
+            "kafka-client-batched", batched, "msg/s", disk, f"the disk, at {_COPIES} copies of each message"
+        ),
         Case("kafka-client-fetch", fetched, "msg/s"),
     ]
+
+
+def _disk_bytes_per_s(path: Path, mib: int = 1024) -> float:
+    """Return how many bytes a second one writer can make durable, a MiB at a time."""
+    os.sync()
+    block, start = os.urandom(1 << 20), time.perf_counter()
+    with path.open("wb", buffering=0) as file:
+        for _ in range(mib):
+            file.write(block)
+            os.fdatasync(file)
+    return mib * len(block) / (time.perf_counter() - start)
 
 
 def _produce_with_client(cluster: LocalCluster, seconds: float) -> tuple[float, float]:

@@ -60,10 +60,16 @@ def request(api: str, version: int | None = None, /, **values: Any) -> bytes:
     return struct.pack(">ihhih", 10 + len(body), key, kind.__version__, 1, 0) + body
 
 
+def _read(connection: socket.socket, length: int) -> bytes:
+    data = b""
+    while len(data) < length and (more := connection.recv(length - len(data))):
+        data += more
+    return data
+
+
 def receive(connection: socket.socket, sent: bytes) -> Any:
-    """Return the response to the only request that is under way. Raises OSError when the broker hangs up."""
-    with connection.makefile("rb") as file:
-        data = file.read(int.from_bytes(file.read(4), "big"))
+    """Return the response to the oldest request that is under way. Raises OSError when the broker hangs up."""
+    data = _read(connection, int.from_bytes(_read(connection, 4)))
     if not data:
         raise ConnectionError("hung up")
     kind = load_response_schema(*struct.unpack_from(">hh", sent, 4))

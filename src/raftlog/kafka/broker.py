@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import copy
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 
@@ -108,8 +108,13 @@ class KafkaBroker:
 
     # --- produce ------------------------------------------------------------------------------------------
 
-    def produce(self, user: User, produce: produce_fetch.Produce, done: Produced) -> Callable[[], None]:
-        """Propose each batch; call done once all are answered. Return what answers for those that are late."""
+    def produce(
+        self, user: User, produce: produce_fetch.Produce, done: Produced
+    ) -> tuple[Iterator[None], Callable[[], None]]:
+        """Return steps that each propose one batch, and what answers for the batches that are late.
+
+        done: called once, when all are answered.
+        """
         asked = produce.data
         results: list[Outcome | None] = [None] * len(asked)
         reasons: dict[int, str] = {}
@@ -130,24 +135,27 @@ class KafkaBroker:
             if not left:
                 finish()
 
-        if not asked:
-            finish()
-        name = produce.transactional_id
-        refused = "" if name is None else self.transactions.refusal(user, name)
-        for position, data in enumerate(asked):
-            shard = self.node.shard_of(data.topic, data.partition)
-            outcome = (
-                Outcome(refused)
-                if refused
-                else self._refusal(shard, produce.acks)
-                or self._check(shard, user, data, position, reasons, 0 if name is None else TRANSACTIONAL)
-            )
-            if outcome is not None:
-                answered(position, outcome)
-                continue
-            command = commands.append(*data) if name is None else transactions.append(name, *data)
-            shard.ready_loop.propose(self.in_sequence(shard, data, command), partial(answered, position))
-        return finish
+        def steps() -> Iterator[None]:
+            if not asked:
+                finish()
+            name = produce.transactional_id
+            refused = "" if name is None else self.transactions.refusal(user, name)
+            for position, data in enumerate(asked):
+                yield
+                shard = self.node.shard_of(data.topic, data.partition)
+                outcome = (
+                    Outcome(refused)
+                    if refused
+                    else self._refusal(shard, produce.acks)
+                    or self._check(shard, user, data, position, reasons, 0 if name is None else TRANSACTIONAL)
+                )
+                if outcome is not None:
+                    answered(position, outcome)
+                    continue
+                command = commands.append(*data) if name is None else transactions.append(name, *data)
+                shard.ready_loop.propose(self.in_sequence(shard, data, command), partial(answered, position))
+
+        return steps(), finish
 
     def admit(self, user: User, run: ProduceRun, stream: bytearray, requests_max: int) -> Shard | None:
         """Return the shard to which a run may be proposed, and count it as traffic; None if it is refused.

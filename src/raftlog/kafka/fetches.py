@@ -53,6 +53,8 @@ class PendingFetch:
     by_shard: dict[Shard, list[PartitionFetch]] = field(default_factory=dict)
     refused: set[Shard] = field(default_factory=set)
     """The shards that this node does not serve, or not until it has made sure that it is up to date."""
+    replicas: dict[Shard, int] = field(default_factory=dict)
+    """Where the consumer should fetch instead."""
     awaited: set[Partition] = field(default_factory=set)
 
 
@@ -87,7 +89,7 @@ class FetchService:
         if behind:
             self._confirm(pending, behind)
         else:
-            self._serve(pending)
+            self._in_turn(self._serve, pending)
 
     def forget(self, owner: FetchOwner) -> None:
         """Drop the fetch of a connection that is gone."""
@@ -95,7 +97,10 @@ class FetchService:
             self._release(pending)
 
     def _in_turn(self, step: Callable[[PendingFetch], None], pending: PendingFetch) -> None:
-        """Go on with a fetch when clients may, unless it is over by then: one entry can wake a thousand."""
+        """Go on with a fetch when clients may, unless it is over by then.
+
+        One entry can wake a thousand fetches, and each step of one may pass over 10,000 partitions.
+        """
 
         def go_on() -> None:
             try:
@@ -146,14 +151,14 @@ class FetchService:
 
     def _serve(self, pending: PendingFetch) -> None:
         fetch = pending.fetch
-        replicas = {shard: self._closer_replica(shard, fetch.rack) for shard in pending.by_shard}
+        pending.replicas = {shard: self._closer_replica(shard, fetch.rack) for shard in pending.by_shard}
         if (
             pending.refused
-            or set(replicas.values()) != {NO_REPLICA}
+            or set(pending.replicas.values()) != {NO_REPLICA}
             or min(fetch.wait_ms, fetch.bytes_min) <= 0
             or any(self._has_news(pending, shard) for shard in pending.by_shard)
         ):
-            self._answer(pending, replicas)
+            self._in_turn(self._answer, pending)
             return
         wait_s = min(fetch.wait_ms, _WAIT_MS_MAX) / 1000
         pending.timer = asyncio.get_running_loop().call_later(wait_s, self._in_turn, self._end_wait, pending)
@@ -211,7 +216,7 @@ class FetchService:
 
     def _end_wait(self, pending: PendingFetch) -> None:
         self._release(pending)
-        self._answer(pending, {})
+        self._in_turn(self._answer, pending)
 
     def _release(self, pending: PendingFetch) -> None:
         if pending.timer is not None:
@@ -226,7 +231,8 @@ class FetchService:
             if not self._waiting_for[partition]:
                 del self._waiting_for[partition]
 
-    def _answer(self, pending: PendingFetch, replicas: dict[Shard, int]) -> None:
+    def _answer(self, pending: PendingFetch) -> None:
+        self._release(pending)  # a step that was queued before this one may have had it wait
         del self._unanswered[pending.owner]
         left = min(
             pending.fetch.bytes_max, SMALL_BYTES if self._backpressure.is_full else _RESPONSE_BYTES_MAX
@@ -242,7 +248,7 @@ class FetchService:
                 answers.append(Fetched(wanted, code(error), -1, -1, -1, b""))
                 continue
             start, end, stable = partition.start, partition.end, partition.stable
-            replica = replicas.get(shard, NO_REPLICA)
+            replica = pending.replicas.get(shard, NO_REPLICA)
             if error:
                 answers.append(Fetched(wanted, code(error), start, end, stable, b""))
             elif left <= 0 or replica != NO_REPLICA or wanted.offset >= (stable if read_committed else end):

@@ -12,14 +12,14 @@ import secrets
 import struct
 import time
 from collections import deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from typing import Final, cast
 
 from raftlog.errors import ProtocolError
 from raftlog.kafka import apis, produce_fetch
 from raftlog.kafka.backpressure import SMALL_BYTES
-from raftlog.kafka.broker import KafkaBroker
+from raftlog.kafka.broker import KafkaBroker, Results
 from raftlog.kafka.caller import CALLER, Caller
 from raftlog.kafka.errors import code
 from raftlog.kafka.fetches import PendingFetch
@@ -83,6 +83,8 @@ class ClientConnection(asyncio.Protocol):
         self._turns = server.broker.node.turns
         self._current: PendingResponse | None = None
         """The request other than a Produce that is being answered."""
+        self._proposing: Iterator[None] | None = None
+        """What is left of a Produce of several batches. No later request is taken before."""
         self._arrives_until = 0.0
         self.host = ""
         self._origin = Origin(secrets.randbits(62), server.broker.node.controller.ready_loop.applied)
@@ -110,7 +112,10 @@ class ClientConnection(asyncio.Protocol):
         self._broker.fetches.forget(self)
         if self._task is not None:
             self._task.cancel()
-            self._task = None  # its CancelledError holds the request and this connection: a cycle
+        # Each of these holds a request and this connection, in a cycle.
+        self._task = self._proposing = None
+        for slot in self._slots:
+            slot.late = None
 
     def data_received(self, data: bytes) -> None:
         """Take whole requests out of the stream."""
@@ -127,14 +132,13 @@ class ClientConnection(asyncio.Protocol):
     def _take_whole(self) -> None:
         buffer = self._buffer
         try:
-            while len(buffer) >= 4:
+            while (self._proposing is None or self._propose(self._proposing)) and len(buffer) >= 4:
                 length = int.from_bytes(buffer[:4], signed=True)
                 length_max = _LOGIN_BYTES_MAX if self._login else self._broker.settings.request_bytes_max
                 if not _HEADER.size <= length <= length_max:
                     raise ProtocolError(f"a request has {length} bytes")
                 if self._turns.is_over():
-                    self._hold()
-                    self._turns.later(self.look_again)
+                    self._give_way()
                     break
                 if len(buffer) - 4 < length:
                     if not self.arriving and not self._may_arrive(length):
@@ -156,6 +160,19 @@ class ClientConnection(asyncio.Protocol):
             self.close()
         except MemoryError:
             self.out_of_memory()
+
+    def _propose(self, steps: Iterator[None]) -> bool:
+        """Propose batches while it is this client's turn; return whether all are proposed."""
+        for _ in steps:
+            if self._turns.is_over():
+                self._give_way()
+                return False
+        self._proposing = None
+        return True
+
+    def _give_way(self) -> None:
+        self._hold()
+        self._turns.later(self.look_again)
 
     # --- back-pressure ------------------------------------------------------------------------------------
 
@@ -268,19 +285,15 @@ class ClientConnection(asyncio.Protocol):
     def _produce_many(self, version: int, head: bytes, request: bytes, at: int) -> None:
         produce = produce_fetch.read_produce(request, at)
         if produce.acks == 0:
-            self._broker.produce(self.user, produce, lambda results, reasons: None)
+            self._proposing, _ = self._broker.produce(self.user, produce, lambda results, reasons: None)
             return
         slot = self._slot()
         slot.deadline = time.monotonic() + self._bounded(produce.timeout_ms)
 
-        def done(
-            results: list[tuple[produce_fetch.PartitionData, int, int]], reasons: dict[int, str]
-        ) -> None:
+        def done(results: Results, reasons: dict[int, str]) -> None:
             self.fill(slot, head + produce_fetch.write_produce(version, results, reasons))
 
-        late = self._broker.produce(self.user, produce, done)
-        if slot.answer is None:  # else it was refused at once; see _send
-            slot.late = late
+        self._proposing, slot.late = self._broker.produce(self.user, produce, done)
 
     def _begin(self, answer: Callable[[], Awaitable[bytes]], head: bytes, header: bytes) -> None:
         """Answer a request in a task. head: of the response. header: of the request."""

@@ -1,15 +1,16 @@
-"""A producer's later batch does not overtake its first one on a new partition."""
+"""A producer's later batch does not overtake an earlier one: not its first on a new partition, nor one of many."""
 
 from __future__ import annotations
 
 from datetime import timedelta
 from pathlib import Path
 
+import hostile_clients
 import pytest
-from kafka_requests import ask, connect, errors, found, request
+from kafka_requests import ask, connect, errors, found, receive, request
 from message_log import Writer, make_topic
 
-from outlast.workloads.kafka_wire import batch_of
+from outlast.workloads.kafka_wire import batch_of, record_batch
 from raftlog.store.versions import NEWEST
 from raftlog.testing.local_cluster import LocalCluster, wait_for
 
@@ -62,3 +63,13 @@ def test_librdkafka_goes_on_with_its_sequence_in_a_topic_that_was_made_again(tmp
         }
         writer.write(1)
         assert len(writer.acked) == 2
+
+
+def test_no_request_overtakes_one_whose_batches_are_proposed_in_turns(tmp_path: Path) -> None:
+    batch = record_batch(b"x", 1)
+    many, one = (hostile_clients.produce([(b"t", 0)] * count, batch) for count in (10_000, 1))
+    with LocalCluster(tmp_path, 1).start() as cluster, connect(cluster.leader().kafka) as connection:
+        assert not errors(ask(connection, "create_topics", name="t", num_partitions=1, configs=()))
+        connection.sendall(many + one)
+        offsets = [found(receive(connection, sent), "base_offset") for sent in (many, one)]
+        assert offsets == [list(range(10_000)), [10_000]]

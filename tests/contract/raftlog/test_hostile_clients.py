@@ -40,6 +40,7 @@ ATTACKS: dict[str, Callable[[], Attack]] = {
     "produces of 10,000 batches": lambda: Attack(produce([WRITTEN] * 10_000, TINY), 2),
     "produces to all partitions": lambda: Attack(produce(ALL, TINY), 1),
     "produces of 32 MB": lambda: Attack(produce([WRITTEN] * 4, record_batch(bytes(8_000_000), 1)), 2),
+    "status of all partitions": lambda: Attack(b"GET /status HTTP/1.1\r\nHost: node\r\n\r\n", 20),
 }
 
 
@@ -78,12 +79,13 @@ def is_served(node: NodeProcess) -> bool:
 @pytest.mark.parametrize("name", ATTACKS)
 def test_heartbeats_are_on_time(full: LocalCluster, name: str) -> None:
     attack, leader = ATTACKS[name](), full.leader()
+    address = leader.admin if attack.request.startswith(b"GET") else leader.kafka
     term = leader.status()["term"]
     since = {node.id: len(node.log()) for node in full.nodes.values()}
 
     async def for_a_while() -> None:
         with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(attack.run(leader.kafka), scaled(2))
+            await asyncio.wait_for(attack.run(address), scaled(2))
 
     asyncio.run(for_a_while())
     wait_for("the leader to serve", lambda: is_served(leader), 60, pause_s=0.5)
