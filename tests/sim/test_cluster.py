@@ -12,7 +12,9 @@ from dataclasses import replace
 
 import pytest
 
+from raftlog.core.types import Entry
 from raftlog.sim.environment import HARSH, UPGRADES, FaultProfile
+from raftlog.sim.invariants import Invariants
 from raftlog.sim.simulation import VOTERS, Simulation, voters_of
 
 PROFILES = {
@@ -41,10 +43,9 @@ def test_no_fault_breaks_an_invariant(profile: FaultProfile) -> None:
 
 
 def test_a_commit_is_judged_by_the_voters_that_made_it() -> None:
-    """This seed commits an entry on four of seven disks, just before an eighth voter is applied."""
-    simulation = Simulation(25, voters=7)
-    simulation.run(1.5)
-    assert simulation.counts["change_membership"] > 0
+    """So only once: when its leader looks at it again, a change of membership may have been applied."""
+    invariants, entry = Invariants(), Entry(1, 2, b"x")
+    assert [invariants.committed(node, entry) for node in (1, 1, 2)] == [True, False, False]
 
 
 def test_a_seed_replays_step_for_step() -> None:

@@ -227,7 +227,7 @@ ONE_VOTER = ("only_voter_reads_before_it_has_committed",)
 
 
 FIRST_SEEDS = {
-    "entry_of_an_older_term_is_committed_by_counting": 34,
+    "entry_of_an_older_term_is_committed_by_counting": 9,
     "membership_changes_overlap": 26,
     "member_too_old_for_the_log_is_sent_it": 2,
     "old_program_opens_a_newer_log": 2,

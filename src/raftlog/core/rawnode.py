@@ -2,7 +2,8 @@
 
 while node.has_ready():
     ready = node.ready()      # what to store, send and apply, in the order that Ready's docstring states
-    ...                       # new messages may be stepped in meanwhile; ready() may not be called again
+    ...                       # new messages may be stepped in meanwhile; ready() may not be called again,
+                              # but take_heartbeats() may
     node.advance(ready)
 
 Callers use RawNode, and the values of types.py, config_change.py, settings.py and storage.py. The modules behind it
@@ -35,6 +36,9 @@ LOCAL = frozenset(kind for kind in Kind if kind < Kind.LOCAL_LAST)
 _LEADER = Role.LEADER  # an enum's member takes longer to look up than all else that `leads` does
 _LEADS = frozenset((Kind.APPEND, Kind.HEARTBEAT, Kind.SNAPSHOT))
 _ANSWERS = frozenset((Kind.APPEND_REPLY, Kind.HEARTBEAT_REPLY, Kind.VOTE_REPLY, Kind.PRE_VOTE_REPLY))
+_HEARTBEATS = frozenset((Kind.HEARTBEAT, Kind.HEARTBEAT_REPLY))
+_DISK_PATIENCE = 5
+"""For so many election timeouts a node whose disk does not answer still counts as alive."""
 
 
 class UnknownPeer(Exception):
@@ -49,6 +53,7 @@ class RawNode:
         self._soft = self._raft.soft_state
         self._hard = self._raft.hard_state
         self._when_advanced: list[Message] = []
+        self._ticks_since_ready = 0
 
     # --- state, read only ---------------------------------------------------------------------------------
 
@@ -128,6 +133,7 @@ class RawNode:
 
     def tick(self) -> None:
         """Let one tick pass."""
+        self._ticks_since_ready += 1
         self._raft.tick()
 
     def step(self, message: Message) -> None:
@@ -264,7 +270,22 @@ class RawNode:
             soft, hard, entries, log.pending, list(log.to_apply()), messages, raft.read_states, must_sync
         )
         raft.outbox, raft.outbox_when_durable, raft.read_states = [], [], []
+        self._ticks_since_ready = 0
         return ready
+
+    def take_heartbeats(self) -> list[Message]:
+        """Return the heartbeats and answers to them that may leave while a Ready is still being stored.
+
+        They promise nothing about the disk, and without them one slow sync would cost an election. A node whose disk
+        hangs falls silent after _DISK_PATIENCE, and is replaced. Source: etcd's raft, AsyncStorageWrites.
+        """
+        raft = self._raft
+        if self._ticks_since_ready > _DISK_PATIENCE * raft.settings.election_ticks:
+            return []
+        taken = [message for message in raft.outbox if message.kind in _HEARTBEATS]
+        if taken:
+            raft.outbox = [message for message in raft.outbox if message.kind not in _HEARTBEATS]
+        return taken
 
     def advance(self, ready: Ready) -> None:
         """Say that all of a Ready has been done."""

@@ -19,9 +19,9 @@ from typing import Final
 from uuid import UUID, uuid4
 
 from raftlog.config import NodeConfig
+from raftlog.disk import storage_error, sync_folder
 from raftlog.errors import ConfigError, CorruptError, StorageError
 from raftlog.store.versions import Version
-from raftlog.wal.wal import storage_error, sync_folder
 
 FORMATS: Final = (1, 2)
 """With one shard, and with several: a version that knows no shards refuses such a folder, and such a peer."""

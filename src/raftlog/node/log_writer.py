@@ -2,7 +2,7 @@
 
 A quick sync takes less time than two switches between threads. A slow one must not stop heartbeats, or a
 leader would be deposed for its disk's sake and the next one too; so one slow sync sends those that follow to
-the thread.
+the thread. So does a new segment, and old ones are removed by yet another thread: on a busy disk that takes a second.
 
 With several shards, what they submit in one turn of the event loop, or while the disk works, makes one batch.
 """
@@ -10,9 +10,11 @@ With several shards, what they submit in one turn of the event loop, or while th
 from __future__ import annotations
 
 import asyncio
+import logging
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from queue import SimpleQueue
 from typing import Final
 
@@ -20,10 +22,12 @@ from raftlog.errors import StorageError
 from raftlog.metrics import Histogram
 from raftlog.wal.wal import ShardWrite, Wal
 
+log = logging.getLogger("raftlog")
+
 Done = Callable[[Exception | None], None]
 
 _SLOW_S: Final = 0.02
-_LARGE_BYTES: Final = 4 << 20
+_LARGE_BYTES: Final = 256 << 10
 """No disk is trusted to sync so much quickly."""
 _PROBATION: Final = 100
 """After a slow sync, so many in the thread, all quick, before the disk is trusted again."""
@@ -51,13 +55,14 @@ class LogWriter:
         self._distrust = 0
         self._thread = threading.Thread(target=self._run, name="raftlog-writer", daemon=True)
         self._thread.start()
+        self._remover = ThreadPoolExecutor(1, "raftlog-remover")
 
     def submit(self, write: ShardWrite, done: Done) -> bool:
         """Write a shard's part; its part before must have been done. Return True when it is durable already.
 
         done is then not called. Raises StorageError.
         """
-        if not self._gathers:
+        if not self._gathers and not self.is_busy:
             return self._begin([write], [done])
         if not self._gathered and not self.is_busy:
             self._loop.call_soon(self._write_gathered)
@@ -68,7 +73,19 @@ class LogWriter:
         """Call action when the thread has finished its write, before the next begins."""
         self._held.append(action)
 
+    def compact(self, shard: int, index: int, done: Done) -> int:
+        """Drop a shard's entries up to index; return the bytes that will be given back. Not while it is busy.
+
+        done: called if that takes a write.
+        """
+        freed = self.wal.compact(shard, index)
+        if self.wal.has_rolled:
+            self._in_thread(b"", [done])
+        return freed
+
     def _write_gathered(self) -> None:
+        if self.is_busy or not self._gathered:
+            return  # compact() has come in between
         gathered, self._gathered = self._gathered, []
         waiting = [done for _, done in gathered]
         try:
@@ -81,12 +98,21 @@ class LogWriter:
 
     def _begin(self, writes: list[ShardWrite], waiting: list[Done]) -> bool:
         data = self.wal.stage(writes)
-        if self._distrust or len(data) > _LARGE_BYTES:
-            self.is_busy = True
-            self._queue.put((data, waiting))
+        if self._distrust or len(data) > _LARGE_BYTES or self.wal.has_rolled or self.wal.has_obsolete:
+            self._in_thread(data, waiting)
             return False
         self._write(data)
         return True
+
+    def _in_thread(self, data: bytes, waiting: list[Done]) -> None:
+        self.is_busy = True
+        self._queue.put((data, waiting))
+
+    def _remove_obsolete(self) -> None:
+        try:
+            self.wal.remove_obsolete()
+        except OSError as error:
+            log.warning("cannot remove a segment of the log; the next snapshot tries again: %s", error)
 
     def _write(self, data: bytes) -> None:
         start = time.perf_counter()
@@ -117,13 +143,17 @@ class LogWriter:
         self._failure = self._failure or StorageError("the log is closed")
         self._queue.put(None)
         self._thread.join(timeout=10)
+        self._remover.shutdown()
 
     def _run(self) -> None:
         while (job := self._queue.get()) is not None:
             data, waiting = job
             failure = None
             try:
+                has_rolled = self.wal.has_rolled
                 self._write(data)
+                if has_rolled and self.wal.has_obsolete:
+                    self._remover.submit(self._remove_obsolete)
             except Exception as error:  # noqa: BLE001 - the node stops with it
                 failure = error
             if not self._loop.is_closed():

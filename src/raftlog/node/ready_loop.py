@@ -240,14 +240,25 @@ class ReadyLoop:
             except Exception as error:  # noqa: BLE001 - see _stop
                 self._stop(error)
 
+    def compact(self, index: int) -> int:
+        """Drop the entries up to index from the log, in between_writes(); return the bytes that will be given back."""
+        return self._writer.compact(self.machine.shard, index, self._compacted)
+
+    def _compacted(self, error: Exception | None) -> None:
+        if error is not None and not self.stopped:
+            self._stop(error)
+
     # --- driving ------------------------------------------------------------------------------------------
 
     def drive(self) -> None:
         """Do all that the core wants done now."""
-        if self._busy or self.stopped:
+        if self.stopped:
             return
         try:
-            self._drive()
+            if self._busy:
+                self._send(self.core.take_heartbeats())
+            else:
+                self._drive()
         except Exception as error:  # noqa: BLE001 - see _stop
             self._stop(error)
 
@@ -289,7 +300,7 @@ class ReadyLoop:
                 self.wal.install(self.machine.shard, point)
                 log.info("installed the snapshot at %d of shard %d", point.index, self.machine.shard)
                 self.applied, self.applied_term, self.is_installing = point.index, point.term, False
-                if not ready.must_sync or self._write(ready):
+                if self._write(ready):
                     self._written(ready, None)
             except Exception as error:  # noqa: BLE001 - see _stop
                 self._stop(error)

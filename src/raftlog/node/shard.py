@@ -17,6 +17,7 @@ from raftlog.config import NodeConfig
 from raftlog.core.rawnode import RawNode
 from raftlog.core.settings import Settings
 from raftlog.core.types import NOBODY, Kind, Membership, Message, ProgressState, SnapshotPoint
+from raftlog.disk import sync_folder
 from raftlog.errors import RaftlogError, StorageError
 from raftlog.node.compactor import compact_all
 from raftlog.node.log_writer import LogWriter
@@ -29,7 +30,6 @@ from raftlog.snapshot.transfer import SnapshotFetcher, SnapshotServer
 from raftlog.store.commands import Outcome, expire_records
 from raftlog.store.state_machine import StateMachine
 from raftlog.store.versions import NEWEST, Version, too_old
-from raftlog.wal.wal import sync_folder
 
 log = logging.getLogger("raftlog")
 

@@ -60,6 +60,11 @@ class SimDisk:
         """Whether an entry is here for good, itself or in a snapshot."""
         return index <= self.point.index or self._durable.get(index) == term
 
+    @property
+    def last_term(self) -> int:
+        """The term of the last entry that is here for good."""
+        return max(self.point.term, next(reversed(self._durable.values()), 0))
+
     def crash(self, rng: random.Random) -> None:
         """Lose power: of what was not synced, each page is kept, zeroed or filled with garbage."""
         tail = self._log[self._synced :]

@@ -170,9 +170,12 @@ class Environment:
         return delay
 
     def durable_copies(self, index: int, term: int, members: Membership) -> int:
-        """Return how many voters have an entry on their disks for good, or had it before they were wiped."""
+        """Return how many voters have an entry on their disks for good, or had it before they were wiped.
+
+        A copy does not count if its holder would vote for a node without the entry (Raft §5.4.2, figure 8).
+        """
         stores = dict(members.stores)
-        return sum(
-            self.disks[number].has_durably(index, term) or stores.get(number) != self.store(number)
-            for number in members.voters
-        )
+        disks = [self.disks[number] for number in members.voters if stores.get(number) == self.store(number)]
+        holders = [disk for disk in disks if disk.has_durably(index, term)]
+        rival = max((disk.last_term for disk in disks if disk not in holders), default=0)
+        return len(members.voters) - len(disks) + sum(disk.last_term >= rival for disk in holders)

@@ -178,6 +178,8 @@ class SimNode:
     # --- Ready --------------------------------------------------------------------------------------------
 
     def _drive(self) -> None:
+        if self._busy:
+            self._send(self.core.take_heartbeats())
         if self._busy or not self.core.has_ready():
             return
         self._busy = True

@@ -22,11 +22,11 @@ from zlib import error as ZlibError
 import zstandard
 
 from raftlog.core.types import SnapshotPoint
+from raftlog.disk import storage_error, sync_folder
 from raftlog.errors import CorruptError
 from raftlog.peer_protocol import membership_of
 from raftlog.store.partition import Piece
 from raftlog.store.versions import Version
-from raftlog.wal.wal import storage_error, sync_folder
 
 _HEAD: Final = struct.Struct(">4sBI")
 HEAD_BYTES: Final = _HEAD.size

@@ -15,13 +15,13 @@ from pathlib import Path
 
 from raftlog.config import SnapshotSettings
 from raftlog.core.types import ProgressState, SnapshotPoint
+from raftlog.disk import storage_error
 from raftlog.errors import RaftlogError, failure_of
 from raftlog.metrics import Histogram
 from raftlog.node.ready_loop import ReadyLoop
 from raftlog.snapshot.files import Snapshot, SnapshotFolder, sync_files
 from raftlog.snapshot.transfer import SnapshotFetcher, place_tails
 from raftlog.store.state_machine import StateMachine
-from raftlog.wal.wal import storage_error
 
 log = logging.getLogger("raftlog")
 
@@ -172,7 +172,7 @@ class Snapshotter:
             self._ready_loop.between_writes(lambda: self._drop(upto))
 
     def _drop(self, upto: int) -> None:
-        self.freed_bytes += self._ready_loop.wal.compact(self._ready_loop.machine.shard, upto)
+        self.freed_bytes += self._ready_loop.compact(upto)
 
     async def close(self) -> None:
         """Wait for the one that is being taken or installed: no other process may open the folder before."""

@@ -18,13 +18,13 @@ from typing import Any, Final, NamedTuple
 
 from zlib_ng.zlib_ng import crc32
 
+from raftlog.disk import storage_error
 from raftlog.errors import CorruptError
 from raftlog.store import record_batch
 from raftlog.store.open_files import OpenFiles
 from raftlog.store.record_batch import Appendable
 from raftlog.store.time_search import Stretch
 from raftlog.store.transaction_index import TransactionIndex
-from raftlog.wal.wal import storage_error
 
 FILE_BYTES: Final = 32 << 20
 """A file takes no batch once it is this long. The same on every node, so that files are the same too."""

@@ -1,8 +1,8 @@
 """The write-ahead log: segments of checked records, one sync a batch, and recovery that keeps all that was acked.
 
-    stage()   in the event loop: gives entries their place in the cache and the bytes to be written
-    write()   in the writer thread: one write and one fdatasync for all that was staged
-    compact() drops whole segments that snapshots cover
+    stage(), compact(), install()   in the event loop: change what is in memory, and touch no file
+    write()                         in the writer thread: makes what those have asked for durable, with one fdatasync
+    remove_obsolete()               in any one thread, beside them: removes the segments that snapshots cover
 
 All shards of a node share it: a batch has a part for each that has something to write.
 """
@@ -10,23 +10,21 @@ All shards of a node share it: a batch has a part for each that has something to
 from __future__ import annotations
 
 import contextlib
-import errno
-import os
+from collections import deque
 from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 from uuid import UUID
 
 from raftlog.core.types import Entry, HardState, SnapshotPoint
-from raftlog.errors import CorruptError, StorageError
+from raftlog.disk import storage_error
+from raftlog.errors import CorruptError
 from raftlog.records import encode_entry
 from raftlog.wal.scan import Header, LogHead, Segment, encode_batch, encode_shard, encode_state, scan
+from raftlog.wal.segment_files import SegmentFiles
 from raftlog.wal.shard_log import ShardLog
 
 SEGMENT_BYTES = 16 << 20
-GROW_BYTES = 256 << 10
-"""Segments grow in steps: a sync of bytes inside the file need not sync its size as well."""
-_SMALL_BATCH_BYTES = 32 << 10
 CACHE_BYTES = 32 << 20
 
 
@@ -57,18 +55,23 @@ class Wal:
         cache_bytes: int = CACHE_BYTES,
     ) -> None:
         self.folder = folder
-        self.logs = [ShardLog(point, self._path, cache_bytes // len(points)) for point in points]
+        self._files = SegmentFiles(folder, sync=sync)
+        self.logs = [ShardLog(point, self._files.path, cache_bytes // len(points)) for point in points]
         self.torn_bytes = 0
         """Bytes of a torn tail that recovery cut off."""
-        self._store, self._node, self._sync = store, node, sync
+        self._store, self._node = store, node
         self._segment_bytes = segment_bytes
         self._closed: dict[int, int] = {}
         """The bytes of each segment before the open one, by sequence number, oldest first."""
         self._batch = 0
         self._sequence = 0
-        self._file = -1
         self._offset = 0
-        self._allocated = 0
+        self._to_create: deque[tuple[int, bytes]] = deque()
+        """The sequence numbers and headers of segments that have no file yet."""
+        self._to_remove: deque[tuple[int, int]] = deque()
+        """Dropped segments, each with the one whose header must be durable before it goes."""
+        self._created = 0
+        """The last segment whose header is durable."""
         folder.mkdir(parents=True, exist_ok=True)
         self._recover()
 
@@ -90,6 +93,7 @@ class Wal:
                 where = f"shard {shard}: " if len(self.logs) > 1 else ""
                 raise CorruptError(where + error.message, hint=error.hint) from None
         self._roll(replaced)
+        self.write(b"")
 
     def _replay(self, segment: Segment, name: str) -> None:
         self._check_header(segment.header, name)
@@ -112,11 +116,8 @@ class Wal:
             self.torn_bytes = segment.torn if segment else path.stat().st_size
             if segment is None:
                 path.unlink()
-                return
-            with path.open("r+b") as file:
-                file.truncate(segment.end)
-                if self._sync:
-                    os.fsync(file.fileno())
+            else:
+                self._files.seal(path, segment.end)
         except OSError as error:
             raise storage_error("cannot recover the log", error) from error
 
@@ -150,78 +151,43 @@ class Wal:
             log.hard = hard
             records.append(encode_state(hard))
             offset += len(records[-1])
+        self._offset = offset
         return b"".join(records)
 
+    @property
+    def has_rolled(self) -> bool:
+        """Whether the next write() has to create a segment, which takes several syncs."""
+        return bool(self._to_create)
+
     def write(self, data: bytes) -> None:
-        """Write staged bytes and make them durable. Raises StorageError; the node must then stop."""
-        try:
-            end = self._offset + len(data)
-            while end > self._allocated:
-                self._grow(with_zeros=len(data) < _SMALL_BATCH_BYTES)
-            view = memoryview(data)
-            while view:
-                written = os.pwrite(self._file, view, self._offset)
-                self._offset += written
-                view = view[written:]
-            if self._sync:
-                os.fdatasync(self._file)
-        except OSError as error:
-            raise storage_error("cannot write the log", error) from error
-
-    def _grow(self, *, with_zeros: bool) -> None:
-        """Reserve more of the open segment.
-
-        The first write to a block that is only reserved changes metadata, which its sync must then write as well.
-        Writing zeros does that for all blocks at once; for large batches it would only double the bytes.
-        """
-        os.posix_fallocate(self._file, self._allocated, GROW_BYTES)
-        if with_zeros:
-            os.pwrite(self._file, bytes(GROW_BYTES), self._allocated)
-        self._allocated += GROW_BYTES
+        """Make new segments and staged bytes, if any, durable. Raises StorageError; the node must then stop."""
+        while self._to_create:
+            self._files.create(*self._to_create[0])
+            self._created, _ = self._to_create.popleft()
+        if data:
+            self._files.append(data)
 
     # --- segments -----------------------------------------------------------------------------------------
-
-    def _path(self, sequence: int) -> Path:
-        return self.folder / f"{sequence:016d}.wal"
 
     def _roll(self, replaced: Collection[int] = ()) -> None:
         """Begin a new segment, with each shard's hard state at its head so that older ones can be dropped.
 
-        replaced: the shards whose snapshot stands for all their earlier entries. The segment gets its name only once
-        its header is durable: that of many shards spans several sectors, and could be torn.
+        replaced: the shards whose snapshot stands for all their earlier entries.
         """
         heads = tuple(
             LogHead(log.hard, (log.point.index, log.point.term) if shard in replaced else (0, 0))
             for shard, log in enumerate(self.logs)
         )
-        try:
-            if self._file >= 0:
-                self._closed[self._sequence] = self._offset
-            self.close()
-            sequence = self._sequence + 1
-            unnamed = self.folder / "next.tmp"
-            self._file = os.open(unnamed, os.O_CREAT | os.O_TRUNC | os.O_WRONLY, 0o640)
-            header = Header(self._store, self._node, sequence, heads).encode()
-            os.posix_fallocate(self._file, 0, GROW_BYTES)
-            os.pwrite(self._file, header, 0)
-            self._allocated, self._offset = GROW_BYTES, len(header)
-            if self._sync:
-                os.fdatasync(self._file)
-            unnamed.rename(self._path(sequence))
-            self._sequence = sequence  # only now: a number that was skipped would look like a lost segment
-            if self._sync:
-                sync_folder(self.folder)
-        except OSError as error:
-            self.close()  # nothing may be acknowledged from a file that has no name
-            raise storage_error("cannot create a log segment", error) from error
+        if self._offset:
+            self._closed[self._sequence] = self._offset
+        self._sequence += 1
+        header = Header(self._store, self._node, self._sequence, heads).encode()
+        self._to_create.append((self._sequence, header))
+        self._offset = len(header)
 
     def close(self) -> None:
-        """Close the open segment, giving back the space it did not use."""
-        if self._file >= 0:
-            with contextlib.suppress(OSError):
-                os.ftruncate(self._file, self._offset)
-            os.close(self._file)
-            self._file = -1
+        """Close the open segment."""
+        self._files.close()
 
     def install(self, shard: int, point: SnapshotPoint) -> None:
         """Let a snapshot that is safely on disk stand for a shard's whole log. Not while write() runs."""
@@ -234,7 +200,7 @@ class Wal:
         self._drop(self._unneeded())
 
     def compact(self, shard: int, index: int) -> int:
-        """Drop a shard's entries up to index, which its snapshot covers; return the bytes given back.
+        """Drop a shard's entries up to index, which its snapshot covers; return the bytes that become obsolete.
 
         A segment goes once no shard needs it. Not while write() runs.
         """
@@ -253,9 +219,19 @@ class Wal:
         return [sequence for sequence in self._closed if sequence < needed]
 
     def _drop(self, sequences: list[int]) -> int:
-        for sequence in sequences:
-            self._path(sequence).unlink(missing_ok=True)
+        self._to_remove.extend((sequence, self._sequence) for sequence in sequences)
         return sum(self._closed.pop(sequence) for sequence in sequences)
+
+    @property
+    def has_obsolete(self) -> bool:
+        """Whether segments wait for remove_obsolete()."""
+        return bool(self._to_remove)
+
+    def remove_obsolete(self) -> None:
+        """Remove dropped segments, oldest first. Raises OSError; the next call goes on there, so no gap is left."""
+        while self._to_remove and self._to_remove[0][1] <= self._created:
+            self._files.path(self._to_remove[0][0]).unlink(missing_ok=True)
+            self._to_remove.popleft()
 
     @property
     def bytes_about(self) -> int:
@@ -270,23 +246,3 @@ class Wal:
             with contextlib.suppress(FileNotFoundError):
                 total += path.stat().st_size
         return total
-
-
-def sync_folder(folder: Path) -> None:
-    """Make the names in a folder durable."""
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
-
-
-def storage_error(what: str, error: OSError) -> StorageError:
-    """Return an OSError as what a person can act on."""
-    hints = {
-        errno.ENOSPC: "the disk is full: free space and start the node again",
-        errno.EFBIG: "the file size limit is reached: raise it and start the node again",
-        errno.EROFS: "the disk is read-only: mount it writable and start the node again",
-        errno.EACCES: "the user that runs this node lacks write permission",
-    }
-    return StorageError(f"{what}: {error.strerror or error}", hint=hints.get(error.errno or 0))

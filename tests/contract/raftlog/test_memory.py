@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Iterator
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -46,6 +48,10 @@ def test_a_produce_that_is_refused_at_once_is_freed(node: NodeProcess) -> None:
     assert node.resident_mib() - before < REQUESTS / 4
 
 
+def is_listed(connection: socket.socket, group: str) -> bool:
+    return group in found(ask(connection, "list_groups"), "group_id")
+
+
 def test_a_request_whose_client_hangs_up_is_freed(node: NodeProcess) -> None:
     minute, before = timedelta(minutes=1), node.resident_mib()
     with connect(node.kafka) as watcher:
@@ -66,11 +72,7 @@ def test_a_request_whose_client_hangs_up_is_freed(node: NodeProcess) -> None:
             padded = join[4:] + bytes(MIB)
             with connect(node.kafka) as connection:
                 connection.sendall(len(padded).to_bytes(4) + padded)
-                wait_for(
-                    "its wait",
-                    lambda group=group: group in found(ask(watcher, "list_groups"), "group_id"),
-                    pause_s=0.001,
-                )
+                wait_for("its wait", partial(is_listed, watcher, group), pause_s=0.001)
     assert node.resident_mib() - before < REQUESTS / 4
 
 

@@ -95,6 +95,8 @@ class Shards:
             model.compact(SnapshotPoint(index, model.term(index)))
             self.wal.logs[shard].point = model.point
             self.wal.compact(shard, index - self.rng.choice((0, 0, 3)))
+            if self.rng.random() < 0.8:  # else the node may die before it has made the new segment
+                self.wal.write(b"")
 
     def receive_snapshot(self) -> None:
         shard = self.rng.randrange(SHARDS)
@@ -109,7 +111,7 @@ class Shards:
             self.restart()
 
     def restart(self) -> None:
-        os.close(self.wal._file)
+        os.close(self.wal._files._file)
         self.wal = open_wal(self.wal.folder, tuple(model.point for model in self.models))
 
     def check(self) -> None:
@@ -127,6 +129,8 @@ def test_each_shard_keeps_its_log_through_power_cuts_snapshots_and_restarts(
     steps = (shards.write, shards.take_snapshot, shards.lose_power_in_a_write, shards.receive_snapshot)
     for step in shards.rng.choices(steps, (10, 8, 2, 1), k=200):
         step()
+        if shards.rng.random() < 0.5:
+            shards.wal.remove_obsolete()
         shards.check()
     assert not (tmp_path / f"{1:016d}.wal").exists()
     shards.wal.close()
@@ -148,6 +152,8 @@ def test_shard_whose_snapshot_is_gone_is_refused_though_the_log_has_nothing_of_i
     wal.write(wal.stage([write_of(2, 1, 5)]))
     wal.logs[2].point = SnapshotPoint(5, 1)
     wal.compact(2, 5)
+    wal.write(b"")
+    wal.remove_obsolete()
     with pytest.raises(CorruptError, match="shard 2: entries up to 5 were committed"):
         open_wal(tmp_path)
 
@@ -173,8 +179,9 @@ def test_segment_that_could_not_be_made_leaves_no_gap(
     wal.write(wal.stage([write_of(0, 1, 100), write_of(1, 1, 1)]))
     with monkeypatch.context() as patched:
         patched.setattr(os, "posix_fallocate", disk_is_full)
+        wal.compact(0, 0)
         with pytest.raises(StorageError, match="cannot create a log segment"):
-            wal.compact(0, 0)
+            wal.write(b"")
     wal.write(wal.stage([write_of(1, 2, 1)]))  # it was gathered before the node stopped
     assert [log.last_index for log in open_wal(tmp_path).logs] == [100, 2, 0, 0]
 

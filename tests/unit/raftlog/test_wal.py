@@ -191,6 +191,8 @@ def test_log_behaves_as_the_model_does(tmp_path: Path) -> None:
             wal.logs[0].point = SnapshotPoint(index, model.term(index), Membership())
             model.compact(wal.logs[0].point)
             wal.compact(0, index)
+            wal.write(b"")
+            wal.remove_obsolete()
         if rng.random() < 0.05:
             wal = open_wal(tmp_path, point=wal.logs[0].point, cache_bytes=600, segment_bytes=3000)
         assert (wal.logs[0].first_index, wal.logs[0].last_index) == (model.first_index, model.last_index)
@@ -208,6 +210,10 @@ def test_compaction_gives_the_disk_back(tmp_path: Path) -> None:
     wal.logs[0].point = SnapshotPoint(20_000, 1, Membership(voters=(1,)))
     freed = wal.compact(0, 20_000)
     assert freed > 0.95 * before
+    wal.remove_obsolete()
+    assert wal.bytes_on_disk == before, "not before the header that stands for them is durable"
+    wal.write(b"")
+    wal.remove_obsolete()
     assert wal.bytes_on_disk < 0.05 * before
     with pytest.raises(LogCompacted):
         wal.logs[0].term(19_999)
@@ -250,6 +256,7 @@ def test_log_without_its_snapshot_is_refused(tmp_path: Path) -> None:
     wal.logs[0].point = SnapshotPoint(9, 1, Membership())
     wal.compact(0, 9)
     batch(wal, 10, 1)
+    wal.remove_obsolete()
     with pytest.raises(CorruptError, match="starts after 9, but the newest snapshot ends at 0"):
         open_wal(tmp_path)
 
