@@ -117,7 +117,7 @@ def addresses_in(name: str, number_in_batch: int) -> list[Expression]:
     return [_payload(_NETWORK_HEADER, 12, 8), _lookup(name, number_in_batch)]
 
 
-def stations_in(name: str, number_in_batch: int) -> list[Expression]:
+def macs_in(name: str, number_in_batch: int) -> list[Expression]:
     """Match frames whose destination and source hardware address, twelve bytes in one, are in a set."""
     return [_payload(_LINK_HEADER, 0, 12), _lookup(name, number_in_batch)]
 

@@ -110,7 +110,7 @@ def counts_packets(rule: Rule) -> bool:
 
 def bridge_table(rules: Sequence[Rule]) -> list[NetlinkMessage]:
     """Return the batch for the bridge; without rules there is no table after it."""
-    table = _Table(nft.FAMILY_BRIDGE, by_station=True)
+    table = _Table(nft.FAMILY_BRIDGE, by_mac=True)
     table.chain(_CHAIN, nft.HOOK_FORWARD, 0)
     cut = [pair for rule in rules if _is_plain_cut(rule) for pair in pairs(rule)]
     if cut:
@@ -214,7 +214,7 @@ def port_table(rules: Sequence[Rule], ports: Mapping[str, tuple[str, int]]) -> l
 
     Name and index of the device of each host that is on.
     """
-    table = _Table(nft.FAMILY_NETDEV, by_station=True)
+    table = _Table(nft.FAMILY_NETDEV, by_mac=True)
     for address, (device, index) in sorted(ports.items()):
         mine = [rule for rule in rules if rule.conditions.duplicate_percent and address in rule.destinations]
         if not mine:
@@ -228,11 +228,11 @@ def port_table(rules: Sequence[Rule], ports: Mapping[str, tuple[str, int]]) -> l
 
 
 def queue_table(
-    rule: Rule, address: str, damages: bool, *, native: bool, by_station: bool = False
+    rule: Rule, address: str, damages: bool, *, native: bool, by_mac: bool = False
 ) -> list[NetlinkMessage]:
-    """Return the batch for a queue of the host with an address. native: see nft.queue. by_station: see _Table."""
+    """Return the batch for a queue of the host with an address. native: see nft.queue. by_mac: see _Table."""
     queue = damaged_queue(rule) if damages else held_queue(rule)
-    table = _Table(nft.FAMILY_IPV4, _queue_table_name(queue), by_station)
+    table = _Table(nft.FAMILY_IPV4, _queue_table_name(queue), by_mac)
     # What is damaged is held back afterwards, like all else. An accepted packet goes on at the next table.
     table.chain(_CHAIN, nft.HOOK_PREROUTING, _BEFORE_ROUTING + (not damages))
     chance = nft.by_chance(rule.conditions.corrupt_percent) if damages else []
@@ -274,11 +274,11 @@ def _numbered(rule: Rule, place: int) -> int:
 
 @dataclass(slots=True)
 class _Table:
-    """Collects chains, sets and rules of one table. by_station: hosts are known by ``hardware_address``."""
+    """Collects chains, sets and rules of one table. by_mac: hosts are known by ``hardware_address``."""
 
     family: int
     name: str = TABLE
-    by_station: bool = False
+    by_mac: bool = False
     _chains: list[NetlinkMessage] = field(default_factory=list)
     _sets: list[NetlinkMessage] = field(default_factory=list)
     _known: dict[tuple[bytes, ...], tuple[str, int]] = field(default_factory=dict)
@@ -295,9 +295,9 @@ class _Table:
 
     def link(self, way: Sequence[Pair]) -> list[nft.Expression]:
         """Match packets of any of the directed pairs."""
-        if self.by_station:
+        if self.by_mac:
             frames = {hardware_address(d) + hardware_address(s) for s, d in way}
-            return nft.stations_in(*self._set(sorted(frames)))
+            return nft.macs_in(*self._set(sorted(frames)))
         keys = {ipaddress.IPv4Address(s).packed + ipaddress.IPv4Address(d).packed for s, d in way}
         return nft.addresses_in(*self._set(sorted(keys)))
 

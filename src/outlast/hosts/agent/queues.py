@@ -86,10 +86,10 @@ class _Process:
 
 
 class Queues:
-    """All queues of a lab. by_station: its hosts have the hardware addresses of ruleset.hardware_address."""
+    """All queues of a lab. by_mac: its hosts have the hardware addresses of ruleset.hardware_address."""
 
-    def __init__(self, *, by_station: bool = False) -> None:
-        self._by_station = by_station
+    def __init__(self, *, by_mac: bool = False) -> None:
+        self._by_mac = by_mac
         self._serving: dict[QueueJob, _Process] = {}
         self._silenced: dict[WiredHost, list[int]] = {}  # queues whose tables are still there
         self._used: list[Netlink] = []
@@ -116,9 +116,7 @@ class Queues:
         for job, (_queue, netlink) in opened.items():
             self._serving[job] = process
             netlink.batch(
-                queue_table(
-                    job.rule, job.host.address, job.damages, native=native, by_station=self._by_station
-                )
+                queue_table(job.rule, job.host.address, job.damages, native=native, by_mac=self._by_mac)
             )
         self._close_used()
 

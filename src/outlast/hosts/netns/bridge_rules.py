@@ -31,7 +31,7 @@ class BridgeRules(RuleTable):
         super().__init__(KernelSupport(route))
         self._hosts: dict[str, WiredHost] = {}
         self._bandwidth = Bandwidth(route)
-        self._queues = Queues(by_station=True)
+        self._queues = Queues(by_mac=True)
         self._told: dict[str, list[NetlinkMessage]] = {}  # what the lab's own packet filter was last told
         self._netlink: Netlink | None = None
         self._unbundled: set[WiredHost] = set()

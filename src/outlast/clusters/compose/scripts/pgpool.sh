@@ -9,8 +9,15 @@ sed 's/^\*:\*:\*:\([^:]*\):/\1:TEXT/' .pgpass >pool_passwd
 echo "pcpadmin:$(printf %s "$PCP_PASSWORD" | md5sum | cut -d' ' -f1)" >pcp.conf
 if [ ! -e pgpool_status ]; then
     # At its first start the servers are still being made. It would give them up, and fail over.
+    deadline=$(($(date +%s) + 600))
     for server in "$@"; do
-        until pg_isready --quiet --host="$server"; do sleep 1; done
+        until pg_isready --quiet --host="$server"; do
+            if [ "$(date +%s)" -ge "$deadline" ]; then
+                echo "$server has not come up in 10 minutes: see its log, then start this container again" >&2
+                exit 1
+            fi
+            sleep 1
+        done
     done
 fi
 rm -f /tmp/pgpool.pid /tmp/.s.PGSQL.*  # of another life of this container
