@@ -12,9 +12,8 @@ from dataclasses import replace
 
 import pytest
 
-from raftlog.core.types import Entry
 from raftlog.sim.environment import HARSH, UPGRADES, FaultProfile
-from raftlog.sim.invariants import Invariants
+from raftlog.sim.invariants import Violation
 from raftlog.sim.simulation import VOTERS, Simulation, voters_of
 
 PROFILES = {
@@ -42,10 +41,18 @@ def test_no_fault_breaks_an_invariant(profile: FaultProfile) -> None:
     assert faults > 0
 
 
-def test_a_commit_is_judged_by_the_voters_that_made_it() -> None:
-    """So only once: when its leader looks at it again, a change of membership may have been applied."""
-    invariants, entry = Invariants(), Entry(1, 2, b"x")
-    assert [invariants.committed(node, entry) for node in (1, 1, 2)] == [True, False, False]
+def test_a_commit_is_judged_by_the_voters_that_made_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    """When its leader looks at it again, a change of membership may have been applied, and its majority be gone."""
+    simulation = Simulation(1, profile=FaultProfile(compact_after=10**9))
+    simulation.run(1)
+    simulation.settle()
+    (leader,) = (node for node in simulation.nodes.values() if node.leads)
+    monkeypatch.setattr(simulation.environment, "durable_copies", lambda *_: 0)
+    leader.applied -= 1
+    leader._check_commit()
+    del simulation.invariants.chosen[leader.core.commit_index]
+    with pytest.raises(Violation, match="durability"):
+        leader._check_commit()
 
 
 def test_a_seed_replays_step_for_step() -> None:

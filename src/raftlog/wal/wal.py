@@ -206,8 +206,9 @@ class Wal:
         """
         log = self.logs[shard]
         index = min(index, log.point.index)
-        if index >= log.first_index:
-            log.drop_through(index)
+        if index < log.first_index:
+            return 0  # asked on each tick while the writer was busy: one new segment is enough
+        log.drop_through(index)
         is_empty = all(other.oldest_segment is None for other in self.logs)
         if is_empty or self._unneeded() or self._offset > self._segment_bytes // 16:
             self._roll()  # its header says how far each shard's snapshot must reach from now on

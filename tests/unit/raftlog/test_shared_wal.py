@@ -158,6 +158,16 @@ def test_shard_whose_snapshot_is_gone_is_refused_though_the_log_has_nothing_of_i
         open_wal(tmp_path)
 
 
+def test_compacting_again_makes_no_segment_that_writes_would_wait_for(tmp_path: Path) -> None:
+    wal = open_wal(tmp_path)
+    wal.write(wal.stage([write_of(0, 1, 5)]))
+    wal.logs[0].point = SnapshotPoint(5, 1)
+    for rolls in (True, False):
+        wal.compact(0, 5)
+        assert wal.has_rolled is rolls
+        wal.write(b"")
+
+
 def test_damage_to_one_shards_synced_part_is_refused(tmp_path: Path) -> None:
     wal = open_wal(tmp_path)
     wal.write(wal.stage([write_of(0, 1, 1), write_of(3, 1, 1)]))
@@ -179,11 +189,17 @@ def test_segment_that_could_not_be_made_leaves_no_gap(
     wal.write(wal.stage([write_of(0, 1, 100), write_of(1, 1, 1)]))
     with monkeypatch.context() as patched:
         patched.setattr(os, "posix_fallocate", disk_is_full)
-        wal.compact(0, 0)
+        wal.logs[0].point = SnapshotPoint(1, 1)
+        wal.compact(0, 1)
         with pytest.raises(StorageError, match="cannot create a log segment"):
             wal.write(b"")
     wal.write(wal.stage([write_of(1, 2, 1)]))  # it was gathered before the node stopped
-    assert [log.last_index for log in open_wal(tmp_path).logs] == [100, 2, 0, 0]
+    assert [log.last_index for log in open_wal(tmp_path, (wal.logs[0].point, *NOWHERE[1:])).logs] == [
+        100,
+        2,
+        0,
+        0,
+    ]
 
 
 def test_node_stops_when_it_cannot_make_a_segment_after_a_snapshot(
