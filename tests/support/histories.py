@@ -22,6 +22,7 @@ class Row:
     node: str = "n1"
     timeline: int = 1
     lsn: int = 0
+    error: str = ""
 
 
 def s(seconds: float) -> int:
@@ -36,7 +37,7 @@ def ops(rows: list[Row]) -> Ops:
     invoke = np.array([s(row.at) for row in rows], dtype=np.int64)
     complete = np.array([NEVER if row.took < 0 else s(row.at + row.took) for row in rows], dtype=np.int64)
     invoke_pos, complete_pos = event_positions(invoke, complete)
-    n = len(rows)
+    n, errors = len(rows), tuple(sorted({row.error for row in rows if row.error}))
     return Ops(
         process=np.arange(n, dtype=np.int32),
         f=np.zeros(n, dtype=np.int16),
@@ -52,8 +53,8 @@ def ops(rows: list[Row]) -> Ops:
         node_names=nodes,
         timeline=np.array([row.timeline for row in rows], dtype=np.int32),
         lsn=np.array([row.lsn for row in rows], dtype=np.int64),
-        error=np.full(n, -1, dtype=np.int32),
-        error_names=(),
+        error=np.array([errors.index(row.error) if row.error else -1 for row in rows], dtype=np.int32),
+        error_names=errors,
     )
 
 

@@ -19,7 +19,7 @@ from outlast.checkers.writes import (
     writes_of,
 )
 from outlast.history.history import FaultRecord, History, NodeObservation
-from outlast.history.op import I64, NEVER, NONE, Mask, Outcome
+from outlast.history.op import ABANDONED, ABORTED, I64, NEVER, NONE, UNSENT, Mask, Outcome
 from outlast.units import NS_PER_S
 
 _MANAGERS = ("manager", "dcs")
@@ -95,11 +95,18 @@ def _gaps(history: History, workload: str, lasting: bool) -> tuple[Gap, Gap]:
     place = int(np.argmax(lengths)) if len(lengths) else -1
     over = (int(inside[place] - lengths[place]), int(inside[place])) if place >= 0 else (begin_ns, begin_ns)
     is_open = end_ns - int(starts[-1]) >= OPEN_NS_MIN + pause_ns
-    gaps = [Gap(*over, ended=True), Gap(int(starts[-1]) if is_open else end_ns, end_ns, ended=not is_open)]
+    last = writes & (ops.complete_ns > moments[-1]) & ~ops.error_is(UNSENT)
+    was_served = bool(last.any() and ops.error_is(ABORTED, ABANDONED)[last].all())
+    tail = Gap(int(starts[-1]) if is_open else end_ns, end_ns, ended=was_served or not is_open)
+    gaps = [Gap(*over, ended=True), tail]
     if lasting and final_values(history, f"{workload}@1") is not None:
         gaps += _partition_gaps(history, writes, survived, begin_ns, end_ns)
     longest = (
-        max((gap for gap in gaps if gap.ended is ended), key=lambda gap: gap.seconds, default=gaps[1])
+        max(
+            (gap for gap in gaps if gap.ended is ended),
+            key=lambda gap: gap.seconds,
+            default=Gap(end_ns, end_ns, True),
+        )
         for ended in (True, False)
     )
     return _split(next(longest), history), _split(next(longest), history)

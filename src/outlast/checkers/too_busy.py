@@ -15,7 +15,7 @@ from outlast.checkers.rejoin import HELD_S
 from outlast.checkers.windows import fault_windows, outside
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.lateness import Lateness
-from outlast.history.op import NEVER, Outcome
+from outlast.history.op import NEVER, UNSENT, Outcome
 from outlast.units import NS_PER_S
 
 WANTED_SHARE_MAX: Final = 0.5
@@ -30,7 +30,6 @@ PAD_NS: Final = NS_PER_S
 ANSWERED_NS: Final = NS_PER_S // 4
 TOO_BUSY: Final = "this machine was too busy"
 """How every reason begins, by which whoever repeats runs knows it."""
-UNSENT: Final = "not sent: every client is busy"
 
 BY_TIME: Final = frozenset(
     {
@@ -138,10 +137,9 @@ def unsent_share(history: History) -> float:
     near = np.searchsorted(acks, ops.invoke_ns + ANSWERED_NS) - np.searchsorted(
         acks, ops.invoke_ns - ANSWERED_NS
     )
-    code = ops.error_names.index(UNSENT) if UNSENT in ops.error_names else -2
     due = outside(ops.invoke_ns, fault_windows(history)) & (ops.invoke_ns >= history.start_ns) & (near > 0)
     count = int(due.sum())
-    unsent = due & (ops.error == code) & ops.outcome_is(Outcome.FAIL)
+    unsent = due & ops.error_is(UNSENT) & ops.outcome_is(Outcome.FAIL)
     return int(np.count_nonzero(unsent)) / count if count else 0.0
 
 

@@ -22,6 +22,13 @@ NEVER: Final = np.iinfo(np.int64).max
 NONE: Final = np.iinfo(np.int64).min
 """key or value of an op that has none."""
 
+UNSENT: Final = "not sent: every client is busy"
+"""The error of an op that was due while all clients waited for answers."""
+
+ABORTED: Final = "aborted on purpose"
+ABANDONED: Final = "abandoned on purpose"
+"""The errors of transactions that were served, and that their client chose not to commit."""
+
 I64 = npt.NDArray[np.int64]
 F64 = npt.NDArray[np.float64]
 I32 = npt.NDArray[np.int32]
@@ -99,6 +106,10 @@ class Ops:
     def outcome_is(self, outcome: Outcome) -> Mask:
         """Return the mask of ops that ended so. O(n)."""
         return np.equal(self.outcome, int(outcome))
+
+    def error_is(self, *errors: str) -> Mask:
+        """Return the mask of ops that ended with one of these errors. O(n)."""
+        return np.isin(self.error, [code for code, name in enumerate(self.error_names) if name in errors])
 
     def node_name(self, index: int) -> str | None:
         """Return the name of the node that answered op number index, None when unknown."""

@@ -18,7 +18,7 @@ from typing import Any, Final, TypeVar
 import numpy as np
 
 from outlast.history.log_copies import copy_of
-from outlast.history.op import Outcome
+from outlast.history.op import ABANDONED, ABORTED, Outcome
 from outlast.workloads import kafka_transaction_wire as txn_wire
 from outlast.workloads import kafka_wire as wire
 from outlast.workloads.base import Invocation
@@ -80,7 +80,7 @@ class KafkaTransactor:
                     await self._copy(owned, told)
                 if end == ABANDON:
                     await self._start_session()
-                    return Reply(outcome, json.dumps(told), error="abandoned on purpose")
+                    return Reply(outcome, json.dumps(told), error=ABANDONED)
                 outcome = Outcome.INFO if end == COMMIT else Outcome.FAIL
                 body = txn_wire.end_body(self._session, commit=end == COMMIT)
                 await self._ask(TRANSACTIONS, txn_wire.END_TXN, body, txn_wire.read_error)
@@ -89,7 +89,7 @@ class KafkaTransactor:
                 outcome, json.dumps(told), error=str(trouble) or self._trouble or "no answer", keep=False
             )
         if end != COMMIT:
-            return Reply(outcome, json.dumps(told), error="aborted on purpose")
+            return Reply(outcome, json.dumps(told), error=ABORTED)
         host, _ = (coordinator := self._brokers[TRANSACTIONS]).address
         return Reply(Outcome.OK, json.dumps(told), self._config.nodes.get(host, coordinator.name))
 

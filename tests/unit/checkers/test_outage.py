@@ -7,7 +7,7 @@ from histories import Row, Story, fault, refused, seen, steady
 
 from outlast.checkers.base import Verdict
 from outlast.checkers.outage import Outage, availability, longest_gap
-from outlast.history.op import Outcome
+from outlast.history.op import ABORTED, UNSENT, Outcome
 
 
 def failover(**given: object) -> Story:
@@ -179,3 +179,19 @@ def test_a_program_that_tells_of_ops_once_they_are_done_is_out_while_it_says_not
         Story(told[:4], faults=[fault(3)], end=4).history(final=False), 0
     )
     assert pausing.verdict is Verdict.PASS
+
+
+@pytest.mark.parametrize(
+    ("errors", "limit", "verdict"),
+    [
+        ((ABORTED, UNSENT), 8, Verdict.PASS),
+        ((ABORTED, UNSENT), 0.5, Verdict.FAIL),
+        ((ABORTED, "no answer"), 8, Verdict.UNKNOWN),
+        ((UNSENT,), 8, Verdict.UNKNOWN),
+    ],
+)
+def test_a_load_that_ends_with_aborts_on_purpose_does_not_end_in_an_outage(
+    errors: tuple[str, ...], limit: float, verdict: Verdict
+) -> None:
+    last = [Row(1000 + n, 9, 1.0, Outcome.FAIL, error=error) for n, error in enumerate(errors)]
+    assert Outage(limit=limit).check(Story([*steady(0, 9), *last]).history(), 0).verdict is verdict

@@ -15,9 +15,10 @@ from outlast.checkers.outage import Outage
 from outlast.checkers.rejoin import Rejoin
 from outlast.checkers.replicas_equal import ReplicasEqual
 from outlast.checkers.split_brain import SplitBrain
-from outlast.checkers.too_busy import BY_TIME, UNSENT, AsPlanned, excused, figures, too_busy
+from outlast.checkers.too_busy import BY_TIME, AsPlanned, excused, figures, too_busy
 from outlast.history.history import FaultRecord, History, NodeObservation
 from outlast.history.lateness import Lateness
+from outlast.history.op import UNSENT
 
 
 def watched(wanted: float, stolen: float = 0.0, *, quiet_until: float = -1.0) -> Lateness:
