@@ -223,7 +223,7 @@ def snapshots(folder: Path, entries: int = 100_000) -> list[Case]:
         start = time.perf_counter()
         leader.ask("POST", "/snapshot", timeout_s=60)
         create = time.perf_counter() - start
-        wait_for("truncation", lambda: leader.status()["wal_bytes"] < before / 4)
+        _wait_for_truncation(leader)
         after = leader.status()["wal_bytes"]
         snapshot = _bootstrap(cluster)  # of the same entries that were replayed
         _fill(leader, entries)
@@ -233,7 +233,7 @@ def snapshots(folder: Path, entries: int = 100_000) -> list[Case]:
         cluster.wait_equal()  # an entry that it has not applied would keep its whole segment
         follower = cluster.followers()[0]
         follower.ask("POST", "/snapshot", timeout_s=60)
-        wait_for("truncation", lambda: follower.status()["wal_bytes"] < before / 4)
+        _wait_for_truncation(follower)
         stored = follower.status()["applied_index"] / 100_000
         follower.kill()
         follower.start()
@@ -246,6 +246,11 @@ def snapshots(folder: Path, entries: int = 100_000) -> list[Case]:
         Case("snapshot-disk-back", 100 * (1 - after / before), "%"),
         Case("cold-bootstrap", snapshot, "s", replay, "replay of the log"),
     ]
+
+
+def _wait_for_truncation(node: NodeProcess) -> None:
+    """Wait until only the segment that was begun after the snapshot is left; a thread removes them one by one."""
+    wait_for("truncation", lambda: len(list(node.folder.glob("data/wal/*.wal"))) == 1)
 
 
 def _p99(leader: NodeProcess) -> float:
