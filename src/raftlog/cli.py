@@ -169,9 +169,9 @@ def _serve(options: argparse.Namespace) -> int:
 async def _run(config: NodeConfig) -> int:
     from raftlog.admin.api import AdminApi
     from raftlog.admin.http import HttpServer
-    from raftlog.cycles import collect_from_now_on
     from raftlog.kafka.broker import KafkaBroker
     from raftlog.kafka.server import KafkaServer
+    from raftlog.memory import reclaim_from_now_on
     from raftlog.node.node import Node
 
     node = Node(config, unsafe_no_sync=os.environ.get(UNSAFE_NO_SYNC) == "1")
@@ -184,7 +184,7 @@ async def _run(config: NodeConfig) -> int:
     if config.exposed:
         logging.getLogger("raftlog").warning("no TLS and no login on %s", ", ".join(config.exposed))
     await node.start()
-    collect_from_now_on()
+    reclaim_from_now_on()
     broker = KafkaBroker(node)
     listeners = [KafkaServer(broker)]
     if config.kafka.published_listen:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import platform
 import socket
 from collections.abc import Iterator
+from contextlib import ExitStack
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
@@ -12,6 +14,7 @@ import pytest
 from hostile_clients import produce
 from kafka_requests import ask, connect, errors, found, receive, request
 from message_log import planted
+from skips import cannot_mark
 
 from outlast.workloads.kafka_wire import record_batch
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
@@ -19,11 +22,12 @@ from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 MIB = 1 << 20
 REQUESTS = 100
 NO_COLLECTOR = "import gc; gc.disable(); gc.collect = lambda: 0"
+OFTEN = "from raftlog import memory; memory.EVERY_S = 0.1"
 A_CYCLE = """
 import sys, weakref
-from raftlog import cycles
+from raftlog import memory
 from raftlog.kafka.server import ClientConnection
-cycles.EVERY_S, made = 0.1, ClientConnection.connection_made
+memory.EVERY_S, made = 0.1, ClientConnection.connection_made
 def made_with_a_cycle(self, transport):
     self.itself = self
     weakref.finalize(self, print, "a cycle is freed", file=sys.stderr, flush=True)
@@ -81,3 +85,18 @@ def test_cycles_are_collected_however_few_they_are(tmp_path: Path) -> None:
         node = cluster.start().leader()
         connect(node.kafka).close()
         wait_for("the collector", lambda: "a cycle is freed" in node.log())
+
+
+@cannot_mark(platform.libc_ver()[0] != "glibc", "only glibc is asked to give memory back")
+def test_a_node_shrinks_again_after_a_burst(tmp_path: Path) -> None:
+    unfinished, clients = MIB.to_bytes(4) + bytes(MIB // 10), 500
+    with LocalCluster(tmp_path, 1, environment=planted(tmp_path, OFTEN)) as cluster, ExitStack() as stack:
+        node = cluster.start().leader()
+        before = node.resident_mib()
+        connections = [stack.enter_context(connect(node.kafka)) for _ in range(clients)]
+        for connection in connections:
+            connection.sendall(unfinished)
+        wait_for("the burst", lambda: node.resident_mib() - before > 45)
+        for connection in set(connections) - set(connections[::-25]):  # those that stay pin the heap's top
+            connection.close()
+        wait_for("its memory to be given back", lambda: node.resident_mib() - before < 20)
