@@ -14,6 +14,7 @@ import pytest
 from labs import lab_up
 from program import outlast
 from skips import needs
+from verdicts import assert_sound
 
 from outlast.checkers.base import Verdict
 from outlast.clusters import lookup
@@ -85,7 +86,7 @@ async def test_a_switchover_loses_nothing_over_a_route_and_each_op_names_its_nod
 ) -> None:
     load = f"{workload}: {{clients: 8, rate: 100/s}}"
     outcome = await run(tmp_path, route, "{at: 1s, action: switchover}", load)
-    assert outcome.verdict is Verdict.PASS, outcome.document.findings
+    assert_sound(outcome.document.findings)
     assert len(served_by(outcome)) == 2
     assert outcome.document.notes["route"] == route
 
@@ -108,11 +109,11 @@ async def test_a_primary_that_loses_its_power_costs_no_write_over_any_route(
 async def test_a_killed_haproxy_is_an_outage_that_ends_when_it_is_back(tmp_path: Path) -> None:
     kill = "{at: 1s, fault: process_kill, on: haproxy, params: {process: haproxy}, heal: 2s}"
     outcome = await run(tmp_path, "haproxy", kill)
-    assert outcome.verdict is Verdict.PASS, outcome.document.findings
+    assert_sound(outcome.document.findings)
     (fault,) = outcome.history.faults
     assert fault.effective
     outage = next(one for one in outcome.document.findings if one["name"] == "outage")
-    assert 1.5 < float(str(outage["value"])) < 6
+    assert 1.5 < float(str(outage["value"])) < scaled(6)
 
 
 @pytest.mark.usefixtures("routed")

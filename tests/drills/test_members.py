@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from labs import lab_up
 from skips import require, unless
+from verdicts import assert_sound
 
 from outlast.checkers.base import Verdict
 from outlast.clusters import lifecycle, lookup
@@ -96,7 +97,7 @@ def test_a_killed_leader_is_replaced_and_every_acknowledged_message_is_there(
 
 def test_members_without_a_majority_accept_nothing(lab: str, tmp_path: Path) -> None:
     outcome = run(lab, MINORITIES, tmp_path / "minorities.yaml")
-    assert outcome.verdict is Verdict.PASS, outcome.document.findings
+    assert_sound(outcome.document.findings)
     assert findings(outcome)["accepted_without_majority"] == "pass"
 
 

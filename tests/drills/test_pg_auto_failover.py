@@ -10,6 +10,7 @@ import pytest
 from labs import lab_up
 from skips import unless
 from tests.drills.conftest import Runner
+from verdicts import assert_sound
 
 from outlast.checkers.base import Verdict
 from outlast.clusters.cluster_checks import examine
@@ -57,12 +58,9 @@ async def test_the_standby_put_first_takes_over_and_the_old_primary_is_rewound(
     cluster: PgAutoFailoverCluster, run: Runner
 ) -> None:
     outcome = await run(LOST_PRIMARY)
-    shown = findings(outcome)
     # How long it took is the machine's business today, and judged where the machine is quiet.
-    assert {
-        name: words for name, words in shown.items() if not words.startswith("pass") and name != "outage"
-    } == {}
-    assert shown["by_priority"] == "pass: promoted by priority: postgres-replica1 (90)"
+    assert_sound([one for one in outcome.document.findings if one["name"] != "outage"])
+    assert findings(outcome)["by_priority"] == "pass: promoted by priority: postgres-replica1 (90)"
     log = cluster.lab.hosts["postgres-primary"].folder / keeper.LOG
     assert keeper.rejoined_by(log) == ["pg_rewind"], "a rewind that fails becomes a base backup in silence"
 

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from program import outlast
+from verdicts import assert_sound
 
 from outlast.checkers.base import Verdict
 from outlast.faults.registry import fault
@@ -56,7 +57,7 @@ async def test_a_switchover_loses_nothing_and_pauses_writes_briefly(run: Any, cl
         "duration: 8s\n"
     )
     outcome = await run(text)
-    assert outcome.verdict is Verdict.PASS, outcome.document.findings
+    assert_sound(outcome.document.findings)
     (record,) = outcome.history.faults
     assert record.effective is True
 

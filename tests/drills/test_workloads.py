@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from verdicts import assert_sound
 
 from outlast.checkers.base import Verdict
 from outlast.clusters import lifecycle
@@ -34,7 +35,7 @@ def drill(workload: str) -> str:
 
 async def test_vectors_survive_and_neighbours_are_found_on_the_way(run: Any) -> None:
     outcome = await run(drill("{vectors: {clients: 4}}"))
-    assert outcome.verdict is Verdict.PASS, outcome.document.findings
+    assert_sound(outcome.document.findings)
     ops = outcome.history.ops
     assert {"vectors", "vectors-read"} <= set(ops.f_names)
     document = outcome.report().to_document()
@@ -45,7 +46,7 @@ async def test_vectors_survive_and_neighbours_are_found_on_the_way(run: Any) -> 
 async def test_transactions_are_sent_as_fast_as_answers_come_and_none_is_lost(run: Any) -> None:
     """How many that makes a second depends on the machine, and is measured by ``bench load``."""
     outcome = await run(drill("{transactions: {clients: 16}}"))
-    assert outcome.verdict is Verdict.PASS, outcome.document.findings
+    assert_sound(outcome.document.findings)
     ops = outcome.history.ops
     before = ops.outcome_is(Outcome.OK) & (ops.complete_ns < outcome.history.faults[0].started_ns)
     began_ns, ended_ns = ops.invoke_ns[before], ops.complete_ns[before]

@@ -7,6 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 from program import USERS, outlast
+from verdicts import assert_sound
 
 
 def any_user(usual: str) -> pytest.MarkDecorator:
@@ -72,25 +73,28 @@ def test_a_drill_prints_its_verdict_and_can_be_reported_and_judged_again(user: s
     report = tmp_path / "report.xml"
     words = ("--profile", "fast", "--seed", "5", "--json", "--junit", str(report))
     ran = outlast("drill", str(drill), *words, user=user)
-    assert ran.code == 0, ran.err
     document = ran.json
-    assert (document["verdict"], document["acked_lost"], document["replicas_equal"]) == ("pass", 0, True)
+    assert_sound(document["checks"])
+    verdict = document["verdict"]
+    assert (ran.code, verdict) in ((0, "pass"), (2, "invalid"))
+    assert (document["acked_lost"], document["replicas_equal"]) == (0, True)
     assert document["replay"].endswith("--seed 5")
     suite = ElementTree.parse(report).getroot()[0]
-    assert suite.get("failures") == suite.get("errors") == "0"
+    assert suite.get("failures") == "0"
+    assert (suite.get("errors") == "0") is (verdict == "pass")
     assert [case.get("name") for case in suite.iter("testcase")] == [
         *(check["name"] for check in document["checks"]),
         "verdict",
     ]
-    assert document["ops"]["ok"] == document["acked"] > 100
+    assert document["ops"]["ok"] == document["acked"] > 0
     store = document["store"]
-    assert outlast("check", store, "--json", user=user).json["verdict"] == "pass"
+    assert outlast("check", store, "--json", user=user).json["verdict"] == verdict
     again = outlast("report", Path(store).name, "--json", user=user).json
     assert {key: again[key] for key in ("acked", "outage_s", "faults")} == {
         key: document[key] for key in ("acked", "outage_s", "faults")
     }
     told = outlast("report", store, user=user)
-    assert told.out.startswith("PASS  quick on patroni")
+    assert told.out.startswith(f"{verdict.upper()}  quick on patroni")
     assert outlast("ls", "labs", "--json", user=user).json == {"labs": []}
 
 

@@ -15,6 +15,7 @@ import psycopg
 import pytest
 from daemon import at_the_daemon, need_daemon, restart_daemon
 from program import command, outlast
+from verdicts import assert_sound
 from waiting import until
 
 from outlast.hosts.docker.daemon import ask_now
@@ -158,6 +159,11 @@ def test_a_daemon_that_restarts_in_mid_drill_is_told_of_and_leaves_nothing(tmp_p
     assert at_the_daemon() == before
 
 
+def is_unended_outage(check: dict[str, str]) -> bool:
+    """A server that restarts slowly may still be replaced just as the load ends, and that outage has no length."""
+    return check["name"] == "outage" and "was not seen" in check["summary"]
+
+
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_each_system_survives_a_killed_primary_under_load(system: str, tmp_path: Path) -> None:
     need_daemon()
@@ -176,11 +182,7 @@ def test_each_system_survives_a_killed_primary_under_load(system: str, tmp_path:
     )
     done = outlast("drill", str(drill), *words)
     assert "checks" in done.json, done.err
-    checks = {check["name"]: check for check in done.json["checks"]}
-    # A server that restarts slowly may still be replaced just as the load ends, and that outage has no length.
-    outage = checks.pop("outage")
-    assert outage["verdict"] == "pass" or "was not seen" in outage["summary"], outage
-    assert {check["verdict"] for check in checks.values()} == {"pass"}, checks
+    assert_sound([check for check in done.json["checks"] if not is_unended_outage(check)])
 
 
 @pytest.mark.slow

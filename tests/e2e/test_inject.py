@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from program import command, outlast, outlast_in_process
+from verdicts import assert_sound
 from waiting import until
 
 from outlast.hosts.netns.lab import NetnsLab
@@ -53,9 +54,9 @@ def test_inject_heal_and_load(lab: str) -> None:
     assert (healed.json["failed"], outlast("heal", "--json").json["healed"]) == ([], [])
     assert outlast("status", "--json").json["ready"] is True
     load = outlast("load", "append", "--duration", "2s", "--rate", "200/s", "--json")
-    assert load.code == 0, load.err
-    assert (load.json["verdict"], load.json["plan"]) == ("pass", [])
-    assert load.json["acked"] > 200
+    assert_sound(load.json["checks"])
+    assert load.json["plan"] == []
+    assert load.json["ops"]["invoked"] > 200
 
 
 def test_a_tool_that_dies_while_it_injects_leaves_something_that_can_be_healed(

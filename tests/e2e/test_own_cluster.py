@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 from program import outlast, outlast_in_process
+from verdicts import assert_sound
 from waiting import until
 
 from raftlog.testing.local_cluster import LocalCluster
@@ -38,12 +39,12 @@ def test_messages_through_the_kafka_protocol_are_recorded_read_back_and_judged(c
     killer.join()
     assert not leader.running
     cluster.start()
-    assert done.code == 0, done.err
     run = done.json
-    assert (run["verdict"], run["acked_lost"], run["system"]) == ("pass", 0, "kafka")
+    assert_sound(run["checks"])
+    assert (run["acked_lost"], run["system"]) == (0, "kafka")
     assert run["acked"] > 3 * MESSAGES, "most of them went to the leader after the one that was killed"
     again = outlast("check", run["store"], "--json")
-    assert (again.code, again.json["verdict"]) == (0, "pass"), again.err
+    assert (again.code, again.json["verdict"]) == (done.code, run["verdict"]), again.err
 
 
 def test_registers_behind_an_address_are_judged_as_linearizable(cluster: LocalCluster) -> None:
@@ -53,7 +54,7 @@ def test_registers_behind_an_address_are_judged_as_linearizable(cluster: LocalCl
         "load", "kv", "--bootstrap", addresses, "--protocol", "raftlog", "--duration", "2s", "--rate", "80/s",
         "--json",
     )  # fmt: skip
-    assert done.code == 0, done.err
+    assert_sound(done.json["checks"])
     assert "linearizable" in [check["name"] for check in done.json["checks"]]
 
 

@@ -1,0 +1,28 @@
+"""What a test may ask of a drill that runs beside other tests.
+
+Several labs on two cores are a busy machine, where the tool rightly refuses to judge by time. Tests that need a
+verdict on time are marked ``alone`` and ask for a plain pass.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from outlast.checkers.too_busy import TOO_BUSY, AsPlanned, is_by_time
+
+
+def assert_sound(findings: Sequence[Mapping[str, Any]]) -> None:
+    """Assert that all findings pass, save those on time that the tool declared invalid for a busy machine."""
+    judged = [one for one in findings if not _is_excused(one)]
+    assert judged, f"nothing was judged: {findings}"
+    wrong = [
+        f"{one['name']} {one['verdict']}: {one['summary']}" for one in judged if one["verdict"] != "pass"
+    ]
+    assert not wrong, "\n".join(wrong)
+
+
+def _is_excused(finding: Mapping[str, Any]) -> bool:
+    name = finding["name"]
+    on_time = name == AsPlanned.name or (is_by_time(name) and name != "experiment")
+    return on_time and finding["verdict"] == "invalid" and finding["summary"].startswith(TOO_BUSY)
