@@ -171,9 +171,10 @@ async def _run(config: NodeConfig) -> int:
     from raftlog.admin.http import HttpServer
     from raftlog.kafka.broker import KafkaBroker
     from raftlog.kafka.server import KafkaServer
-    from raftlog.memory import reclaim_from_now_on
+    from raftlog.memory import reclaim_from_now_on, use_one_heap
     from raftlog.node.node import Node
 
+    use_one_heap()
     node = Node(config, unsafe_no_sync=os.environ.get(UNSAFE_NO_SYNC) == "1")
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):

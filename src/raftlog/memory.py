@@ -22,10 +22,14 @@ _LIBC: Final = ctypes.CDLL(None)
 _IS_GLIBC: Final = hasattr(_LIBC, "gnu_get_libc_version")
 
 
+def use_one_heap() -> None:
+    """Have all threads share a heap, since the top of a thread's own is never trimmed. Call it before they start."""
+    if _IS_GLIBC:
+        _LIBC.mallopt(_M_ARENA_MAX, 1)
+
+
 def reclaim_from_now_on() -> None:
     """Exempt all that is alive now, and reclaim the rest every EVERY_S in the running event loop."""
-    if _IS_GLIBC:
-        _LIBC.mallopt(_M_ARENA_MAX, 1)  # the top of a thread's own heap is never trimmed
     gc.collect()
     gc.freeze()
     gc.set_threshold(200_000, 20, 100)

@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -112,8 +113,14 @@ def begun(
     return producer
 
 
-def read_all(cluster: LocalCluster, count: int, topic: str = "t", timeout_s: float = 30) -> list[bytes]:
-    """Consume until `count` different messages have been seen, or time is up."""
+def read_all(
+    cluster: LocalCluster,
+    count: int,
+    topic: str = "t",
+    timeout_s: float = 30,
+    goes_on: Callable[[], bool] = lambda: True,
+) -> list[bytes]:
+    """Consume until `count` different messages have been seen, time is up, or goes_on says no."""
     consumer = Consumer(
         {"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False}
     )
@@ -121,7 +128,7 @@ def read_all(cluster: LocalCluster, count: int, topic: str = "t", timeout_s: flo
     found: list[bytes] = []
     end = time.monotonic() + scaled(timeout_s)
     try:
-        while len(set(found)) < count and time.monotonic() < end:
+        while len(set(found)) < count and time.monotonic() < end and goes_on():
             for message in consumer.consume(500, 0.2):
                 value = message.value()
                 if message.error() is None and value is not None:

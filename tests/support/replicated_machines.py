@@ -11,6 +11,7 @@ from raftlog.core.types import Entry
 from raftlog.node import compactor
 from raftlog.store.commands import Outcome
 from raftlog.store.partition import Partition
+from raftlog.store.partition_file import save_indexes
 from raftlog.store.state_machine import StateMachine
 
 
@@ -35,8 +36,9 @@ class ReplicatedMachines:
 
     def take_snapshot(self) -> None:
         self._snapshot = json.dumps(self.follower.state()), len(self.entries)
+        save_indexes(self.follower.take_indexes())
         while self.follower.garbage:
-            self.follower.garbage.pop().unlink()
+            self.follower.garbage.pop().unlink(missing_ok=True)
 
     def crash(self) -> None:
         self.follower.restore(json.loads(self._snapshot[0]))

@@ -24,7 +24,8 @@ from raftlog.errors import CorruptError, ProtocolError, RaftlogError
 from raftlog.store import commands, record_batch
 from raftlog.store.batch_records import BatchRecord, is_packed, records_of, unpacked, with_only
 from raftlog.store.commands import CompactionStep, Outcome
-from raftlog.store.partition import Compacted, Piece
+from raftlog.store.partition import Compacted
+from raftlog.store.partition_file import Piece
 from raftlog.store.record_batch import CONTROL, TRANSACTIONAL
 from raftlog.store.state_machine import StateMachine
 from raftlog.store.topic import SEGMENT_BYTES, Topic

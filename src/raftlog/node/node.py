@@ -19,6 +19,7 @@ from raftlog.node.data_folder import DataFolder, format_fields, how_to_replace
 from raftlog.node.log_writer import LogWriter
 from raftlog.node.members import Members
 from raftlog.node.peers import InboundPeer, Peers
+from raftlog.node.scrubber import scrub
 from raftlog.node.shard import Shard, restore_shard
 from raftlog.peer_protocol import FrameKind
 from raftlog.placement import CONTROLLER, preference, shard_of
@@ -62,6 +63,7 @@ class Node:
         self._folder: DataFolder
         self._balancers: dict[int, LeaderBalancer] = {}
         self._ticker: asyncio.TimerHandle | None = None
+        self._scrubber: asyncio.Task[None] | None = None
         self._tick_s = config.tick("tick_ms") / 1000
         self._next_tick = 0.0
 
@@ -92,6 +94,8 @@ class Node:
         self.members.tick()
         self._next_tick = asyncio.get_running_loop().time()
         self._tick()
+        if unverified := [file for shard in self.shards for file in shard.machine.unverified()]:
+            self._scrubber = asyncio.create_task(scrub(unverified, self._fail))
         self.recovery_s = time.perf_counter() - begun
         logs = "; ".join(
             f"term {one.hard.term}, log [{one.first_index}, {one.last_index}]" for one in self.wal.logs
@@ -196,7 +200,7 @@ class Node:
 
     def _unhandled(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         """Stop when memory or the disk fails in any callback; only a client's request may fail by itself."""
-        if isinstance(error := context.get("exception"), MemoryError | StorageError):
+        if isinstance(error := context.get("exception"), MemoryError | StorageError | CorruptError):
             self._fail(failure_of(error))
         else:
             loop.default_exception_handler(context)
@@ -217,6 +221,8 @@ class Node:
             await comes_true(lambda: not any(core.leads for core in leaving), _STEP_ASIDE_S)
         if self._ticker is not None:
             self._ticker.cancel()
+        if self._scrubber is not None:
+            self._scrubber.cancel()
         self.members.close()
         for shard in self.shards:
             shard.halt()

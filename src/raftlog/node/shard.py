@@ -56,7 +56,7 @@ class ShardFiles:
 
 
 def restore_shard(config: NodeConfig, number: int, files_open_max: int) -> ShardFiles:
-    """Restore a shard's newest snapshot, or give a founder its first. Raises RaftlogError. O(bytes of messages)."""
+    """Restore a shard's newest snapshot, or give a founder its first. Raises RaftlogError. O(files' indexes)."""
     folder = config.data_dir / "shards" / str(number) if number else config.data_dir
     machine = StateMachine(folder / "topics", files_open_max, number, config.shards)
     snapshots = SnapshotFolder(

@@ -20,7 +20,7 @@ from zlib import crc32
 from raftlog.config import ObjectStoreSettings
 from raftlog.errors import CorruptError, RaftlogError
 from raftlog.snapshot.files import Snapshot, decode, encode, pack, pieces_of, unpack
-from raftlog.store.partition import Piece
+from raftlog.store.partition_file import Piece
 
 log = logging.getLogger("raftlog")
 

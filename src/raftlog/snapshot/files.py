@@ -25,7 +25,7 @@ from raftlog.core.types import SnapshotPoint
 from raftlog.disk import storage_error, sync_folder
 from raftlog.errors import CorruptError
 from raftlog.peer_protocol import membership_of
-from raftlog.store.partition import Piece
+from raftlog.store.partition_file import Piece
 from raftlog.store.versions import Version
 
 _HEAD: Final = struct.Struct(">4sBI")

@@ -21,6 +21,7 @@ from raftlog.metrics import Histogram
 from raftlog.node.ready_loop import ReadyLoop
 from raftlog.snapshot.files import Snapshot, SnapshotFolder, sync_files
 from raftlog.snapshot.transfer import SnapshotFetcher, place_tails
+from raftlog.store.partition_file import save_indexes
 from raftlog.store.state_machine import StateMachine
 
 log = logging.getLogger("raftlog")
@@ -95,13 +96,14 @@ class Snapshotter:
         try:
             machine.flush()
             garbage, machine.garbage = machine.garbage, []
-            state, unsynced = await loop.run_in_executor(
-                self._thread, lambda: (machine.state(), machine.take_unsynced())
+            state, unsynced, indexes = await loop.run_in_executor(
+                self._thread, lambda: (machine.state(), machine.take_unsynced(), machine.take_indexes())
             )
             ready_loop.pause_applying(paused=False)
             snapshot = Snapshot(point, state, ready_loop.version.needed)
             await loop.run_in_executor(self._thread, sync_files, unsynced)
             await loop.run_in_executor(self._thread, self._folder.save, snapshot)
+            await loop.run_in_executor(self._thread, save_indexes, indexes)
         except OSError as error:
             self._fail(storage_error("cannot take a snapshot", error))
             return

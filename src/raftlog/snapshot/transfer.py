@@ -35,7 +35,7 @@ from raftlog.snapshot.files import (
     sync_files,
     unpack,
 )
-from raftlog.store.partition import Piece
+from raftlog.store.partition_file import Piece
 from raftlog.store.state_machine import StateMachine, valid_topic
 
 log = logging.getLogger("raftlog")
@@ -225,7 +225,7 @@ class SnapshotFetcher:
         self, puller: SnapshotConnection, topic: str, number: int, piece: Piece, have: Piece
     ) -> FileTail | None:
         if have.length >= piece.length:
-            return None  # committed here already; restore() verifies it
+            return None  # committed here already, and restore() holds its checksum to the snapshot's
         path = self._folder / f"{next(self._tail_numbers):08d}.tail"
         crc, at = have.crc, have.length
         with path.open("wb") as file:

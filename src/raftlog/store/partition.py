@@ -9,50 +9,27 @@ Compaction changes no file either: it fills a new one, which then takes the plac
 from __future__ import annotations
 
 import os
-from array import array
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, Final, NamedTuple
-
-from zlib_ng.zlib_ng import crc32
 
 from raftlog.disk import storage_error
 from raftlog.errors import CorruptError
 from raftlog.store import record_batch
 from raftlog.store.open_files import OpenFiles
+from raftlog.store.partition_file import INDEX_BYTES, INDEX_SUFFIX, PartitionFile, Piece, save_indexes
 from raftlog.store.record_batch import Appendable
 from raftlog.store.time_search import Stretch
 from raftlog.store.transaction_index import TransactionIndex
 
 FILE_BYTES: Final = 32 << 20
 """A file takes no batch once it is this long. The same on every node, so that files are the same too."""
-_INDEX_BYTES: Final = 8 << 10
-"""Also the same on every node: retention by time cuts at entries of the index."""
 _READ_BYTES: Final = 64 << 10
-_CHUNK_BYTES: Final = 1 << 20
-_OVERLAP_BYTES: Final = 1 << 10
-"""Read beyond a chunk, so that a header or a transaction's marker that begins in it is whole."""
+_UNSAVED_BYTES: Final = 1 << 20
+"""The index of the last file is saved once it lacks so much: a start reads less than that of each partition."""
 _BUFFER_BYTES: Final = 256 << 10
 """Taken batches are written once there are so many bytes of them, when one is read, and on every tick."""
-
-
-class Piece(NamedTuple):
-    """A file of a partition up to a length, as a snapshot names it. base: the first offset in it.
-
-    generation: for a file made by compaction, the index of the entry that began it.
-    """
-
-    base: int
-    length: int
-    crc: int
-    generation: int = 0
-
-    @property
-    def name(self) -> str:
-        """The file's name."""
-        return f"{self.base:020d}-{self.generation}.log" if self.generation else f"{self.base:020d}.log"
 
 
 class Compacted(NamedTuple):
@@ -65,50 +42,6 @@ class Compacted(NamedTuple):
     at_ms: int = 0
     tombstones_end: int = 0
     tombstones_at_ms: int = 0
-
-
-@dataclass(slots=True)
-class _File:
-    base: int
-    path: Path
-    generation: int = 0
-    end: int = 0
-    length: int = 0
-    crc: int = 0
-    dirty: bool = False
-    offsets: array[int] = field(default_factory=lambda: array("Q"))
-    places: array[int] = field(default_factory=lambda: array("Q"))
-    newest_before: array[int] = field(default_factory=lambda: array("q"))
-    """The latest timestamp of all that the file has before that place: it never falls, so it can be searched."""
-    indexed_to: int = -_INDEX_BYTES
-    newest: int = -1
-    is_dated: bool = True
-    """Whether every batch has a timestamp."""
-    epochs: dict[int, int] = field(default_factory=dict)
-    """The first offset of each leader epoch."""
-
-    @property
-    def piece(self) -> Piece:
-        """What has been written of it."""
-        return Piece(self.base, self.length, self.crc, self.generation)
-
-    def index(self, offset: int, place: int, newest: int, epoch: int) -> None:
-        """Note a batch. newest: its latest timestamp. epoch: its leader's."""
-        if epoch not in self.epochs:
-            self.epochs[epoch] = offset
-        if place - self.indexed_to >= _INDEX_BYTES:
-            self.offsets.append(offset)
-            self.places.append(place)
-            self.newest_before.append(self.newest)
-            self.indexed_to = place
-        if newest > self.newest:
-            self.newest = newest
-        elif newest < 0:
-            self.is_dated = False
-
-    def block_of(self, at_ms: int) -> int:
-        """Return the last entry of the index before which all records are older than at_ms."""
-        return max(0, bisect_left(self.newest_before, at_ms) - 1)
 
 
 class Partition:
@@ -127,9 +60,9 @@ class Partition:
         """Told when it has taken a batch, deleted records or was closed."""
         self._sealed = 0
         """The files before this offset take no more batches."""
-        self._staged: list[_File] = []
+        self._staged: list[PartitionFile] = []
         """The file that compaction is filling, if any."""
-        self._files: list[_File] = []
+        self._files: list[PartitionFile] = []
         self._buffer = bytearray()
 
     # --- writing ------------------------------------------------------------------------------------------
@@ -163,15 +96,14 @@ class Partition:
             self._write(self._files[-1], self._buffer)
             self._buffer.clear()
 
-    def _write(self, file: _File, data: bytes | bytearray) -> None:
+    def _write(self, file: PartitionFile, data: bytes | bytearray) -> None:
         try:
             at, descriptor = 0, self._open_files.descriptor(file.path)
             while at < len(data):
                 at += os.pwrite(descriptor, data[at:] if at else data, file.length + at)
         except OSError as error:
             raise storage_error("cannot write a partition", error) from error
-        # Both or neither: a flush that fails for a client's fetch is done again.
-        file.length, file.crc = file.length + len(data), crc32(data, file.crc)
+        file.grow(data)
         file.dirty = True
 
     def take_unsynced(self) -> list[Path]:
@@ -180,6 +112,13 @@ class Partition:
         for file in dirty:
             file.dirty = False
         return [file.path for file in dirty]
+
+    def take_indexes(self) -> Iterator[tuple[Path, bytes]]:
+        """Yield the indexes that are due, and their paths. Save them after a snapshot of this state, never before."""
+        self.flush()
+        for file in self._files:
+            if file.length - file.saved >= (_UNSAVED_BYTES if file is self._files[-1] else 1):
+                yield file.index_path, file.take_index(self.transactions)
 
     def pieces(self) -> list[Piece]:
         """Return what there is now, for a snapshot."""
@@ -217,10 +156,10 @@ class Partition:
             self.on_change(self)
         return self._let_go(dropped) + (self.unstage() if dropped else [])
 
-    def _let_go(self, dropped: list[_File]) -> list[Path]:
+    def _let_go(self, dropped: list[PartitionFile]) -> list[Path]:
         for file in dropped:
             self._open_files.close(file.path)
-        return [file.path for file in dropped]
+        return [file.path for file in dropped] + [file.index_path for file in dropped if file.saved]
 
     def start_by_time(self, oldest_ms: int) -> int:
         """Return an offset before which all is older than oldest_ms, up to 8 KiB short of the first that is not.
@@ -264,7 +203,7 @@ class Partition:
             self._staged = [self._open(Piece(base, 0, 0, generation))]
         if not self._staged or (file := self._staged[0]).generation != generation:
             return False
-        _index_batches(file, batches, 0, len(batches), None)
+        file.index_batches(batches, 0, len(batches), None)
         self._write(file, batches)
         return True
 
@@ -296,7 +235,7 @@ class Partition:
     def read(self, offset: int, bytes_max: int) -> bytes:
         """Return batches from the one that holds offset on: whole ones within bytes_max, at least one.
 
-        b"" at the end. offset must be in [start, end]. O(bytes read + 8 KiB).
+        b"" at the end. offset must be in [start, end]. Raises CorruptError. O(bytes read + 8 KiB).
         """
         data = self._read_file(offset, bytes_max)
         # Compaction may end a file with an empty batch, and kafkajs never moves past an answer without records.
@@ -314,8 +253,7 @@ class Partition:
         at = bisect_right(self._files, offset, key=lambda file: file.base) - 1
         file = self._files[at]
         place = file.places[max(0, bisect_right(file.offsets, offset) - 1)]
-        descriptor = self._open_files.descriptor(file.path)
-        data = os.pread(descriptor, max(bytes_max, _READ_BYTES) + _INDEX_BYTES, place)
+        data = self._pread(file, max(bytes_max, _READ_BYTES) + INDEX_BYTES, place)
         first = 0
         while True:
             head = record_batch.parse(data, first)
@@ -324,10 +262,17 @@ class Partition:
             first += head.size
             if len(data) - first < record_batch.HEAD_BYTES:
                 place, first = place + first, 0
-                data = os.pread(descriptor, max(bytes_max, _READ_BYTES), place)
+                data = self._pread(file, max(bytes_max, _READ_BYTES), place)
         if first + head.size > len(data):
-            return os.pread(descriptor, head.size, place + first)
+            return self._pread(file, head.size, place + first)
         return _whole(data, first, max(bytes_max, head.size))
+
+    def _pread(self, file: PartitionFile, size: int, place: int) -> bytes:
+        return file.read(self._open_files.descriptor(file.path), size, place)
+
+    def unverified(self) -> list[PartitionFile]:
+        """Return the files that this process has not read or written as a whole."""
+        return [file for file in self._files if file.unverified]
 
     def end_of_epoch(self, epoch: int) -> int:
         """Return the offset of the first batch of a later leader epoch, else the end. O(files + epochs)."""
@@ -343,55 +288,43 @@ class Partition:
             block = max(file.block_of(asked_ms), bisect_right(file.offsets, self.start) - 1)
             is_there = file.offsets[file.block_of(asked_ms)] >= self.start and block + 1 < len(file.places)
             end = file.places[block + 1] if is_there else file.length
-            stretch = Stretch(file.path, file.places[block], end, self.start, stretch)
+            stretch = Stretch(file, file.places[block], end, self.start, stretch)
         return stretch
 
     # --- recovery -----------------------------------------------------------------------------------------
 
     def restore(self, state: dict[str, Any]) -> None:
-        """Go back to what state() returned: verify it, cut what is behind it, remove other files.
+        """Go back to what state() returned, in a snapshot that is saved: cut what is behind it, remove other files.
 
-        Raises CorruptError when a file does not match the snapshot. O(bytes).
+        Raises CorruptError when what it reads does not match the snapshot. O(indexes + bytes that they do not cover).
         """
         self.close()
         self.folder.mkdir(parents=True, exist_ok=True)
         pieces, staged = (
             [Piece(*raw) for raw in part] for part in (state["pieces"], state.get("staged", ()))
         )
-        wanted = {piece.name for piece in pieces + staged}
-        for path in self.folder.glob("*.log"):
-            if path.name not in wanted:
+        wanted = {Path(piece.name).stem for piece in pieces + staged}
+        for path in self.folder.iterdir():
+            if path.suffix in (".log", INDEX_SUFFIX) and path.stem not in wanted:
                 path.unlink(missing_ok=True)  # the collector of garbage may be at it too
         self.transactions = TransactionIndex()
-        self._files = [self._restore_file(piece, self.transactions) for piece in pieces]
-        self._staged = [self._restore_file(piece, None) for piece in staged]
+        try:
+            self._files = [self._restore_file(piece, self.transactions) for piece in pieces]
+            self._staged = [self._restore_file(piece, None) for piece in staged]
+        except OSError as error:
+            raise storage_error("cannot restore a partition", error) from error
         self.transactions.open = dict(state.get("open", ()))  # their first records may be deleted
+        save_indexes(self.take_indexes())
         self.start, self._sealed = state.get("start", 0), state.get("sealed", 0)
         self.end = self._files[-1].end if self._files else self.start
         self.compacted = Compacted(*state.get("compacted", ()))
 
-    def _restore_file(self, piece: Piece, transactions: TransactionIndex | None) -> _File:
+    def _restore_file(self, piece: Piece, transactions: TransactionIndex | None) -> PartitionFile:
         file = self._open(piece)
-        try:
-            descriptor = self._open_files.descriptor(file.path)
-            os.ftruncate(descriptor, piece.length)
-        except OSError as error:
-            raise storage_error("cannot restore a partition", error) from error
-        os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_WILLNEED)
-        at = 0
-        while chunk := os.pread(descriptor, _CHUNK_BYTES + _OVERLAP_BYTES, file.length):
-            size = min(len(chunk), _CHUNK_BYTES)
-            file.crc = crc32(memoryview(chunk)[:size], file.crc)
-            at = _index_batches(file, chunk, at, size, transactions) - size
-            file.length += size
-        if file.crc != piece.crc or at:
-            raise CorruptError(
-                f"{file.path.name} in {self.folder.name} does not match the snapshot",
-                hint="replace the node: empty its data folder, start it with join = true, replace-node",
-            )
+        file.restore(self._open_files.descriptor(file.path), piece, transactions)
         return file
 
-    def _open(self, piece: Piece) -> _File:
+    def _open(self, piece: Piece) -> PartitionFile:
         path = self.folder / piece.name
         try:
             self.folder.mkdir(parents=True, exist_ok=True)
@@ -400,7 +333,7 @@ class Partition:
             raise CorruptError(f"{path.name} in {self.folder.name} is missing") from error
         except OSError as error:
             raise storage_error("cannot open a partition's file", error) from error
-        return _File(piece.base, path, piece.generation, end=piece.base)
+        return PartitionFile(piece.base, path, piece.generation, end=piece.base)
 
     def close(self) -> None:
         """Close its files."""
@@ -409,19 +342,6 @@ class Partition:
         self._files, self._buffer = [], bytearray()
         if self.on_change is not None:
             self.on_change(self)
-
-
-def _index_batches(file: _File, data: bytes, at: int, end: int, transactions: TransactionIndex | None) -> int:
-    """Index the batches that begin in data[at:end]; return where the next one begins. data continues the file."""
-    end = min(end, len(data) - record_batch.HEAD_BYTES + 1)
-    while at < end:
-        base, length, epoch, flags, last_delta, newest = record_batch.INDEXED.unpack_from(data, at)
-        file.index(base, file.length + at, newest, epoch)
-        if flags & record_batch.TRANSACTIONAL and transactions is not None:
-            transactions.note(record_batch.parse(data, at), base, data, at)
-        file.end = base + last_delta + 1
-        at += length + 12
-    return at
 
 
 def _whole(data: bytes, first: int, bytes_max: int) -> bytes:

@@ -24,7 +24,8 @@ from raftlog.store import commands
 from raftlog.store.commands import CommandCode, CompactionStep, Listing, Outcome
 from raftlog.store.consumer_groups import ConsumerGroups
 from raftlog.store.open_files import OpenFiles
-from raftlog.store.partition import Compacted, Partition, Piece
+from raftlog.store.partition import Compacted, Partition
+from raftlog.store.partition_file import PartitionFile, Piece
 from raftlog.store.producers import Producers
 from raftlog.store.record_batch import parse, split
 from raftlog.store.topic import SEGMENT_BYTES, Topic
@@ -372,15 +373,26 @@ class StateMachine:
         self._open_files.close_down_to(0)
         successor = StateMachine(self.folder, self._open_files.most_open, self.shard, self.shards)
         successor.restore(state)
+        unread = {file.path: file.unverified for file in self.unverified()}
+        for file in successor.unverified():  # the very sets, since the scrubber may be at the old objects
+            file.unverified = unread.get(file.path, set())
         return successor
 
     def become(self, successor: StateMachine) -> None:
         """Take a successor's place, for all who know this machine."""
         vars(self).update(vars(successor))
 
+    def unverified(self) -> list[PartitionFile]:
+        """Return the files that this process has not read or written as a whole."""
+        return [file for _, _, partition in self.each() for file in partition.unverified()]
+
     def take_unsynced(self) -> list[Path]:
         """Return the files that were written since the last call."""
         return [path for _, _, partition in self.each() for path in partition.take_unsynced()]
+
+    def take_indexes(self) -> list[tuple[Path, bytes]]:
+        """Return the indexes that are due, and their paths. Save them after a snapshot of this state, never before."""
+        return [index for _, _, partition in self.each() for index in partition.take_indexes()]
 
     def close(self) -> None:
         """Close all files."""

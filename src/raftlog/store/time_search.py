@@ -9,12 +9,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
-from pathlib import Path
 from typing import NamedTuple
 
 from raftlog.errors import ProtocolError
 from raftlog.store.batch_records import records_of, unpacked
+from raftlog.store.partition_file import PartitionFile
 from raftlog.store.record_batch import HEAD_BYTES, parse
 from raftlog.turns import Turns
 
@@ -25,7 +24,7 @@ class Stretch(NamedTuple):
     kept_from: records before this offset are deleted. then: where to look if it has none.
     """
 
-    path: Path
+    file: PartitionFile
     start: int
     end: int
     kept_from: int = 0
@@ -35,17 +34,17 @@ class Stretch(NamedTuple):
 async def first_at(stretch: Stretch, asked_ms: int, turns: Turns) -> tuple[int, int]:
     """Return offset and timestamp of the first record of a stretch that is not older than asked_ms; (−1, −1) for none.
 
-    In a batch that cannot be read, it is the batch's first record. Raises OSError.
+    In a batch that cannot be read, it is the batch's first record. Raises CorruptError or OSError.
     """
-    with stretch.path.open("rb") as file:
+    with stretch.file.path.open("rb") as opened:
         at = stretch.start
         while at < stretch.end:
             await turns.wait()
-            head = parse(os.pread(file.fileno(), HEAD_BYTES, at))
+            head = parse(stretch.file.read(opened.fileno(), HEAD_BYTES, at))
             if head.max_timestamp >= asked_ms and head.base_offset + head.last_delta >= stretch.kept_from:
                 readable = 0
                 with contextlib.suppress(ProtocolError):
-                    batch, data = await asyncio.to_thread(_batch_at, stretch.path, at, head.size)
+                    batch, data = await asyncio.to_thread(_batch_at, stretch.file, at, head.size)
                     async for record in turns.each(records_of(batch, data)):
                         if record.timestamp >= asked_ms and record.offset >= stretch.kept_from:
                             return record.offset, record.timestamp
@@ -56,8 +55,8 @@ async def first_at(stretch: Stretch, asked_ms: int, turns: Turns) -> tuple[int, 
     return (-1, -1) if stretch.then is None else await first_at(stretch.then, asked_ms, turns)
 
 
-def _batch_at(path: Path, at: int, size: int) -> tuple[bytes, bytes]:
+def _batch_at(file: PartitionFile, at: int, size: int) -> tuple[bytes, bytes]:
     """Return a batch, and its records' bytes unpacked."""
-    with path.open("rb") as file:
-        batch = os.pread(file.fileno(), size, at)
+    with file.path.open("rb") as opened:
+        batch = file.read(opened.fileno(), size, at)
     return batch, unpacked(batch)

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import struct
 from array import array
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
+from collections.abc import Sequence
+from itertools import chain
 from typing import Final
 
 from raftlog.store import record_batch
@@ -29,8 +31,8 @@ def marker(producer: int, epoch: int, at_ms: int, *, commit: bool) -> bytes:
 class TransactionIndex:
     """open: the first offset of each open transaction, by its producer, oldest first.
 
-    Aborted transactions take 16 bytes each while their records are kept. No snapshot lists them: they are found again
-    when the files are verified.
+    Aborted transactions take 16 bytes each while their records are kept. No snapshot lists them: they are in the
+    indexes of the files, or are found again when those are read.
     """
 
     def __init__(self) -> None:
@@ -70,6 +72,28 @@ class TransactionIndex:
                 aborted.setdefault(ended, (head.producer, head.base_offset))
             at += head.size
         return batches[:at], list(aborted.values())
+
+    def excerpt(self, base: int, end: int) -> tuple[list[int], list[int]]:
+        """Return what resume() needs in place of the batches from base to end. O(producers + aborted among them).
+
+        Producer, first offset and marker of each transaction aborted there; producer and first offset of each that was
+        open at end and has not been committed since.
+        """
+        aborted: list[int] = []
+        unended = {producer: first for producer, first in self.open.items() if first < end}
+        for producer, bounds in self._aborted.items():
+            low, high = bisect_left(bounds, base), bisect_left(bounds, end)
+            for at in range(low - low % 2, high - 1, 2):
+                aborted += (producer, bounds[at], bounds[at + 1])
+            if high % 2:
+                unended[producer] = bounds[high - 1]
+        return aborted, [*chain.from_iterable(unended.items())]
+
+    def resume(self, aborted: Sequence[int], unended: Sequence[int]) -> None:
+        """Go on as if the batches of an excerpt had been noted."""
+        for at in range(0, len(aborted), 3):
+            self._aborted.setdefault(aborted[at], array("Q")).extend((aborted[at + 1], aborted[at + 2]))
+        self.open = dict(zip(unended[::2], unended[1::2], strict=True))
 
     def forget_before(self, offset: int) -> None:
         """Forget the transactions that were aborted before an offset: their records are gone. O(producers)."""

@@ -25,7 +25,7 @@ import pathlib
 from raftlog.kafka import produce_fetch, sliced_codec
 from raftlog.node.peers import FrameReader
 from raftlog.snapshot.files import SnapshotFolder
-from raftlog.store import partition
+from raftlog.store import partition, partition_file
 from raftlog.store.state_machine import StateMachine
 from raftlog.wal.wal import Wal
 
@@ -40,7 +40,7 @@ def fail_once(owner, name):
     setattr(owner, name, failing)
 
 for place in (
-    (partition.Partition, "append"), (partition, "crc32"), (StateMachine, "state"), (SnapshotFolder, "save"),
+    (partition.Partition, "append"), (partition_file, "crc32"), (StateMachine, "state"), (SnapshotFolder, "save"),
     (Wal, "write"), (FrameReader, "feed"), (sliced_codec.SlicedReader, "_next"), (produce_fetch, "read_fetch"),
     (produce_fetch, "write_fetch"),
 ):

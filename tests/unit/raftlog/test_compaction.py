@@ -88,7 +88,7 @@ def exercise(seed: int, folder: Path) -> None:
         log.compact(now_ms)
     log.take_snapshot()
     assert log.read() == expected()
-    assert len(list(log.partition.folder.iterdir())) == len(log.partition.pieces())
+    assert len({path.stem for path in log.partition.folder.iterdir()}) == len(log.partition.pieces())
     log.crash()
     assert log.partition.end == len(written)
 

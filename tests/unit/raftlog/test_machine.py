@@ -14,7 +14,7 @@ from raftlog.core.types import Entry, Membership, SnapshotPoint
 from raftlog.errors import CorruptError, ProtocolError
 from raftlog.snapshot import files
 from raftlog.snapshot.files import Snapshot, SnapshotFolder
-from raftlog.store import commands, partition, record_batch
+from raftlog.store import commands, partition, partition_file, record_batch
 from raftlog.store.commands import Outcome
 from raftlog.store.state_machine import StateMachine, valid_topic
 from raftlog.store.time_search import first_at
@@ -64,7 +64,7 @@ def test_restored_files_are_indexed_alike_wherever_their_chunks_end(
     machine = machine_with_topic(tmp_path)
     for size in range(0, 3_000, 37):
         append(machine, b"x" * size, b"y")
-    monkeypatch.setattr(partition, "_CHUNK_BYTES", chunk_bytes)
+    monkeypatch.setattr(partition_file, "_CHUNK_BYTES", chunk_bytes)
     again = StateMachine(tmp_path)
     again.restore(machine.state())
     written, restored = (one.topics[b"t"].partitions[0] for one in (machine, again))

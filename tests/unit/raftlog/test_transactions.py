@@ -240,6 +240,9 @@ class Model:
         elif 0.8 < chance < 0.86:
             log.take_snapshot()
         elif 0.86 < chance < 0.92:
+            for index in sorted(log.partition.folder.glob("*.index")):
+                if rng.random() < 0.3:
+                    index.unlink()  # none is synced
             log.crash()
         elif 0.92 < chance < 0.94:
             log.apply(commands.delete_records(b"t", 0, rng.randint(0, end)))
@@ -279,6 +282,7 @@ def exercise(seed: int, folder: Path) -> None:
 @pytest.fixture(autouse=True)
 def small_passes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(compactor, "KEYS_MAX", 6)
+    monkeypatch.setattr("raftlog.store.partition._UNSAVED_BYTES", 150)
 
 
 @pytest.mark.parametrize("seed", range(5))

@@ -1,0 +1,38 @@
+"""Verifies in the background the messages that a start did not read, so that damage is found while copies exist."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import time
+from collections.abc import Callable
+
+from raftlog.disk import storage_error
+from raftlog.errors import RaftlogError, failure_of
+from raftlog.store.partition_file import PartitionFile
+
+log = logging.getLogger("raftlog")
+
+
+async def scrub(files: list[PartitionFile], fail: Callable[[RaftlogError], None]) -> None:
+    """Read one file at a time in a thread, and leave the disk to others for as long again. fail: stops the node."""
+    try:
+        while files:
+            began = time.monotonic()
+            await asyncio.to_thread(_verify, files.pop())
+            await asyncio.sleep(time.monotonic() - began)
+    except OSError as error:
+        fail(storage_error("cannot verify a partition", error))
+    except Exception as error:  # noqa: BLE001 - the node stops with it
+        fail(failure_of(error))
+    else:
+        log.info("all messages are verified")
+
+
+def _verify(file: PartitionFile) -> None:
+    with (
+        contextlib.suppress(FileNotFoundError),
+        file.path.open("rb") as opened,
+    ):  # retention may have removed it
+        file.verify(opened.fileno(), 0, file.length)
