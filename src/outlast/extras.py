@@ -17,7 +17,7 @@ from outlast.errors import UnavailableError
 EXTRAS: Final = {
     "dask": ("distributed",),
     "docker": ("docker",),
-    "raftlog": ("uvloop", "h11", "kio", "aiokafka", "zlib_ng", "zstandard", "cramjam", "boto3"),
+    "raftlog": ("uvloop", "h11", "kio", "crc32c", "zlib_ng", "zstandard", "cramjam", "boto3"),
     "tls": ("trustme",),
     "transactions": ("scipy", "pysat"),
     "web": ("fastapi", "uvicorn", "jwt"),

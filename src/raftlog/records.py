@@ -47,11 +47,8 @@ def encode_entry(entry: Entry) -> bytes:
     """Return an entry's record, from its cache when it has been encoded before."""
     if not entry.record:
         body_length = _ENTRY.size + len(entry.data)
-        checked = (
-            _ENTRY_RECORD.pack(body_length, RecordKind.ENTRY, entry.term, entry.index, entry.kind)
-            + entry.data
-        )
-        entry.record = crc32(checked).to_bytes(4, "big") + checked
+        head = _ENTRY_RECORD.pack(body_length, RecordKind.ENTRY, entry.term, entry.index, entry.kind)
+        entry.record = crc32(entry.data, crc32(head)).to_bytes(4, "big") + head + entry.data
     return entry.record
 
 
@@ -88,13 +85,13 @@ def decode_entries(buffer: bytes, at: int, count: int) -> tuple[list[Entry], int
     This is read() and decode_entry() in one step, since a follower does it for every message.
     """
     entries: list[Entry] = []
-    is_entry, data_at = int(RecordKind.ENTRY), _WHOLE_ENTRY.size
+    is_entry, data_at, view = int(RecordKind.ENTRY), _WHOLE_ENTRY.size, memoryview(buffer)
     try:
         for _ in range(count):
             crc, length, record_kind, term, index, kind = _WHOLE_ENTRY.unpack_from(buffer, at)
             size = HEAD.size + length
-            record = buffer[at : at + size]
-            if record_kind != is_entry or not data_at <= size == len(record) or crc32(record[4:]) != crc:
+            record, checked = buffer[at : at + size], view[at + 4 : at + size]
+            if record_kind != is_entry or not data_at <= size == len(record) or crc32(checked) != crc:
                 break
             entries.append(Entry(term, index, record[data_at:], _KINDS[kind], record))
             at += size

@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 
 import cramjam
 import zstandard
-from aiokafka.record.util import calc_crc32c
+from crc32c import crc32c
 
 from raftlog.errors import ProtocolError
 from raftlog.store.record_batch import CONTROL, HEAD_BYTES, parse
@@ -120,7 +120,7 @@ def with_only(batch: bytes, kept: Sequence[BatchRecord]) -> bytes:
     if kept:  # an empty batch keeps its time, or retention would take it at once
         struct.pack_into(">q", head, _MAX_TIME_AT, max(record.timestamp for record in kept))
     struct.pack_into(">i", head, _COUNT_AT, len(kept))
-    struct.pack_into(">I", head, _CRC_AT, calc_crc32c(bytes(head[_CHECKED_AT:]) + data))
+    struct.pack_into(">I", head, _CRC_AT, crc32c(data, crc32c(head[_CHECKED_AT:])))
     return bytes(head) + data
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import struct
 from typing import Final, NamedTuple
 
-from aiokafka.record.util import calc_crc32c
+from crc32c import crc32c
 
 from raftlog.errors import ProtocolError
 
@@ -71,7 +71,7 @@ def check(data: bytes | bytearray) -> RecordBatch:
     if batch.length + 12 != len(data):
         raise ProtocolError(f"a record batch has {batch.size} bytes, its request {len(data)}")
     crc = int.from_bytes(data[17:21], "big")
-    if calc_crc32c(data[_CHECKED_FROM:]) != crc:
+    if crc32c(memoryview(data)[_CHECKED_FROM:]) != crc:
         raise ProtocolError("a record batch has the wrong checksum")
     return batch
 
@@ -79,7 +79,7 @@ def check(data: bytes | bytearray) -> RecordBatch:
 def with_flags(batch: bytes, flags: int) -> bytes:
     """Return the batch with other attributes, and the checksum that it has then."""
     checked = flags.to_bytes(2, "big", signed=True) + batch[_CHECKED_FROM + 2 :]
-    return b"".join((batch[: _CHECKED_FROM - 4], calc_crc32c(checked).to_bytes(4, "big"), checked))
+    return b"".join((batch[: _CHECKED_FROM - 4], crc32c(checked).to_bytes(4, "big"), checked))
 
 
 def split(data: memoryview) -> list[Appendable]:
