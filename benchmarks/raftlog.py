@@ -27,7 +27,7 @@ from benchmarks.case import Case
 from benchmarks.raftlog_clients import EntryEachLoad, EtcdLoad, Load, RaftlogLoad, run_load
 from benchmarks.raftlog_idle import idle_clients
 from benchmarks.raftlog_nats import NatsLoad, find_nats, nats_cluster
-from benchmarks.raftlog_real_client import kafka_client, make_topic, raftlog_cluster, ten_million
+from benchmarks.raftlog_real_client import kafka_client, make_topic, raftlog_cluster, sustained, ten_million
 from outlast.errors import UnavailableError
 from outlast.systems.etcd.member import etcd_program
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, free_ports, wait_for
@@ -306,6 +306,7 @@ def _bootstrap(cluster: LocalCluster) -> float:
 BENCHES: dict[str, Callable[[Path], list[Case]]] = {
     "throughput": throughput,
     "kafka-client": kafka_client,
+    "sustained": sustained,
     "election": election,
     "snapshots": snapshots,
     "idle-clients": idle_clients,

@@ -39,7 +39,8 @@ def make_topic(cluster: LocalCluster, name: str, partitions: int = 1) -> None:
 def kafka_client(folder: Path, seconds: float = 4.0) -> list[Case]:
     """What one real client (librdkafka) gets: messages of 256 bytes a second, produce p99, and fetch p50."""
     with raftlog_cluster(folder) as cluster:
-        rate, p99 = _produce_with_client(cluster, seconds)
+        _, p99 = _produce_paced(cluster, seconds, 22_000)
+        rate, _ = _produce_paced(cluster, seconds, None)
         fetch = _fetch_latency(cluster)
         make_topic(cluster, "batched")
         batched = _produce_batched(cluster, "batched", 1_000_000)
@@ -56,6 +57,13 @@ def kafka_client(folder: Path, seconds: float = 4.0) -> list[Case]:
     ]
 
 
+def sustained(folder: Path) -> list[Case]:
+    """Produce p99 at 20 MB a second, for so long that a snapshot has more than 100 MB of messages to sync."""
+    with raftlog_cluster(folder) as cluster:
+        _, p99 = _produce_paced(cluster, 10.0, 8_000, 2_500)
+    return [Case("kafka-client-20mb-p99", p99, "ms")]
+
+
 def _disk_bytes_per_s(path: Path, mib: int = 1024) -> float:
     """Return how many bytes a second one writer can make durable, a MiB at a time."""
     os.sync()
@@ -67,40 +75,37 @@ def _disk_bytes_per_s(path: Path, mib: int = 1024) -> float:
     return mib * len(block) / (time.perf_counter() - start)
 
 
-def _produce_with_client(cluster: LocalCluster, seconds: float) -> tuple[float, float]:
-    """Produce at 22,000 a second, then as fast as it goes; return the latter rate and the former's p99 in
-    ms."""
+def _produce_paced(
+    cluster: LocalCluster, seconds: float, rate: float | None, message_bytes: int = 256
+) -> tuple[float, float]:
+    """Produce at a rate, or as fast as it goes; return the acknowledged messages a second, and their p99 in ms."""
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "linger.ms": 2})
-    message = b"x" * 256
+    message = b"x" * message_bytes
+    producer.produce("bench", message, partition=0)
+    producer.flush(30)  # finding the leader takes up to 0.1 s, which would be the p99 of so short a run
+    latencies: list[float] = []
+    sent, start = 0, time.perf_counter()
+    while (now := time.perf_counter() - start) < seconds:
+        due = int(now * rate) - sent if rate else 500
+        for _ in range(due):
+            at = time.perf_counter()
 
-    def run(rate: float | None) -> tuple[float, list[float]]:
-        latencies: list[float] = []
-        sent = 0
-        start = time.perf_counter()
-        while (now := time.perf_counter() - start) < seconds:
-            due = int(now * rate) - sent if rate else 500
-            for _ in range(due):
-                at = time.perf_counter()
+            def delivered(error: Any, _message: Any, at: float = at) -> None:
+                if error is not None:
+                    raise RuntimeError(str(error))
+                latencies.append(time.perf_counter() - at)
 
-                def delivered(error: Any, _message: Any, at: float = at) -> None:
-                    if error is not None:
-                        raise RuntimeError(str(error))
-                    latencies.append(time.perf_counter() - at)
-
-                while True:
-                    try:
-                        producer.produce("bench", message, partition=0, on_delivery=delivered)
-                        break
-                    except BufferError:
-                        producer.poll(0.01)
-            sent += due
-            producer.poll(0.001 if rate else 0)
-        producer.flush(30)
-        return len(latencies) / (time.perf_counter() - start), sorted(latencies)
-
-    _, latencies = run(22_000)
-    rate, _ = run(None)
-    return rate, latencies[int(len(latencies) * 0.99)] * 1000
+            while True:
+                try:
+                    producer.produce("bench", message, partition=0, on_delivery=delivered)
+                    break
+                except BufferError:
+                    producer.poll(0.01)
+        sent += due
+        producer.poll(0.001 if rate else 0)
+    producer.flush(30)
+    elapsed = time.perf_counter() - start
+    return len(latencies) / elapsed, sorted(latencies)[int(len(latencies) * 0.99)] * 1000
 
 
 def _fetch_latency(cluster: LocalCluster, rounds: int = 300) -> float:

@@ -1,12 +1,20 @@
-"""What all that write to the disk share: durable names, and errors that say what to do."""
+"""What all that write to the disk share: durable names, early writeback, and errors that say what to do."""
 
 from __future__ import annotations
 
+import contextlib
+import ctypes
 import errno
 import os
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Final
 
 from raftlog.errors import StorageError
+
+_LIBC: Final = ctypes.CDLL(None)
+_SYNC_FILE_RANGE_WRITE: Final = 2
+_WRITEBACK: Final = ThreadPoolExecutor(1, "raftlog-writeback")
 
 
 def sync_folder(folder: Path) -> None:
@@ -16,6 +24,22 @@ def sync_folder(folder: Path) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def start_writeback(path: Path) -> None:
+    """Ask Linux to begin writing what a file has in the page cache, so that its sync is no flood that stalls the log's.
+
+    Only advice: it returns at once, makes nothing durable, and leaves errors for the sync to report.
+    Source: sync_file_range(2); PostgreSQL's checkpoint_flush_after.
+    """
+    if hasattr(_LIBC, "sync_file_range"):
+        with contextlib.suppress(RuntimeError):  # no thread can be started
+            _WRITEBACK.submit(_write_back, path)
+
+
+def _write_back(path: Path) -> None:
+    with contextlib.suppress(OSError), path.open("rb", buffering=0) as file:
+        _LIBC.sync_file_range(file.fileno(), ctypes.c_int64(0), ctypes.c_int64(0), _SYNC_FILE_RANGE_WRITE)
 
 
 def storage_error(what: str, error: OSError) -> StorageError:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from raftlog.disk import storage_error
+from raftlog.disk import start_writeback, storage_error
 from raftlog.errors import CorruptError
 from raftlog.store import record_batch
 from raftlog.store.open_files import OpenFiles
@@ -26,6 +26,7 @@ from raftlog.store.transaction_index import TransactionIndex
 FILE_BYTES: Final = 32 << 20
 """A file takes no batch once it is this long. The same on every node, so that files are the same too."""
 _READ_BYTES: Final = 64 << 10
+_WRITEBACK_BYTES: Final = 1 << 20
 _UNSAVED_BYTES: Final = 1 << 20
 """The index of the last file is saved once it lacks so much: a start reads less than that of each partition."""
 _BUFFER_BYTES: Final = 256 << 10
@@ -103,6 +104,8 @@ class Partition:
                 at += os.pwrite(descriptor, data[at:] if at else data, file.length + at)
         except OSError as error:
             raise storage_error("cannot write a partition", error) from error
+        if file.length % _WRITEBACK_BYTES + len(data) >= _WRITEBACK_BYTES:
+            start_writeback(file.path)
         file.grow(data)
         file.dirty = True
 

@@ -72,6 +72,18 @@ def test_restored_files_are_indexed_alike_wherever_their_chunks_end(
     assert all(restored.read(offset, 1) == written.read(offset, 1) for offset in range(written.end))
 
 
+def test_the_kernel_is_asked_to_write_each_mib_before_a_snapshot_needs_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    asked = list[Path]()
+    monkeypatch.setattr(partition, "start_writeback", asked.append)
+    machine = machine_with_topic(tmp_path)
+    for _ in range(35):
+        append(machine, bytes(100_000))
+        machine.flush()
+    assert asked == 3 * list(tmp_path.rglob("*.log"))
+
+
 def test_topic_grows_and_keeps_what_it_holds(tmp_path: Path) -> None:
     machine = machine_with_topic(tmp_path)
     append(machine, b"a")
