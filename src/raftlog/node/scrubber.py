@@ -31,8 +31,6 @@ async def scrub(files: list[PartitionFile], fail: Callable[[RaftlogError], None]
 
 
 def _verify(file: PartitionFile) -> None:
-    with (
-        contextlib.suppress(FileNotFoundError),
-        file.path.open("rb") as opened,
-    ):  # retention may have removed it
+    # Retention may have removed it.
+    with contextlib.suppress(FileNotFoundError), file.path.open("rb") as opened:
         file.verify(opened.fileno(), 0, file.length)

@@ -27,6 +27,7 @@ FILE_BYTES: Final = 32 << 20
 """A file takes no batch once it is this long. The same on every node, so that files are the same too."""
 _READ_BYTES: Final = 64 << 10
 _WRITEBACK_BYTES: Final = 1 << 20
+"""The disk is given a file in steps of this size. Larger ones delay the syncs of the log for longer."""
 _UNSAVED_BYTES: Final = 1 << 20
 """The index of the last file is saved once it lacks so much: a start reads less than that of each partition."""
 _BUFFER_BYTES: Final = 256 << 10
