@@ -85,7 +85,7 @@ async def test_a_switchover_loses_nothing_over_a_route_and_each_op_names_its_nod
     route: str, workload: str, tmp_path: Path
 ) -> None:
     load = f"{workload}: {{clients: 8, rate: 100/s}}"
-    outcome = await run(tmp_path, route, "{at: 1s, action: switchover}", load)
+    outcome = await run(tmp_path, route, "{at: 1s, action: switchover}", load, f"{scaled(7):.0f}s")
     assert_sound(outcome.document.findings)
     assert len(served_by(outcome)) == 2
     assert outcome.document.notes["route"] == route

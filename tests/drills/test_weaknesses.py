@@ -13,6 +13,7 @@ from verdicts import assert_sound
 
 from outlast.checkers.base import Verdict
 from outlast.faults.registry import fault
+from outlast.pace import scaled
 from outlast.systems.base import Cluster
 
 pytestmark = pytest.mark.lab
@@ -54,7 +55,7 @@ async def test_a_switchover_loses_nothing_and_pauses_writes_briefly(run: Any, cl
     text = (
         "workload: {append: {clients: 8, rate: 100/s}}\n"
         "timeline:\n  - {at: 1s, action: switchover}\n"
-        "duration: 8s\n"
+        f"duration: {scaled(7):.0f}s\n"
     )
     outcome = await run(text)
     assert_sound(outcome.document.findings)

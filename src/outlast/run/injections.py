@@ -26,6 +26,8 @@ POLL_S: Final = 0.1
 HEAL_TIMEOUT_S: Final = 60.0
 EFFECT_TIMEOUT_S: Final = 2.0
 """How long a fault may take to show: a process that got SIGKILL is still listed until the kernel gets to it."""
+PROOF_GRACE_S: Final = 4.0
+"""How long the end of a run waits for a look at an effect: one look logs in to every server."""
 
 NOT_LOOKED_FOR: Final = "the run ended before its effect was looked for"
 
@@ -52,6 +54,7 @@ class Injections:
         self._cluster = cluster
         self._say = say
         self._open: list[OpenInjection] = []
+        self._unproven = 0
         self.start_ns = start_ns
         self.records: list[FaultRecord] = []
         self.late_s = 0.0
@@ -108,8 +111,18 @@ class Injections:
         # Until its effect was looked for, nobody knows: a look that the end of the run cuts short proves nothing.
         self.records.append(replace(in_force, effective=None, evidence=NOT_LOOKED_FOR))
         self._say(f"{kind.name} on {', '.join(targets)}")
-        await self._prove(opened)
+        self._unproven += 1
+        try:
+            await self._prove(opened)
+        finally:
+            self._unproven -= 1
         return opened
+
+    async def finish_proofs(self) -> None:
+        """Wait a little for the looks at faults' effects that are under way: cut short, they would spoil the run."""
+        deadline = scaled_deadline_ns(PROOF_GRACE_S)
+        while self._unproven and now_ns() < deadline:
+            await asyncio.sleep(POLL_S / 10)
 
     async def heal(self, opened: OpenInjection) -> None:
         """Heal once, however often it is asked for, to the end even when whoever asks is cancelled."""

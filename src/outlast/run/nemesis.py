@@ -60,6 +60,7 @@ class Nemesis(Injections):
         ]
         try:
             await asyncio.sleep(seconds_until(end_ns))
+            await self.finish_proofs()
             await asyncio.gather(*self._failovers)
         finally:
             for task in tasks:

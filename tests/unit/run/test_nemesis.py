@@ -93,6 +93,16 @@ async def test_a_fault_that_bit_is_recorded_with_its_times_and_healed_at_the_end
     assert toy.healed == 1
 
 
+async def test_a_look_that_is_under_way_at_the_end_is_finished_before_the_healing() -> None:
+    class SlowToSee(Toy):
+        async def effective(self, cluster: Any, injection: Injection) -> Effect:
+            return Effect(now_ns() > seen_from_ns and not self.healed, "looked")
+
+    seen_from_ns = now_ns() + int(0.8 * SECOND_NS)
+    (record,) = (await run(SlowToSee())).records
+    assert record.effective is True
+
+
 async def test_a_fault_heals_after_its_time_or_once_another_node_leads() -> None:
     for heal in (0.1, "after_failover"):
         (record,) = (await run(Toy(), heal)).records
@@ -140,7 +150,9 @@ async def test_what_cannot_be_injected_looked_at_or_healed_is_a_record(monkeypat
     assert "NOT HEALED: stuck" in record.evidence
 
 
-async def test_a_look_that_the_end_cuts_short_is_no_proof_that_a_fault_did_not_bite() -> None:
+async def test_a_look_that_the_end_cuts_short_is_no_proof_that_a_fault_did_not_bite(monkeypatch: Any) -> None:
+    monkeypatch.setattr("outlast.run.injections.PROOF_GRACE_S", 0.02)
+
     class Slow(Toy):
         async def effective(self, cluster: Any, injection: Injection) -> Effect:
             await asyncio.Event().wait()
@@ -153,6 +165,7 @@ async def test_a_look_that_the_end_cuts_short_is_no_proof_that_a_fault_did_not_b
 
 async def test_a_fault_that_showed_in_no_look_until_the_end_did_not_bite(monkeypatch: Any) -> None:
     monkeypatch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 60)
+    monkeypatch.setattr("outlast.run.injections.PROOF_GRACE_S", 0.02)
     (record,) = (await run(Toy(bites=False))).records
     assert record.effective is False
     assert record.evidence == "looked"
