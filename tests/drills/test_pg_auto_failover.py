@@ -13,11 +13,12 @@ from tests.drills.conftest import Runner
 from verdicts import assert_sound
 
 from outlast.checkers.base import Verdict
+from outlast.clusters import lifecycle
 from outlast.clusters.cluster_checks import examine
 from outlast.config import load_cluster
 from outlast.errors import ClusterError, UnavailableError
 from outlast.run.conclude import RunResult
-from outlast.systems.base import Role
+from outlast.systems.base import ClusterView, Role
 from outlast.systems.pg_auto_failover import keeper
 from outlast.systems.pg_auto_failover.cluster import PgAutoFailoverCluster
 from outlast.systems.postgres import views
@@ -156,3 +157,21 @@ async def test_writes_go_on_without_the_monitor_and_a_failover_works_with_it_aga
     )
     outcome = await run(text)
     assert outcome.verdict is Verdict.PASS, findings(outcome)
+
+
+@pytest.mark.slow
+async def test_a_keeper_that_ends_while_it_joins_is_started_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    view, stopped, said = PgAutoFailoverCluster.view, list[str](), list[str]()
+
+    async def view_that_stops_one(cluster: PgAutoFailoverCluster) -> ClusterView:
+        for row in await cluster.rows() or ():
+            if row.state == "catchingup" and not stopped:
+                stopped.append(row.name)
+                await cluster.stop_node(row.name)
+        return await view(cluster)
+
+    monkeypatch.setattr(PgAutoFailoverCluster, "view", view_that_stops_one)
+    spec = load_cluster("pg_auto_failover", ["profile=fast", "ports={}", "dataset=null"])
+    async with lifecycle.temporary(spec, "joining", said.append, keep=False) as up:
+        assert (await up.cluster.view()).ready
+    assert f"pg_autoctl on {stopped[0]} has ended while joining; starting it again" in said

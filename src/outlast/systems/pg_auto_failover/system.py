@@ -113,8 +113,9 @@ class PgAutoFailoverSystem:
             await self._register(cluster, node.name)
         names = [node.name for node in spec.nodes]
         monitor = cluster.monitor.name
+        joining = {node.name for node in others}
         await wait_for_with_logs(
-            lambda: self._missing(cluster),
+            lambda: self._unjoined(cluster, joining, progress),
             self._timeouts.replica_s,
             "the cluster to be whole",
             cluster,
@@ -180,6 +181,19 @@ class PgAutoFailoverSystem:
         if name not in rows or rows[name].state != "single":
             return f"the monitor says {rows[name].state if name in rows else 'nothing'}"
         return "" if await cluster.primary() == name else "it takes no writes"
+
+    async def _unjoined(self, cluster: PgAutoFailoverCluster, joining: set[str], progress: Progress) -> str:
+        """Say what is missing; run a joining node's pg_autoctl again if it has ended, once, as its systemd unit would.
+
+        Under ``create --run``, version 2.0 gives up for good when its first connection to the monitor times out.
+        """
+        view = await cluster.view()
+        for name in [node.name for node in view.nodes if node.name in joining and node.assigned_state]:
+            if not await cluster.process_ids(name, keeper.PROCESS):
+                progress(f"pg_autoctl on {name} has ended while joining; starting it again")
+                joining.remove(name)
+                await cluster.start_node(name)
+        return view.missing
 
     async def _missing(self, cluster: PgAutoFailoverCluster) -> str:
         return (await cluster.view()).missing
