@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
+import docker
 from skips import cannot
 from waiting import until
 
@@ -126,10 +127,19 @@ def _stop(folder: Path) -> None:
         process.wait(scaled(END_TIMEOUT_S))
 
 
+def _remove_networks(folder: Path) -> None:
+    """The bridge of a lab that a test has left would outlive the daemon, and take its subnet from the next run."""
+    with contextlib.closing(docker.APIClient(f"unix://{folder / 'socket'}", version="auto")) as daemon:
+        for container in daemon.containers(all=True):
+            daemon.remove_container(container, force=True)
+        daemon.prune_networks()
+
+
 def _remove(folder: Path) -> None:
+    with contextlib.suppress(docker.errors.DockerException, OSError):
+        _remove_networks(folder)
     _stop(folder)
-    for mounted in (folder / "exec/netns").glob(
-        "*"
-    ):  # left by containers that had the machine's network, as builds do
+    # Left by containers that had the machine's network, as builds do.
+    for mounted in (folder / "exec/netns").glob("*"):
         subprocess.run(["umount", mounted], capture_output=True, check=False)
     shutil.rmtree(folder, ignore_errors=True)
