@@ -54,7 +54,7 @@ class Injections:
         self._cluster = cluster
         self._say = say
         self._open: list[OpenInjection] = []
-        self._unproven = 0
+        self._proofs: set[asyncio.Task[None]] = set()
         self.start_ns = start_ns
         self.records: list[FaultRecord] = []
         self.late_s = 0.0
@@ -111,18 +111,16 @@ class Injections:
         # Until its effect was looked for, nobody knows: a look that the end of the run cuts short proves nothing.
         self.records.append(replace(in_force, effective=None, evidence=NOT_LOOKED_FOR))
         self._say(f"{kind.name} on {', '.join(targets)}")
-        self._unproven += 1
-        try:
-            await self._prove(opened)
-        finally:
-            self._unproven -= 1
+        proof = asyncio.create_task(self._prove(opened))
+        self._proofs.add(proof)
+        proof.add_done_callback(self._proofs.discard)
+        await proof
         return opened
 
     async def finish_proofs(self) -> None:
         """Wait a little for the looks at faults' effects that are under way: cut short, they would spoil the run."""
-        deadline = scaled_deadline_ns(PROOF_GRACE_S)
-        while self._unproven and now_ns() < deadline:
-            await asyncio.sleep(POLL_S / 10)
+        if self._proofs:
+            await asyncio.wait(self._proofs, timeout=scaled(PROOF_GRACE_S))
 
     async def heal(self, opened: OpenInjection) -> None:
         """Heal once, however often it is asked for, to the end even when whoever asks is cancelled."""
