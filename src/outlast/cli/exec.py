@@ -12,6 +12,7 @@ from outlast.cli.options import ProgramCommand, json_option, lab_option
 from outlast.cli.output import asynchronous, print_json
 from outlast.clusters import lookup
 from outlast.errors import ConfigError, HostError, UnavailableError
+from outlast.hosts.agent import syscalls
 from outlast.hosts.agent.programs import psql_env
 from outlast.hosts.base import Program
 
@@ -36,7 +37,7 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
         raise click.UsageError("name a program after --")
     streams = _terminal()
     if as_json:
-        streams[1:] = [os.memfd_create("stdout"), os.memfd_create("stderr")]
+        streams[1:] = [syscalls.memfd_create("stdout"), syscalls.memfd_create("stderr")]
     try:
         program = Program(command[0], command, "log/exec.log", env=psql_env(machine.folder))
         process = await machine.attach(program, streams)

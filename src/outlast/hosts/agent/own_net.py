@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.hosts.agent import messages, probing
+from outlast.hosts.agent import messages, probing, syscalls
 from outlast.hosts.agent.bandwidth import Bandwidth
 from outlast.hosts.agent.kernel_support import KernelSupport
 from outlast.hosts.agent.queues import Queues, jobs
@@ -51,7 +51,7 @@ class OwnNet:
     """Serve what concerns this host's packets. address: its own in the lab."""
 
     def __init__(self, address: str) -> None:
-        self._host = _OwnHost(1, socket.gethostname(), address, os.pidfd_open(os.getpid()), DEVICE, 0)
+        self._host = _OwnHost(1, socket.gethostname(), address, syscalls.pidfd_open(os.getpid()), DEVICE, 0)
         self._route = RtNetlink()
         self._netlink = Netlink()
         self._support = KernelSupport(self._route, on_bridge=False)

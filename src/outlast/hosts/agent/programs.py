@@ -12,7 +12,7 @@ from typing import Final
 
 from outlast.errors import HostError
 from outlast.hosts import certificates
-from outlast.hosts.agent import messages
+from outlast.hosts.agent import messages, syscalls
 from outlast.hosts.agent.clocks import HostClock
 from outlast.hosts.agent.messages import INIT_SOCKET
 from outlast.hosts.agent.request_client import RequestClient, ask
@@ -67,9 +67,9 @@ class Programs:
     async def run(self, program: Program, *, timeout_s: float, stdin: bytes = b"") -> Completed:
         """Run a program to its end and return what it said."""
         with (
-            os.fdopen(os.memfd_create("stdin"), "w+b") as given,
-            os.fdopen(os.memfd_create("stdout"), "w+b") as out,
-            os.fdopen(os.memfd_create("stderr"), "w+b") as err,
+            os.fdopen(syscalls.memfd_create("stdin"), "w+b") as given,
+            os.fdopen(syscalls.memfd_create("stdout"), "w+b") as out,
+            os.fdopen(syscalls.memfd_create("stderr"), "w+b") as err,
         ):
             given.write(stdin)
             given.seek(0)

@@ -192,7 +192,7 @@ def _start_process(queues: Mapping[QueueJob, Queue]) -> _Process:
     there.close()
     for queue in queues.values():
         queue.netlink.close()  # the child has it
-    return _Process(os.pidfd_open(pid), here, {job: place for place, job in enumerate(queues)})
+    return _Process(syscalls.pidfd_open(pid), here, {job: place for place, job in enumerate(queues)})
 
 
 def _work(queues: Mapping[QueueJob, Queue], control: socket.socket) -> None:

@@ -1,7 +1,8 @@
-"""The few Linux calls that Python 3.11 lacks: unshare, setns, mount, mount_setattr, prctl.
+"""The Linux calls that some supported Python lacks.
 
-Thin: each raises OSError as the os module would. Sources: unshare(2), setns(2), mount(2), mount_setattr(2),
-user_namespaces(7), prctl(2).
+Python 3.11 has no unshare, setns, mount, mount_setattr or prctl. A Python built against an old C library, such as
+conda-forge's, also has no pidfd_open, pidfd_send_signal or memfd_create. Each function raises OSError as the os module
+would. Sources: the manual page of each call, and user_namespaces(7).
 """
 
 from __future__ import annotations
@@ -31,7 +32,11 @@ MS_PRIVATE: Final = 0x40000
 _PR_SET_PDEATHSIG: Final = 1
 _PR_SET_NAME: Final = 15
 _PR_SET_CHILD_SUBREAPER: Final = 36
-_SYS_MOUNT_SETATTR: Final = 442  # the same number on every architecture that Linux 5.12 runs on
+# Calls added since Linux 5.1 have the same number on every architecture that we run on.
+_SYS_PIDFD_SEND_SIGNAL: Final = 424
+_SYS_PIDFD_OPEN: Final = 434
+_SYS_MOUNT_SETATTR: Final = 442
+_MFD_CLOEXEC: Final = 0x1
 _AT_FDCWD: Final = -100
 _AT_RECURSIVE: Final = 0x8000
 _MOUNT_ATTR_RDONLY: Final = 0x1
@@ -50,10 +55,27 @@ class _MountAttr(ctypes.Structure):
     )
 
 
-def _check(result: int, what: str) -> None:
-    if result != 0:
+def _check(result: int, what: str) -> int:
+    if result < 0:
         code = ctypes.get_errno()
         raise OSError(code, os.strerror(code), what)
+    return result
+
+
+def pidfd_open(pid: int) -> int:
+    """Return a descriptor that refers to a process. Raises ProcessLookupError when there is none."""
+    return _check(_libc.syscall(*map(ctypes.c_long, (_SYS_PIDFD_OPEN, pid, 0))), "pidfd_open")
+
+
+def pidfd_send_signal(pidfd: int, signal_number: int) -> None:
+    """Send a signal to the process behind a pidfd. Raises ProcessLookupError when it has ended."""
+    arguments = (_SYS_PIDFD_SEND_SIGNAL, pidfd, signal_number, 0, 0)
+    _check(_libc.syscall(*map(ctypes.c_long, arguments)), "pidfd_send_signal")
+
+
+def memfd_create(name: str) -> int:
+    """Return the descriptor of a new file in memory, which is closed on exec."""
+    return _check(_libc.memfd_create(name.encode(), ctypes.c_uint(_MFD_CLOEXEC)), "memfd_create")
 
 
 def unshare(flags: int) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import signal
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -88,7 +87,7 @@ class WiredHost:
 def is_alive(process: int) -> bool:
     """Whether the process behind a pidfd lives."""
     try:
-        signal.pidfd_send_signal(process, 0)
+        syscalls.pidfd_send_signal(process, 0)
     except ProcessLookupError:
         return False
     return True

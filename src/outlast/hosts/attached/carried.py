@@ -29,7 +29,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 GREETING = "outlast-agent 1"
 JOURNAL_PREFIX = "outlast-undo-"
@@ -117,10 +117,17 @@ def capabilities() -> dict[str, Any]:
     }
 
 
+def _unnamed_file() -> IO[bytes]:
+    """Return a file in memory, which works on a full disk; a temporary one where Python lacks memfd_create."""
+    if hasattr(os, "memfd_create"):
+        return os.fdopen(os.memfd_create("output"), "w+b")
+    return tempfile.TemporaryFile()
+
+
 def run(argv: list[str], timeout_s: float) -> tuple[int, str]:
     """Return a command's exit status and the end of its output. At the time-out its process group is killed."""
     # Not a pipe: a daemon that the command starts would hold it open.
-    with os.fdopen(os.memfd_create("output"), "w+b") as output:
+    with _unnamed_file() as output:
         child = subprocess.Popen(
             argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
         )

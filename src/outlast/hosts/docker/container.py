@@ -16,6 +16,7 @@ from typing import Final
 import outlast
 from outlast.clock import now_ns
 from outlast.errors import HostError, UnavailableError
+from outlast.hosts import accounts
 from outlast.hosts.agent import messages
 from outlast.hosts.agent.messages import INIT_SOCKET
 from outlast.hosts.agent.programs import minimal_env, psql_env
@@ -111,7 +112,7 @@ async def kill(plan: ContainerPlan) -> None:
 
 async def make(plan: ContainerPlan) -> str:
     """Make a container and return its id; it does not run yet."""
-    visible = (interpreter.binds() if plan.has_own_files else _machine_binds()) | {
+    visible = (interpreter.binds() if plan.has_own_files else _machine_binds(plan)) | {
         cache_folder(): cache_folder()
     }
     module = "outlast.hosts.docker.process_one"
@@ -162,9 +163,11 @@ async def make(plan: ContainerPlan) -> str:
     return str(made["Id"])
 
 
-def _machine_binds() -> dict[Path, Path]:
+def _machine_binds(plan: ContainerPlan) -> dict[Path, Path]:
+    lab_folder = Path(plan.labels[FOLDER_LABEL])
+    accounts.write_copies(lab_folder)
     ours = (Path(sys.prefix), Path(sys.base_prefix), Path(outlast.__file__).parents[1])
-    return {folder: folder for folder in (*shared_folders(), *ours)}
+    return {folder: folder for folder in (*shared_folders(), *ours)} | accounts.copies(lab_folder)
 
 
 async def remove(*ids: str) -> None:

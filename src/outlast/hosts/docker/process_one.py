@@ -9,13 +9,13 @@ the lab's container ends, so do theirs, and until the lab is released it ends wi
 from __future__ import annotations
 
 import os
-import pwd
 import signal
 import socket
 import sys
 from pathlib import Path
 from typing import Final
 
+from outlast.hosts import accounts
 from outlast.hosts.agent import messages, syscalls
 from outlast.hosts.agent.gate import Gate
 from outlast.hosts.agent.messages import INIT_SOCKET
@@ -25,7 +25,6 @@ from outlast.hosts.agent.spread_rules import SpreadRules
 from outlast.hosts.docker import interpreter
 
 LAB: Final = "lab"
-_SERVER_UID: Final = 1000
 _ANSWER_TIMEOUT_S: Final = 15.0
 
 
@@ -71,21 +70,12 @@ def hold(agent: Path) -> socket.socket:
     return line
 
 
-def _name_user() -> None:
-    """Give the uid that servers run as an entry in the container's own /etc/passwd: initdb insists on one."""
-    try:
-        pwd.getpwuid(_SERVER_UID)
-    except KeyError:
-        with Path("/etc/passwd").open("a") as users:
-            users.write(f"\noutlast:x:{_SERVER_UID}:{_SERVER_UID}::/tmp:/bin/sh\n")
-
-
 def main(folder: Path, address: str, *, is_lab: bool) -> None:
     """Serve until killed."""
     signal.signal(signal.SIGTERM, lambda _number, _frame: os._exit(0))
     os.chdir(folder)
     if interpreter.is_mounted():
-        _name_user()
+        accounts.edit_in_place()
     syscalls.set_process_name(f"{'lab' if is_lab else 'host'}:{folder.name}")
     agent = ContainerAgent(folder)
     if is_lab:

@@ -8,6 +8,7 @@ import socket
 from collections.abc import Collection, Sequence
 from typing import Final
 
+from outlast.hosts.agent import syscalls
 from outlast.hosts.agent.bandwidth import Bandwidth
 from outlast.hosts.agent.kernel_support import KernelSupport
 from outlast.hosts.agent.probing import ProbedHost
@@ -41,7 +42,7 @@ class BridgeRules(RuleTable):
         """Take note that a host has been wired, and put it under the rules that are in force."""
         old = self._hosts.get(address)
         self._lives += 1
-        self._hosts[address] = WiredHost(self._lives, name, address, os.pidfd_open(pid), port, cable)
+        self._hosts[address] = WiredHost(self._lives, name, address, syscalls.pidfd_open(pid), port, cable)
         if self._rules:
             self._tell_kernel()
         if old is not None:

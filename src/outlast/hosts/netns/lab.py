@@ -15,8 +15,8 @@ from typing import Final
 
 import outlast
 from outlast.errors import HostError, UnavailableError
-from outlast.hosts import abilities, disks, throttle
-from outlast.hosts.agent import memory, messages
+from outlast.hosts import abilities, accounts, disks, throttle
+from outlast.hosts.agent import memory, messages, syscalls
 from outlast.hosts.agent.clocks import HostClock
 from outlast.hosts.agent.lab import AgentLab, remove_tree, saved_lab
 from outlast.hosts.agent.messages import GATE_SOCKET, INIT_SOCKET, WIRES_SOCKET
@@ -68,6 +68,7 @@ class NetnsLab(AgentLab[NetnsHost]):
         Until it is released, the lab ends when this process does, however that happens. Raises
         UnavailableError when the kernel refuses namespaces, HostError when the lab's init does not start.
         """
+        _require_pidfds()
         folder.mkdir(mode=0o700)
         network = ipaddress.IPv4Network(subnet)
         lab = cls(folder, network)
@@ -86,6 +87,7 @@ class NetnsLab(AgentLab[NetnsHost]):
         plan.save(folder)
         lab._record(lambda saved: None)
         try:
+            accounts.write_copies(folder)
             await disks.make_all(folder, disks_for, volumes)
             for name in clocks_for:
                 HostClock.make(folder / "hosts" / name)
@@ -147,14 +149,14 @@ class NetnsLab(AgentLab[NetnsHost]):
         if pid is None:
             return
         try:
-            handle = os.pidfd_open(pid)
+            handle = syscalls.pidfd_open(pid)
         except ProcessLookupError:
             return
         try:
             if self.init_pid != pid:
                 return  # it ended between the look and the open, and another took its number
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(handle, signal.SIGKILL)
+                syscalls.pidfd_send_signal(handle, signal.SIGKILL)
             await asyncio.to_thread(_wait_for_end, handle, self.name)
         finally:
             os.close(handle)
@@ -193,6 +195,17 @@ class NetnsLab(AgentLab[NetnsHost]):
         log = self.folder / "init.log"
         init_log = log.read_text(errors="replace") if log.exists() else ""
         raise HostError(f"lab {self.name}: {said or err.decode().strip()} {init_log[-2000:]}".rstrip())
+
+
+def _require_pidfds() -> None:
+    """Refuse a kernel on which a lab could be started but not removed."""
+    try:
+        os.close(syscalls.pidfd_open(os.getpid()))
+    except OSError as error:
+        raise UnavailableError(
+            f"labs need the system call pidfd_open, which fails here: {error.strerror}",
+            hint="use Linux 5.3 or newer; start a container with --privileged",
+        ) from error
 
 
 def _hosts_on(folder: Path) -> frozenset[str]:

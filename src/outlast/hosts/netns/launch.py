@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final, NoReturn
 
 from outlast.files import write_atomic
+from outlast.hosts import accounts
 from outlast.hosts.agent import syscalls
 from outlast.hosts.agent.gate import Gate
 from outlast.hosts.netns.init import HOST_NAMESPACES, Init
@@ -115,6 +116,8 @@ def _become_init(folder: Path, plan: LaunchPlan, log: int, ready: int, lifeline:
     writable = [Path(path) for path in plan.writable]
     visible = [Path(path) for path in plan.visible]
     syscalls.isolate_mounts(writable, visible)
+    for path, copy in accounts.copies(folder).items():
+        syscalls.mount(str(copy), str(path), None, syscalls.MS_BIND)
     init = Init(folder, writable, visible)
     init.fork_child("lab-wires", Wires(folder).serve)
     init.fork_child("lab-gate", Gate(folder).serve)

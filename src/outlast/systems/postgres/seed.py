@@ -15,13 +15,14 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import ClusterError
+from outlast.hosts.accounts import SERVER_UID
 from outlast.hosts.base import Lab, Program
 from outlast.hosts.runtimes import image_output
 from outlast.hosts.state import cache_folder
 from outlast.systems.postgres.install import BUILD, PostgresInstall
 
 SUPERUSER: Final = "postgres"
-POSTGRES_UID: Final = 1000
+POSTGRES_UID: Final = SERVER_UID
 """The uid PostgreSQL sees itself as: any but 0, which it refuses."""
 
 INITDB_TIMEOUT_S: Final = 60.0

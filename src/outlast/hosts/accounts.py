@@ -1,0 +1,48 @@
+"""A lab's own passwd and group files, in which the uid that servers run as is named ``postgres``.
+
+initdb refuses a uid without a name, and pg_autoctl connects as the operating system's user. The machine may have no
+such uid, or may have given it to one of its users. Its other accounts stay as they are.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+SERVER_USER: Final = "postgres"
+SERVER_UID: Final = 1000
+
+_SERVER_ENTRIES: Final = {
+    Path("/etc/passwd"): f"{SERVER_USER}:x:{SERVER_UID}:{SERVER_UID}::/tmp:/bin/sh".encode(),
+    Path("/etc/group"): f"{SERVER_USER}:x:{SERVER_UID}:".encode(),
+}
+
+
+def with_entry(content: bytes, entry: bytes) -> bytes:
+    """Return a passwd or group file in which entry replaces every line with the same name or id."""
+    name, _password, number = entry.split(b":")[:3]
+    others = [
+        line
+        for line in content.splitlines()
+        if (fields := line.split(b":"))[0] != name and fields[2:3] != [number]
+    ]
+    return b"\n".join([entry, *others, b""])
+
+
+def copies(lab_folder: Path) -> dict[Path, Path]:
+    """Return the lab's copy of each account file, by the path that it is mounted on."""
+    return {path: lab_folder / f"etc-{path.name}" for path in _SERVER_ENTRIES if path.exists()}
+
+
+def write_copies(lab_folder: Path) -> None:
+    """Write the lab's copies of this machine's account files, unless it has them already."""
+    for path, copy in copies(lab_folder).items():
+        if not copy.exists():
+            copy.write_bytes(with_entry(path.read_bytes(), _SERVER_ENTRIES[path]))
+            copy.chmod(0o644)
+
+
+def edit_in_place() -> None:
+    """Name the servers' user in the account files themselves. Only for a container that has its own /etc."""
+    for path, entry in _SERVER_ENTRIES.items():
+        path.write_bytes(with_entry(path.read_bytes() if path.exists() else b"", entry))
