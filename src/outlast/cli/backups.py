@@ -12,6 +12,7 @@ from rich.table import Table
 from outlast.cli.console import OUT, Reporter
 from outlast.cli.options import collect, json_option
 from outlast.cli.output import asynchronous, print_json, say
+from outlast.cli.value_type import ValueType
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters import backups as cluster_backups
 from outlast.clusters import lookup
@@ -26,7 +27,7 @@ lab_argument = click.argument("lab", required=False)
 also_lab_option = click.option("--lab", "lab_too", metavar="L", help="The same as LAB.")
 
 
-class Moment(click.ParamType[datetime]):
+class Moment(ValueType[datetime]):
     """A time as ISO 8601 has it; without a zone it is this machine's."""
 
     name = "time"

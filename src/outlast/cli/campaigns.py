@@ -40,6 +40,7 @@ from outlast.cli.options import (
     set_words,
 )
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json
+from outlast.cli.value_type import ValueType
 from outlast.clock import timestamp
 from outlast.config import drill_suites, to_document
 from outlast.config.document import did_you_mean
@@ -61,7 +62,7 @@ OPEN_RUNS: Final = 1000
 CHAOS_S: Final = 60.0
 
 
-class UntilParam(click.ParamType[Until]):
+class UntilParam(ValueType[Until]):
     """``fail``, ``ci=5%`` or ``time=2h``."""
 
     name = "end"

@@ -17,6 +17,7 @@ import click
 from outlast.cli.examples import EXAMPLES
 from outlast.cli.help_text import HelpContext
 from outlast.cli.output import MANNER
+from outlast.cli.value_type import ValueType
 from outlast.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -38,7 +39,7 @@ _NAMED: Final[Mapping[tuple[str, str], str]] = {
 """What ``outlast ls`` lists of the values of a parameter, by command and parameter; "" for every command."""
 
 
-class Name(click.ParamType[str]):
+class Name(ValueType[str]):
     """A text that is, as a rule, one of the names that ``outlast ls KIND`` lists: a shell completes it."""
 
     name = "text"

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 
+from outlast.cli.value_type import ValueType
 from outlast.units import parse_duration_s
 
 if TYPE_CHECKING:
@@ -27,7 +28,7 @@ _DRAWN_BITS: Final = 31
 """Of a seed nobody chose: short enough to be read out."""
 
 
-class Duration(click.ParamType[float]):
+class Duration(ValueType[float]):
     """``300`` or ``300s`` or ``5m``, in seconds. none: whether 0 will do."""
 
     name = "duration"
@@ -46,7 +47,7 @@ class Duration(click.ParamType[float]):
         return self.fail("must be greater than zero", param, context)
 
 
-class OutputFile(click.ParamType[str]):
+class OutputFile(ValueType[str]):
     """A file to be written at the end, perhaps after hours: refused now where that cannot be."""
 
     name = "file"
