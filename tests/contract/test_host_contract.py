@@ -213,6 +213,15 @@ async def test_a_program_may_run_as_another_user_and_keeps_its_files(make_lab: L
 
 
 @real_lab
+async def test_the_servers_user_is_named_postgres_in_the_lab_and_on_its_hosts(make_lab: LabMaker) -> None:
+    names = python("import grp, pwd; print(pwd.getpwuid(1000).pw_name, grp.getgrgid(1000).gr_name)", uid=1000)
+    async with make_lab() as lab:
+        host = await lab.add_host("h1", "172.28.0.11")
+        for place in (lab, host):
+            assert (await place.run(names, timeout_s=10)).stdout == "postgres postgres\n"
+
+
+@real_lab
 async def test_hosts_reach_each_other_and_the_machine_reaches_what_is_published(make_lab: LabMaker) -> None:
     async with make_lab() as lab:
         h1, h2 = await two_hosts(lab)

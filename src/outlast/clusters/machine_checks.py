@@ -16,8 +16,8 @@ from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 from typing import Final
 
-from outlast.clusters import installation, lookup
-from outlast.clusters.diagnosis import CheckState, Diagnosis
+from outlast.clusters import installation, lookup, trial
+from outlast.clusters.diagnosis import CheckState, Diagnosis, is_well
 from outlast.errors import OutlastError, UnavailableError
 from outlast.hosts import runtimes
 from outlast.hosts.runtimes import LabPlan
@@ -43,10 +43,12 @@ _PYTHON_MIN: Final = (3, 11)
 
 
 async def examine_machine() -> list[Diagnosis]:
-    """Return what is found, missing and known bad here. About a second; nothing stays."""
+    """Return what is found, missing and known bad here. Takes a few seconds and leaves nothing behind."""
+    tried = await _try_lab() if sys.platform == "linux" else []
+    if tried and is_well(tried):
+        tried.append(await trial.try_cluster())
     diagnoses = [diagnosis for check in CHECKS for diagnosis in check()]
-    trial = await _try_lab() if sys.platform == "linux" else []
-    return [*diagnoses[:2], *trial, *diagnoses[2:]]
+    return [*diagnoses[:2], *tried, *diagnoses[2:]]
 
 
 def _platform() -> list[Diagnosis]:
@@ -235,6 +237,7 @@ def _leftovers() -> list[Diagnosis]:
 CHECKS: Final[Sequence[Callable[[], list[Diagnosis]]]] = (
     _platform,
     _python,
+    trial.try_libraries,
     _loop_devices,
     _postgres,
     _etcd,
