@@ -1,31 +1,44 @@
 #!/bin/sh
-# Install the Debian programs that some systems and routes need, and start none of them. usage: systems.sh
+# Install the Debian programs that some systems and routes need, and start none of them. usage: systems.sh [--list]
+# --list prints the packages and installs nothing.
 # Quick when all is there. A program that cannot be had is named and skipped: what needs it refuses to run and its
 # tests skip. Ends with 1 then, with 2 when nothing can be installed here at all.
 set -u
 
 PACKAGES="
-postgresql-15 postgresql-15-auto-failover pg-auto-failover-cli postgresql-15-repmgr
+postgresql-MAJOR postgresql-MAJOR-auto-failover pg-auto-failover-cli postgresql-MAJOR-repmgr
 pgpool2 haproxy pgbouncer pgbackrest
 etcd-server etcd-client
 prometheus prometheus-alertmanager prometheus-postgres-exporter
 openssh-server openssh-client nftables patroni python3-etcd
-chromium kcat gcc libc6-dev
+chromium kcat mmdebstrap gcc libc6-dev
 libpq-dev default-jdk-headless libpostgresql-jdbc-java libhikaricp-java
 golang-go golang-github-jackc-pgx-v4-dev golang-github-lib-pq-dev
 ${MORE_PACKAGES:-}
 "
 
+# The PostgreSQL version that apt installs by default; without package lists, the newest that is installed.
+postgres_major() {
+  {
+    apt-cache depends postgresql | sed -n 's/.*: postgresql-\([0-9][0-9]*\)$/\1/p'
+    ls -d /usr/lib/postgresql/*/bin/postgres | cut -d/ -f5 | sort -rn
+  } 2>/dev/null | head -n 1 | grep . || echo VERSION
+}
+packages() { printf '%s\n' $PACKAGES | sed "s/MAJOR/$(postgres_major)/"; }
+
 # The driver kit's node-postgres. Debian's package conflicts with a Node.js from elsewhere, which brings npm.
-if ! command -v npm >/dev/null 2>&1; then
-  PACKAGES="$PACKAGES nodejs node-pg"
-elif [ "$(id -u)" = 0 ] && [ ! -d /usr/local/lib/node_modules/pg ]; then
+command -v npm >/dev/null 2>&1 || PACKAGES="$PACKAGES nodejs node-pg"
+if [ "${1:-}" = --list ]; then
+  packages
+  exit 0
+fi
+if command -v npm >/dev/null 2>&1 && [ "$(id -u)" = 0 ] && [ ! -d /usr/local/lib/node_modules/pg ]; then
   timeout 300 npm install --silent --global --prefix /usr/local --ignore-scripts pg@8 ||
     echo "systems: npm could not install pg" >&2
 fi
 
 is_there() { [ "$(dpkg-query -W -f '${db:Status-Abbrev}' "$1" 2>/dev/null)" = "ii " ]; }
-missing() { for package in $PACKAGES; do is_there "$package" || echo "$package"; done; }
+missing() { for package in $(packages); do is_there "$package" || echo "$package"; done; }
 
 wanted=$(missing)
 if [ -z "$wanted" ]; then
@@ -54,8 +67,9 @@ if [ ! -e "$policy" ]; then
 fi
 
 export DEBIAN_FRONTEND=noninteractive
-echo "systems: installing" $wanted
 timeout 300 apt-get update -qq || echo "systems: the package lists could not be refreshed" >&2
+wanted=$(missing) # the lists tell PostgreSQL's version
+echo "systems: installing" $wanted
 install() { timeout 900 apt-get install -y -qq --no-install-recommends -o Dpkg::Use-Pty=0 "$@" >/dev/null; }
 # All at once is quick; when one of them cannot be had, the others still can.
 install $wanted || for package in $wanted; do is_there "$package" || install "$package"; done

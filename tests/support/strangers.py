@@ -16,7 +16,7 @@ from waiting import until_async
 from outlast import pace
 from outlast.hosts.base import Host, Lab, Program
 
-BIN = "/usr/lib/postgresql/15/bin"
+BIN = str(max(Path("/usr/lib/postgresql").glob("*/bin"), default="/usr/lib/postgresql/none/bin"))
 AS_POSTGRES = ["unshare", "--user", "--map-user=postgres", "--map-group=postgres", "--"]
 NODES = {"db1": "10.77.0.11", "db2": "10.77.0.12", "db3": "10.77.0.13"}
 SSH_PORT = 2222  # not the usual one: the agent has to find out which port to leave open

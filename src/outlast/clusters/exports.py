@@ -21,6 +21,7 @@ from outlast.systems.base import HealthCheck, Role
 from outlast.systems.etcd.member import CLIENT_PORT
 from outlast.systems.patroni import settings as patroni
 from outlast.systems.pgpool import settings as pgpool
+from outlast.systems.pgpool.releases import Release, release_of, renamed
 from outlast.systems.postgres.seed import SUPERUSER
 from outlast.systems.postgres.settings import POSTGRES_PORT, REPLICATOR, hba_lines
 
@@ -134,9 +135,10 @@ def _haproxy_cfg(spec: ClusterSpec, at: int, *, metrics: bool) -> str:
     return note + config_text(spec, services_of(spec, "haproxy")[at], checks, metrics=metrics)
 
 
-def pgpool_conf(spec: ClusterSpec, own: Mapping[str, str]) -> str:
+def pgpool_conf(spec: ClusterSpec, own: Mapping[str, str], release: Release | None = None) -> str:
     """Return pgpool.conf without a lab's own commands. own: settings instead of a lab's.
 
+    release: of the Pgpool-II that will read it; the cluster's by default.
     Raises UnavailableError for what needs a lab's agents.
     """
     if pgpool.uses_watchdog(spec):
@@ -150,4 +152,5 @@ def pgpool_conf(spec: ClusterSpec, own: Mapping[str, str]) -> str:
             hint=f"--set pgpool.{pgpool.LEASE}=0",
         )
     given = {name: value for name, value in pgpool.own_parameters(spec).items() if name not in _COMMANDS}
-    return pgpool.conf_text({**pgpool.parameters(spec), **given, **own})
+    defaults = renamed(pgpool.parameters(spec), release or release_of(spec))
+    return pgpool.conf_text({**defaults, **given, **own})

@@ -53,6 +53,8 @@ async def start(cluster: Cluster, host: Host, running: set[str]) -> None:
         await host.spawn(Program(PROCESS, argv, LOG, uid=POSTGRES_UID, module=True))
     if missing(postgres_exporter.PROGRAM, image=spec.image) is None:
         await postgres_exporter.start_all(host, told, running)
+        if postgres_exporter.PROCESS not in running:
+            await postgres_exporter.wait_until_listening(cluster.lab, host, told)
 
 
 def config_for(spec: ClusterSpec, lab: str, address: str, passfile: Path) -> ExporterConfig:

@@ -7,20 +7,28 @@ config file".
 
 from __future__ import annotations
 
+import re
+from functools import cache, partial
 from importlib.resources import files
 from typing import Final
 
-from outlast.hosts.base import Host, Program
+from outlast.errors import ClusterError
+from outlast.hosts.base import Host, Lab, Program
 from outlast.monitoring.exporter.config import ExporterConfig
 from outlast.monitoring.prometheus import GO_ENV
+from outlast.systems import http
 from outlast.systems.postgres.seed import POSTGRES_UID
-from outlast.systems.programs import program
+from outlast.systems.postgres.server import last_lines
+from outlast.systems.programs import program, self_description
+from outlast.systems.wait import wait_for
 
 PROGRAM: Final = "prometheus-postgres-exporter"
 PROCESS: Final = PROGRAM[:15]
 FIRST_PORT: Final = 9200
 QUERIES_FILE: Final = "queries.yml"
 PASSWORD_FILE: Final = "monitor.password"
+READY_TIMEOUT_S: Final = 20.0
+PROBE_TIMEOUT_S: Final = 2.0
 
 
 def queries() -> str:
@@ -42,11 +50,10 @@ async def start_all(host: Host, told: ExporterConfig, running: set[str]) -> None
                         f"--web.listen-address={host.address}:{FIRST_PORT + number}",
                         "--disable-default-metrics",
                         "--disable-settings-metrics",
-                        "--no-collector.database",
-                        "--no-collector.bgwriter",
+                        *_without_collectors(host.image),
                         "--log.level=error",
                     ],
-                    f"log/postgres_exporter-{node.name}.log",
+                    _log(node.name),
                     env={
                         **GO_ENV,
                         "DATA_SOURCE_URI": f"{node.address}:{node.port}/{told.database}"
@@ -57,3 +64,34 @@ async def start_all(host: Host, told: ExporterConfig, running: set[str]) -> None
                     uid=POSTGRES_UID,
                 )
             )
+
+
+async def wait_until_listening(lab: Lab, host: Host, config: ExporterConfig) -> None:
+    """Wait until every node's exporter answers. Raises ClusterError with the end of the log of one that does not."""
+    for number, node in enumerate(config.nodes):
+        probe = partial(_probe, lab, (host.address, FIRST_PORT + number))
+        try:
+            await wait_for(probe, READY_TIMEOUT_S, f"{PROGRAM} for {node.name} to answer")
+        except ClusterError as error:
+            raise ClusterError(f"{error.message}\n{last_lines(host.folder / _log(node.name))}") from error
+
+
+async def _probe(lab: Lab, at: tuple[str, int]) -> str:
+    """Return "" when an exporter serves its start page, which needs no database; otherwise what went wrong."""
+    try:
+        answer = await http.request(lab, at, "GET", "/", timeout_s=PROBE_TIMEOUT_S)
+    except OSError as error:
+        return f"no answer ({error})"
+    return "" if answer.status == 200 else f"HTTP status {answer.status}"
+
+
+@cache
+def _without_collectors(image: str | None) -> tuple[str, ...]:
+    """Return the flags that turn off every built-in collector. Their names change between releases."""
+    usage = self_description(program(PROGRAM, image), "--help", image)
+    names = re.findall(r"^\s*--(?:\[no-\])?collector\.(\w+)\s", usage, re.MULTILINE)
+    return tuple(f"--no-collector.{name}" for name in names)
+
+
+def _log(node: str) -> str:
+    return f"log/postgres_exporter-{node}.log"

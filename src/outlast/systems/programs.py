@@ -6,10 +6,13 @@ A new one is a line in ``PROGRAMS``; ``outlast doctor`` lists them, and what nee
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
 from typing import Final
 
 from outlast.errors import UnavailableError
@@ -78,9 +81,33 @@ def self_description(path: str, flag: str, image: str | None = None) -> str:
     """Return what a program prints for a flag such as ``--version``; "" when it does not run on this machine."""
     if image:
         return image_output(image, path, flag)
+    return _printed(path, flag)
+
+
+def postgres_package_hint(suffix: str = "", major: int | None = None) -> str:
+    """Return how to install Debian's PostgreSQL, or an extension of it such as ``-repmgr``.
+
+    Args:
+        suffix: What follows the version in the package's name.
+        major: The PostgreSQL version; by default the one that this machine's distribution has.
+    """
+    own = _distribution_major()
+    install = f"apt-get install postgresql-{major or own or 'VERSION'}{suffix}"
+    return f"make systems, as root; or {install}" if major in (None, own) else install
+
+
+@cache
+def _distribution_major() -> int | None:
+    """Return the PostgreSQL version that apt installs by default; without package lists, the newest installed."""
+    offered = re.findall(r"postgresql-(\d+)", _printed("apt-cache", "depends", "postgresql"))
+    servers = Path("/usr/lib/postgresql").glob("[0-9][0-9]/bin/postgres")
+    return max(map(int, offered or [server.parts[-3] for server in servers]), default=None)
+
+
+def _printed(*argv: str) -> str:
     try:
         done = subprocess.run(
-            [path, flag], capture_output=True, text=True, timeout=scaled(ANSWER_TIMEOUT_S), check=False
+            argv, capture_output=True, text=True, timeout=scaled(ANSWER_TIMEOUT_S), check=False
         )
     except (OSError, subprocess.TimeoutExpired):
         return ""

@@ -25,7 +25,7 @@ def test_nobody_is_given_the_virtual_address(sets: list[str], address: str) -> N
     spec = load_cluster("pgpool-watchdog", sets)
     assert spec.virtual_address() == address
     assert address not in [*spec.spare_addresses(), *(member.address for member in spec.members())]
-    assert f"delegate_IP = '{address}'" in settings.pgpool_conf(spec, spec.services[0], watchdog=True)
+    assert f"delegate_ip = '{address}'" in settings.pgpool_conf(spec, spec.services[0], watchdog=True).lower()
 
 
 @pytest.mark.parametrize("address", ["10.0.0.1", "172.28.0.1", "vip"])

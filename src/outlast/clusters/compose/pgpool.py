@@ -18,7 +18,7 @@ from outlast.clusters.compose.parts import (
 )
 from outlast.clusters.exports import pgpool_conf
 from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.systems.pgpool import settings
+from outlast.systems.pgpool import releases, settings
 from outlast.systems.postgres.settings import POSTGRES_PORT, REPLICATOR, hba_lines, server_parameters
 
 PASSWORDS: Final = {**SUPERUSER_PASSWORD, REPLICATOR: "REPLICATION_PASSWORD"}
@@ -57,7 +57,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
             "auto_failback_interval": "5",
         }
         texts |= {
-            "pgpool.conf": pgpool_conf(spec, own),
+            "pgpool.conf": pgpool_conf(spec, own, releases.OLDEST),
             "pool_hba.conf": lines(
                 [f"host all all {net} scram-sha-256" for net in (spec.subnet, "127.0.0.1/32")]
             ),

@@ -38,9 +38,8 @@ def output(image: str, *argv: str) -> str:
     Raises UnavailableError when there is no daemon or no such image, or the command cannot run there.
     """
     if interpreter.is_mounted():  # this is the image, and no daemon is in reach
-        return subprocess.run(
-            argv, capture_output=True, text=True, timeout=scaled(TIMEOUT_S), check=False
-        ).stdout
+        done = subprocess.run(argv, capture_output=True, text=True, timeout=scaled(TIMEOUT_S), check=False)
+        return done.stdout + done.stderr
     pinned = image_id(image)
     answer = cache_folder() / "images" / hashlib.sha256(repr((pinned, argv)).encode()).hexdigest()[:32]
     with contextlib.suppress(FileNotFoundError):

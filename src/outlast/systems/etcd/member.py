@@ -123,7 +123,6 @@ async def start_member(
                 "--initial-cluster-state=new",  # ignored once there is data
                 f"--heartbeat-interval={pace.heartbeat_ms}",
                 f"--election-timeout={pace.election_ms}",
-                "--enable-v2=false",
                 "--logger=zap",
                 "--log-level=warn",
                 *tls,

@@ -18,10 +18,12 @@ from outlast.systems.pg_auto_failover import fast_forward_fix, settings
 from outlast.systems.postgres.install import Origin, PostgresInstall, installed
 from outlast.systems.postgres.seed import POSTGRES_UID, SUPERUSER
 from outlast.systems.postgres.settings import POSTGRES_PORT
+from outlast.systems.programs import postgres_package_hint
 
 PROCESS: Final = "pg_autoctl"
 LOG: Final = "log/pg_autoctl.log"
-HINT: Final = "make systems, as root; or apt-get install postgresql-15-auto-failover"
+HINT: Final = "make systems, as root; or apt-get install postgresql-VERSION-auto-failover"
+"""Kept for compatibility; errors name the version."""
 COMMAND_TIMEOUT_S: Final = 30.0
 _LIBRARY: Final = "pgautofailover"
 
@@ -40,7 +42,7 @@ def find(version: int | None, origin: Origin = None) -> PostgresInstall:
         f"no PostgreSQL {version or ''} with pg_auto_failover's extension; with it: {there}".replace(
             "  ", " "
         ),
-        hint=HINT,
+        hint=postgres_package_hint("-auto-failover", version),
     )
 
 

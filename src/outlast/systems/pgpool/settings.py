@@ -14,6 +14,7 @@ from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.hosts import certificates
 from outlast.systems.base import OutageModel
 from outlast.systems.credentials import Credentials
+from outlast.systems.pgpool.releases import release_of, renamed
 from outlast.systems.postgres.seed import SUPERUSER
 from outlast.systems.postgres.server import SOCKET_DIR, quote
 from outlast.systems.postgres.settings import POSTGRES_PORT, text
@@ -233,7 +234,7 @@ def _watchdog(spec: ClusterSpec, balancer: ServiceSpec) -> dict[str, str]:
         # The life check begins after ten of these: with the default of 10 a new lab would be unguarded for 100 s.
         "wd_interval": "1",
         **HEARTBEATS[spec.profile],
-        "delegate_IP": str(spec.virtual_address()),  # 4.3 knows this spelling alone
+        "delegate_IP": str(spec.virtual_address()),
         "if_up_cmd": f"/bin/sh {COMMAND} address-up $_IP_$",
         "if_down_cmd": f"/bin/sh {COMMAND} address-down $_IP_$",
         "arping_cmd": f"/bin/sh {COMMAND} announce $_IP_$",
@@ -253,7 +254,7 @@ def _watchdog(spec: ClusterSpec, balancer: ServiceSpec) -> dict[str, str]:
 def pgpool_conf(spec: ClusterSpec, balancer: ServiceSpec, *, watchdog: bool) -> str:
     """Return a balancer's pgpool.conf, the person's own settings last. Paths are below its host's folder."""
     command = f"sh {COMMAND}"
-    lines = {
+    ours = {
         **parameters(spec),
         "failover_command": f"{command} failover %d %m %P",
         "follow_primary_command": f"{command} follow %d %m",
@@ -266,9 +267,8 @@ def pgpool_conf(spec: ClusterSpec, balancer: ServiceSpec, *, watchdog: bool) -> 
         "log_rotation_age": "0",
         "log_rotation_size": "0",
         **(_watchdog(spec, balancer) if watchdog else {}),
-        **own_parameters(spec),
-        "use_watchdog": text(watchdog),
     }
+    lines = {**renamed(ours, release_of(spec)), **own_parameters(spec), "use_watchdog": text(watchdog)}
     if lines["failover_command"] == PROMOTE_ONLY:
         lines["failover_command"] = f"{command} promote %d %m %P"
         lines["follow_primary_command"] = text(spec.pgpool.get("follow_primary_command", ""))

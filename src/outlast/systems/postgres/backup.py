@@ -26,7 +26,7 @@ from outlast.systems.builds import postgres_of, postgres_origin
 from outlast.systems.postgres.install import find, installed
 from outlast.systems.postgres.seed import POSTGRES_UID, SUPERUSER
 from outlast.systems.postgres.server import PostgresServer, quote
-from outlast.systems.programs import program, self_description
+from outlast.systems.programs import postgres_package_hint, program, self_description
 from outlast.systems.wait import wait_for
 
 PROGRAM: Final = "pgbackrest"
@@ -42,7 +42,14 @@ STANZA_TIMEOUT_S: Final = 60.0
 PREPARE_TIMEOUT_S: Final = 60.0
 COMMAND_TIMEOUT_S: Final = 600.0
 _ASK_TIMEOUT_S: Final = 30.0
-_FIRST_WITH: Final[Mapping[int, tuple[int, int]]] = {15: (2, 41), 16: (2, 48), 17: (2, 54), 18: (2, 57)}
+_FIRST_WITH: Final[Mapping[int, tuple[int, int]]] = {
+    13: (2, 30),
+    14: (2, 35),
+    15: (2, 41),
+    16: (2, 48),
+    17: (2, 54),
+    18: (2, 57),
+}
 """The pgBackRest that first reads a PostgreSQL's control file. Source: its release notes."""
 
 _SEGMENT_END: Final = re.compile(r"ERROR: \[\d+\]: (?P<words>.*)", re.DOTALL)
@@ -315,6 +322,6 @@ def _newest(image: str | None, *, tls: bool) -> int:
         raise UnavailableError(
             f"pgBackRest {'.'.join(map(str, _version(image)))} can read PostgreSQL "
             f"{', '.join(map(str, _majors(image)))}, and none of these is installed",
-            hint="make systems, as root; or apt-get install postgresql-15",
+            hint=postgres_package_hint(),
         )
     return max(there)

@@ -17,6 +17,7 @@ from outlast.systems.builds import postgres_origin
 from outlast.systems.postgres import settings as servers
 from outlast.systems.postgres.install import Origin, PostgresInstall, installed
 from outlast.systems.postgres.server import NODE_SETTING, quote
+from outlast.systems.programs import postgres_package_hint
 from outlast.systems.streaming.promotion import synchronous_standby_names
 from outlast.systems.streaming.settings import eligible
 
@@ -88,7 +89,7 @@ def find(version: int | None, origin: Origin = None) -> PostgresInstall:
             return install
     raise UnavailableError(
         f"repmgr is not installed{f' for PostgreSQL {version}' if version else ''}",
-        hint=f"make systems, as root; or apt-get install postgresql-{version or 15}-repmgr",
+        hint=postgres_package_hint("-repmgr", version),
     )
 
 

@@ -1,0 +1,45 @@
+"""Settings that Pgpool-II has renamed. It skips a name that it does not know, so each release must get its own."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from functools import cache
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.systems.builds import program_of
+from outlast.systems.programs import self_description
+
+Release = tuple[int, int]
+
+OLDEST: Final[Release] = (4, 3)
+"""Debian 12's. Outlast's own settings are written with its names."""
+
+_RENAMED: Final[Mapping[str, tuple[Release, str]]] = {
+    "socket_dir": ((4, 4), "unix_socket_directories"),
+    "delegate_IP": ((4, 4), "delegate_ip"),
+    "logdir": ((4, 7), "work_dir"),
+}
+"""By old name: the release that renamed it, and the new name. Source: src/config/pool_config_variables.c."""
+
+
+def release_of(spec: ClusterSpec) -> Release:
+    """Return the release of a cluster's Pgpool-II; OLDEST when it is not installed."""
+    try:
+        return _release(program_of(spec, "pgpool"), spec.image)
+    except UnavailableError:
+        return OLDEST
+
+
+def renamed(settings: Mapping[str, str], release: Release) -> dict[str, str]:
+    """Return settings of the oldest release under the names that they have in another."""
+    names = {old: new for old, (since, new) in _RENAMED.items() if release >= since}
+    return {names.get(name, name): value for name, value in settings.items()}
+
+
+@cache
+def _release(path: str, image: str | None) -> Release:
+    found = re.search(r"version (\d+)\.(\d+)", self_description(path, "--version", image))
+    return (int(found[1]), int(found[2])) if found else OLDEST

@@ -1,0 +1,65 @@
+"""Settings and hints follow the release of a program that is installed."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from skips import needs
+
+from outlast.clusters import exports
+from outlast.config.loader import load_cluster
+from outlast.errors import UnavailableError
+from outlast.systems.pg_auto_failover import keeper
+from outlast.systems.pgpool import releases, settings
+from outlast.systems.programs import postgres_package_hint
+
+RENAMED = {"socket_dir", "unix_socket_directories", "delegate_IP", "delegate_ip", "logdir", "work_dir"}
+
+
+def names(conf: str) -> set[str]:
+    return {line.split(" = ")[0] for line in conf.splitlines()} & RENAMED
+
+
+def pgpool_build(folder: Path, version: str) -> str:
+    program = folder / "pgpool"
+    program.write_text(f"#!/bin/sh\necho 'pgpool-II version {version} (name)' >&2\n")
+    program.chmod(0o755)
+    return f"bin.pgpool={program}"
+
+
+@pytest.mark.parametrize(
+    ("version", "expected"),
+    [
+        ("4.3.5", {"socket_dir", "delegate_IP", "logdir"}),
+        ("4.4.0", {"unix_socket_directories", "delegate_ip", "logdir"}),
+        ("4.7beta1", {"unix_socket_directories", "delegate_ip", "work_dir"}),
+    ],
+)
+def test_pgpool_gets_the_names_of_its_release(tmp_path: Path, version: str, expected: set[str]) -> None:
+    spec = load_cluster("pgpool-watchdog", [pgpool_build(tmp_path, version)])
+    assert names(settings.pgpool_conf(spec, spec.services[0], watchdog=True)) == expected
+
+
+def test_an_export_has_the_names_of_the_pgpool_that_will_read_it(tmp_path: Path) -> None:
+    spec = load_cluster("pgpool", [pgpool_build(tmp_path, "4.6.1")])
+    assert names(exports.pgpool_conf(spec, {})) == {"unix_socket_directories", "logdir"}
+    assert names(exports.pgpool_conf(spec, {}, releases.OLDEST)) == {"socket_dir", "logdir"}
+
+
+@needs("pgpool")
+def test_the_installed_pgpool_knows_the_renamed_settings_that_it_gets() -> None:
+    spec = load_cluster("pgpool-watchdog")
+    assert settings.unknown(names(settings.pgpool_conf(spec, spec.services[0], watchdog=True))) == ()
+
+
+@needs("repmgr")
+def test_a_hint_names_the_postgresql_of_this_distribution() -> None:
+    major = postgres_package_hint().rpartition("-")[2]
+    assert Path("/usr/lib/postgresql", major, "bin/repmgr").exists()
+
+
+def test_a_hint_names_the_version_that_was_asked_for() -> None:
+    with pytest.raises(UnavailableError) as refused:
+        keeper.find(12)
+    assert refused.value.hint == "apt-get install postgresql-12-auto-failover"
