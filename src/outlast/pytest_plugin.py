@@ -85,28 +85,27 @@ class ClusterRequest:
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the options and settings."""
     group = parser.getgroup("outlast", "clusters to break (outlast)")
-    group.addoption(
-        "--ha-lab", metavar="L", help="give ha_cluster the lab L, which is up, instead of new ones"
-    )
-    group.addoption(
-        "--ha-dsn", metavar="DSN", help="give ha_cluster a cluster of yours; nothing is broken in it"
-    )
-    group.addoption(
+    # Where Holdfast is installed too, pytest may have loaded its plugin first, and options cannot be taken back.
+    taken = {name for option in parser.getgroup("holdfast").options for name in option.names()}
+
+    def addoption(name: str, **settings: Any) -> None:
+        if name not in taken:
+            group.addoption(name, **settings)
+
+    addoption("--ha-lab", metavar="L", help="give ha_cluster the lab L, which is up, instead of new ones")
+    addoption("--ha-dsn", metavar="DSN", help="give ha_cluster a cluster of yours; nothing is broken in it")
+    addoption(
         "--ha-attach",
         metavar="FILE",
         help="give ha_cluster the cluster of a file of outlast attach, with what that allows",
     )
-    group.addoption("--ha-set", metavar="KEY=VALUE", action="append", default=[],
-                    help="set a key of every new cluster, over its marker: --ha-set sync=off")  # fmt: skip
-    group.addoption(
-        "--ha-keep", action="store_true", help="leave the clusters of failing tests up for a look"
-    )
-    group.addoption(
-        "--ha-required", action="store_true", help="fail where no cluster is available; do not skip"
-    )
-    group.addoption("--ha-run-destructive", action="store_true",
-                    help="run tests marked ha_destructive also on a lab or a cluster that was up already")  # fmt: skip
-    group.addoption("--run-destructive", action="store_true", help=argparse.SUPPRESS)
+    addoption("--ha-set", metavar="KEY=VALUE", action="append", default=[],
+              help="set a key of every new cluster, over its marker: --ha-set sync=off")  # fmt: skip
+    addoption("--ha-keep", action="store_true", help="leave the clusters of failing tests up for a look")
+    addoption("--ha-required", action="store_true", help="fail where no cluster is available; do not skip")
+    addoption("--ha-run-destructive", action="store_true",
+              help="run tests marked ha_destructive also on a lab or a cluster that was up already")  # fmt: skip
+    addoption("--run-destructive", action="store_true", help=argparse.SUPPRESS)
     for name, (kind, about) in INI.items():
         parser.addini(name, about, type=kind, default={"args": [], "bool": False}.get(kind))
 

@@ -183,7 +183,8 @@ async def _run(config: NodeConfig) -> int:
     if credentials is not None:
         loop.add_signal_handler(signal.SIGHUP, credentials.reload)
     if config.exposed:
-        logging.getLogger("raftlog").warning("no TLS and no login on %s", ", ".join(config.exposed))
+        advice = "" if config.allow_plaintext else ": add a [security] table, or set allow_plaintext = true"
+        logging.getLogger("raftlog").warning("no TLS and no login on %s%s", ", ".join(config.exposed), advice)
     await node.start()
     reclaim_from_now_on()
     broker = KafkaBroker(node)

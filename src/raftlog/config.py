@@ -7,6 +7,7 @@ finds them.
 
 from __future__ import annotations
 
+import json
 import os
 import tomllib
 from collections.abc import Mapping
@@ -207,7 +208,7 @@ class NodeConfig(_Model):
     transactions: TransactionSettings = TransactionSettings()
     security: SecuritySettings | None = None
     allow_plaintext: bool = False
-    """Whether it may listen beyond loopback without security."""
+    """Whether it may listen beyond loopback without security. Left out, only a node that has data already may."""
 
     @model_validator(mode="after")
     def _fits_together(self) -> NodeConfig:
@@ -236,12 +237,22 @@ class NodeConfig(_Model):
 
     @model_validator(mode="after")
     def _is_not_exposed(self) -> NodeConfig:
-        if self.exposed and not self.allow_plaintext:
+        if self.exposed and not self.allow_plaintext and not self._may_predate_opt_in():
             raise ValueError(
                 f"{self.exposed[0]} is not a loopback address, so anyone who reaches it could read and change "
                 "everything: add a [security] table, or set allow_plaintext = true on a network that you trust"
             )
         return self
+
+    def _may_predate_opt_in(self) -> bool:
+        """Whether the file lacks allow_plaintext, and the node has run before, but never with [security]."""
+        if "allow_plaintext" in self.model_fields_set:
+            return False
+        try:
+            store = json.loads(_text(self.data_dir / "store.json"))
+        except (OSError, ValueError):
+            return False
+        return isinstance(store, dict) and not store.get("new") and not store.get("secured")
 
     @property
     def exposed(self) -> list[str]:

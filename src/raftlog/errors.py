@@ -59,6 +59,14 @@ class ProtocolError(RaftlogError):
     """The other side of a connection sent what it must not; the connection is closed."""
 
 
+def newer_format(what: str, found: int, newest: int) -> VersionError:
+    """Return the refusal of a file that a newer raftlog wrote."""
+    return VersionError(
+        f"{what} has format version {found}; this raftlog reads up to version {newest}",
+        hint="upgrade raftlog on this node and start it again; its data is intact",
+    )
+
+
 def failure_of(error: BaseException) -> RaftlogError:
     """Return what a node that must stop says of an error. One that nobody expected is logged with its traceback."""
     if isinstance(error, RaftlogError):

@@ -11,9 +11,13 @@ from outlast.api.factory import attached, cluster
 from outlast.api.lab_cluster import Injected, OwnCluster
 from outlast.api.recording import Recorded, Recording
 
+FoundCluster = DsnCluster
+"""The released name of DsnCluster."""
+
 __all__ = [
     "Cluster",
     "DsnCluster",
+    "FoundCluster",
     "Injected",
     "Limits",
     "OwnCluster",

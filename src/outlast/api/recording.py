@@ -160,10 +160,13 @@ class Recording:
                 raise
             error.add_note(f"and its recorded load could not be judged: {worse}")
 
-    def operator_acts(self, action: str) -> None:
-        """Note what an operator does while it runs, where a system has no manager."""
+    def operator_acts(self, action: str | None = None, *, words: str | None = None) -> None:
+        """Note what an operator does while it runs, where a system has no manager. words: another name of action."""
+        given = [text for text in (action, words) if text is not None]
+        if len(given) != 1:
+            raise TypeError("operator_acts() takes one description of the action")
         if self.is_running and self._hand is not None and self._hand.operator_acted is not None:
-            self._hand.operator_acted(action)
+            self._hand.operator_acted(given[0])
 
     async def _begin(self) -> None:
         if self._work is not None:

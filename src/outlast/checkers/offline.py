@@ -14,6 +14,7 @@ from outlast.checkers.base import Finding, Verdict, worst
 from outlast.checkers.judge import DEFAULT_TIMEOUT_S, MODELS, STRICT, checkers_for, judge
 from outlast.clock import deadline_ns
 from outlast.errors import ConfigError, HistoryError
+from outlast.former_name import current_format
 from outlast.history.formats import FORMATS, MODEL_OF, guess_format, read_history, read_history_text
 from outlast.history.formats.guess import guess_of
 from outlast.history.history import JSON, History
@@ -55,6 +56,7 @@ def check(
     registers and counters hold before the history begins. Raises ConfigError for a name that is none and HistoryError,
     naming file and line, for a history that cannot be read or that the model cannot take.
     """
+    format = current_format(format)
     if format is not None and format not in FORMATS:
         raise ConfigError(f"there is no format {format}", key="format", hint=f"formats: {', '.join(FORMATS)}")
     if model is not None:

@@ -39,12 +39,12 @@ from outlast.cli.options import (
     set_option,
     set_words,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json
+from outlast.cli.output import EXIT_CODES, asynchronous, print_json, warn
 from outlast.cli.value_type import ValueType
 from outlast.clock import timestamp
 from outlast.config import drill_suites, to_document
 from outlast.config.document import did_you_mean
-from outlast.errors import ConfigError, UnavailableError
+from outlast.errors import ConfigError, HistoryError, UnavailableError
 from outlast.history.campaigns import DRILL, FILE, SYSTEM, CampaignPlan, CampaignStore
 from outlast.hosts.state import new_run_folder, runs_folder
 from outlast.report.campaign import campaign_table, print_campaign
@@ -260,7 +260,11 @@ def _from_anywhere(source: str) -> str:
 def _last(plan: CampaignPlan) -> CampaignStore:
     """Return the last stored campaign that runs the same. Raises UnavailableError when there is none."""
     for path in sorted(runs_folder().glob(f"*/{FILE}"), reverse=True):
-        store = CampaignStore.load(path.parent)
+        try:
+            store = CampaignStore.load(path.parent)
+        except HistoryError as error:
+            warn(f"skipped {error.message}")
+            continue
         if store.plan.digest == plan.digest:
             return store
     raise UnavailableError(

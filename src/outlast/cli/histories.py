@@ -17,10 +17,11 @@ from outlast.checkers.judge import CONSISTENCIES, DEFAULT_TIMEOUT_S, INITIALS, M
 from outlast.checkers.offline import check as check_history
 from outlast.cli.console import ERR
 from outlast.cli.options import OutputFile, json_option
-from outlast.cli.output import EXIT_CODES, print_json, say
+from outlast.cli.output import EXIT_CODES, print_json, say, warn
 from outlast.cli.stored_runs import find_store
 from outlast.config import stored_drill
 from outlast.errors import ConfigError, OutlastError
+from outlast.former_name import FORMER_NAME
 from outlast.history.formats import FORMATS, guess_format
 from outlast.history.history import JSON
 from outlast.history.store import load_run, save_document
@@ -112,6 +113,9 @@ def check(
     **asked: str | None,
 ) -> int:
     """Judge a history offline: a stored run by its own drill's checks, or any history by a model."""
+    if asked["format_"] == FORMER_NAME:
+        warn("--format holdfast is deprecated: use --format outlast")
+        asked["format_"] = "outlast"
     asked_for = _JudgeOptions(**asked)
     if as_elle:
         return _answer_as_elle(sources, asked_for)

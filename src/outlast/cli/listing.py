@@ -12,11 +12,14 @@ import click
 from outlast.cli.console import OUT, table
 from outlast.cli.options import json_option
 from outlast.cli.output import print_json, run_async
-from outlast.errors import UnavailableError
+from outlast.errors import HistoryError, UnavailableError
 from outlast.history.campaigns import FILE as CAMPAIGN_FILE
 from outlast.history.campaigns import CampaignStore
+from outlast.history.envelope import RUN_VERSION, read_envelope
 from outlast.history.live import read_live
-from outlast.hosts.state import labs_folder, runs_folder
+from outlast.history.matrices import FILE as MATRIX_FILE
+from outlast.history.matrices import load_matrix
+from outlast.hosts.state import labs_folder, run_folders
 from outlast.report.literal import literal_text
 
 if TYPE_CHECKING:
@@ -147,10 +150,28 @@ def _folders(parent: Path) -> list[dict[str, JSON]]:
 
 
 def _runs() -> list[dict[str, JSON]]:
-    return [_run(folder) for folder in sorted(runs_folder().iterdir()) if folder.is_dir()]
+    return [_run(folder) for folder in run_folders()]
 
 
 def _run(folder: Path) -> dict[str, JSON]:
+    """Return a run's row. One that cannot be opened has the reason, and does not hide the others."""
+    try:
+        return _readable_run(folder)
+    except (HistoryError, OSError) as error:
+        reason = error.message if isinstance(error, HistoryError) else str(error)
+        return {
+            "name": folder.name,
+            "system": None,
+            "verdict": None,
+            "error": reason.replace(f"{folder}/", ""),
+        }
+
+
+def _readable_run(folder: Path) -> dict[str, JSON]:
+    if (folder / MATRIX_FILE).exists():
+        load_matrix(folder)
+    if (folder / "run.json").exists():
+        read_envelope(folder / "run.json", "run", RUN_VERSION)
     if (folder / CAMPAIGN_FILE).exists():
         from outlast.report.campaign_report import campaign_verdict
 

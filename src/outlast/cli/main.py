@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import logging
 import os
@@ -15,7 +16,8 @@ import click
 import outlast
 from outlast.cli import conventions
 from outlast.cli.help_text import HelpContext
-from outlast.cli.output import MANNER
+from outlast.cli.output import MANNER, warn
+from outlast.former_name import FORMER_NAME, variable_warnings
 
 READER_GONE: Final = 141
 COLLECT_AFTER: Final = (20_000, 20, 20)
@@ -190,7 +192,16 @@ def run(arguments: list[str], command: click.Command = outlast_command, program:
         from outlast.cli.failure import tell  # here: most commands end well
 
         return tell(error, arguments)
+    finally:
+        _warn_of_former_names(program)  # last: only now is it known how stderr is to be written
     return result if isinstance(result, int) else 0
+
+
+def _warn_of_former_names(program: str) -> None:
+    lines = ["the holdfast command is deprecated: use outlast"] if program == FORMER_NAME else []
+    with contextlib.suppress(OSError):  # a closed stderr must not change the exit code
+        for line in (*lines, *variable_warnings()):
+            warn(line)
 
 
 if __name__ == "__main__":

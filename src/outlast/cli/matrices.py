@@ -15,11 +15,14 @@ from outlast.cli.output import EXIT_CODES, asynchronous, print_json
 from outlast.cli.stored_runs import write_matrix
 from outlast.config import split_overrides
 from outlast.errors import ConfigError
+from outlast.former_name import is_former_command
 from outlast.report.matrix import print_matrix
 from outlast.report.matrix_report import CellReport
 
 PROFILES: Final = ("default", "fast")
 SYSTEMS: Final = "patroni,pg_auto_failover,repmgr,streaming,pgpool"
+FORMER_SYSTEMS: Final = "patroni,pg_auto_failover,streaming,pgpool"
+"""The default of the holdfast command."""
 RUNS_MAX: Final = 100
 
 
@@ -78,7 +81,8 @@ async def matrix(options: MatrixOptions) -> int:
     for profile in profiles:
         if profile not in PROFILES:
             raise ConfigError(f"there is no profile {profile}", key="--profiles", hint=", ".join(PROFILES))
-    asked = SYSTEMS if options.systems is None and options.lab is None else options.systems
+    default = FORMER_SYSTEMS if is_former_command() else SYSTEMS
+    asked = default if options.systems is None and options.lab is None else options.systems
     systems = ([LAB + options.lab] if options.lab else []) + (
         [] if asked is None else _names(asked, "--systems")
     )

@@ -56,9 +56,19 @@ MANNER: Final = Manner()
 
 
 def log_line(level: str, message: str) -> None:
-    """Write a line to stderr as JSON: ``{"time", "level", "message"}``. level: info, error or hint."""
+    """Write a line to stderr as JSON: ``{"time", "level", "message"}``. level: info, warning, error or hint."""
     entry = {"time": datetime.now(UTC).isoformat(timespec="milliseconds"), "level": level, "message": message}
     sys.stderr.write(json.dumps(entry) + "\n")
+
+
+def warn(message: str) -> None:
+    """Write a warning to stderr, in the manner that the command line asked for."""
+    if MANNER.quiet:
+        return
+    if MANNER.as_json:
+        log_line("warning", message)
+    else:
+        sys.stderr.write(f"warning: {literal(message)}\n")
 
 
 EXIT_CODES: Final[Mapping[str, int]] = {"pass": 0, "fail": 1, "unknown": 2, "invalid": 2}

@@ -23,7 +23,7 @@ from outlast.history.live import read_live
 from outlast.history.matrices import FILE as MATRIX_FILE
 from outlast.history.matrices import load_matrix
 from outlast.history.store import load_run
-from outlast.hosts.state import runs_folder
+from outlast.hosts.state import run_folder
 from outlast.report.campaign import print_campaign
 from outlast.report.campaign_report import campaign_report
 from outlast.report.literal import literal_text
@@ -48,7 +48,7 @@ def find_matrix(text: str) -> Path | None:
 
 def _holding(file: str, text: str) -> Path | None:
     """Return the folder of that path or that name below runs that holds a file; None without one."""
-    for place in (Path(text), runs_folder() / text):
+    for place in (Path(text), run_folder(text)):
         with contextlib.suppress(OSError, ValueError):  # a name too long, a folder closed to us, a NUL
             if (place / file).is_file():
                 return place
@@ -61,7 +61,7 @@ def write_matrix(html_file: str, matrix: MatrixReport) -> None:
 
     stores = [Path(store) for cell in matrix.cells for store in cell.figures.stores]
     # A store that was moved, or came from another machine, lies among our own runs under its old name.
-    stores = [store if store.exists() else runs_folder() / store.name for store in stores]
+    stores = [store if store.exists() else run_folder(store.name) for store in stores]
     runs = [(load_run(folder), folder) for folder in stores if (folder / "run.json").is_file()]
     write_matrix_page(Path(html_file), matrix, runs)
     ERR.print(literal_text(f"written: {html_file}"))

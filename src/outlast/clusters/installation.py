@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import shlex
-from typing import Final
 
 from outlast import extras
 from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.hosts.state import default_folder
-
-FORMER_NAME: Final = "hold" + "fast"
-"""What Outlast was called before 0.2.0. Written apart, so that a search for that name finds the changelog alone."""
+from outlast.former_name import FORMER_NAME, is_former_release_installed
+from outlast.hosts.state import cache_folder, default_folder, former_state_folder, state_folder
 
 
 def optional_parts() -> list[Diagnosis]:
@@ -26,15 +23,25 @@ def optional_parts() -> list[Diagnosis]:
 
 
 def former_folders() -> list[Diagnosis]:
-    """Return the state and cache folders of the former name that are still here; nothing reads them any more."""
-    diagnoses = []
-    for about, xdg, default in (
-        ("state", "XDG_STATE_HOME", ".local/state"),
-        ("cache", "XDG_CACHE_HOME", ".cache"),
-    ):
-        folder = default_folder(xdg, default, FORMER_NAME)
-        if folder.is_dir():
-            said = f"{folder} is of Outlast's former name, and nothing uses it"
-            remedy = shlex.join(["rm", "-r", str(folder)])
-            diagnoses.append(Diagnosis(f"former {about} folder", CheckState.NOTE, said, remedy))
-    return diagnoses
+    """Return what Holdfast, Outlast's former name, has left here: stored runs, labs, a cache, its distribution."""
+    found: list[tuple[str, str, str | None]] = []
+    state, cache = former_state_folder(), default_folder("XDG_CACHE_HOME", ".cache", FORMER_NAME)
+    if state.is_dir() and state != state_folder():
+        there = f"OUTLAST_STATE={shlex.quote(str(state))} outlast"
+        message = f"{state} is Holdfast's state folder; outlast report opens its stored runs by name"
+        found.append(("former state folder", message, f"{there} ls runs"))
+        if any(state.glob("labs/*")):
+            found.append(
+                ("former labs", f"{state / 'labs'} has labs that Holdfast started", f"{there} ls labs")
+            )
+    if cache.is_dir() and cache != cache_folder():
+        found.append(
+            ("former cache folder", f"{cache} is Holdfast's cache, which Outlast does not use", None)
+        )
+    if is_former_release_installed():
+        message = (
+            "Holdfast is installed too: import holdfast gives that release, and both own raftlog's files"
+        )
+        remedy = "pip uninstall holdfast, then install Outlast again with --force-reinstall --no-deps"
+        found.append(("former release", message, remedy))
+    return [Diagnosis(check, CheckState.NOTE, message, remedy) for check, message, remedy in found]

@@ -17,10 +17,11 @@ import shutil
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass, fields
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from outlast.errors import HistoryError, UnavailableError
 from outlast.files import atomic_path, write_atomic
+from outlast.history.envelope import read_envelope
 
 if TYPE_CHECKING:
     from arro3.core import Schema
@@ -106,16 +107,14 @@ class CampaignStore:
     def load(cls, folder: Path) -> CampaignStore:
         """Return a stored campaign. Raises HistoryError naming the file, and the line, that cannot be read."""
         path = folder / FILE
+        stored = read_envelope(path, "campaign", VERSION)
         try:
-            stored: Any = json.loads(path.read_text(encoding="utf-8"))
-            if (stored["format"], stored["version"]) != (FORMAT, VERSION):
-                raise ValueError(f"format {stored['format']}, version {stored['version']}")
             plan = dict(stored["document"])
             plan["cells"] = tuple(tuple(cell) for cell in plan["cells"])
             plan["command"] = tuple(plan["command"])
             return cls(folder, CampaignPlan(**plan), *_read_rows(folder / _ROWS))
         except (OSError, ValueError, KeyError, TypeError) as error:
-            raise HistoryError(f"is no campaign that this outlast reads: {error}", file=str(path)) from error
+            raise HistoryError(f"is not a valid campaign: {error}", file=str(path)) from error
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[None]:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from outlast.errors import HistoryError
 from outlast.files import write_atomic
+from outlast.history.envelope import read_envelope
 from outlast.history.history import JSON
 
 FILE: Final = "matrix.json"
@@ -27,13 +28,8 @@ def save_matrix(folder: Path, document: dict[str, JSON]) -> None:
 def load_matrix(folder: Path) -> dict[str, JSON]:
     """Return a stored matrix's document. Raises HistoryError for what is none."""
     path = folder / FILE
-    try:
-        stored: Any = json.loads(path.read_text(encoding="utf-8"))
-    except (OSError, ValueError) as error:
-        raise HistoryError(f"cannot be read: {error}", file=str(path)) from error
-    if not isinstance(stored, dict) or stored.get("format") != FORMAT or stored.get("version") != VERSION:
-        raise HistoryError("is not a matrix that this outlast reads", file=str(path))
+    stored = read_envelope(path, "matrix", VERSION)
     document = stored.get("document")
     if not isinstance(document, dict) or not isinstance(document.get("cells"), list):
-        raise HistoryError("is not a matrix that this outlast reads", file=str(path))
+        raise HistoryError("is not an Outlast matrix file", file=str(path))
     return document

@@ -25,6 +25,7 @@ import numpy as np
 from outlast.errors import HistoryError
 from outlast.files import atomic_path, write_atomic
 from outlast.history.changes import CHANGES_FILE, event_line, read_changes
+from outlast.history.envelope import RUN_VERSION, read_envelope
 from outlast.history.history import (
     JSON,
     FaultRecord,
@@ -41,7 +42,7 @@ from outlast.history.op import I64, Ops
 from outlast.history.ops_file import load_ops, write_ops
 from outlast.history.reading import read_ops
 
-FORMAT_VERSION: Final = 1
+FORMAT_VERSION: Final = RUN_VERSION
 RECORDINGS: Final = "ops"
 _RUN_FILE: Final = "run.json"
 _OPS_FILE: Final = "ops.arrow"
@@ -239,18 +240,8 @@ def _write_json(path: Path, value: dict[str, Any]) -> None:
 
 
 def _read_json(path: Path) -> dict[str, Any]:
-    try:
-        run = json.loads(path.read_text(encoding="utf-8"))
-    except FileNotFoundError:
+    if not path.exists():
         raise HistoryError(
             "no such file", file=str(path), hint="a run that was stopped before its end has no run document"
-        ) from None
-    except (OSError, ValueError) as error:
-        raise HistoryError(f"cannot be read: {error}", file=str(path)) from error
-    if not isinstance(run, dict) or run.get("format") != "outlast-run":
-        raise HistoryError("is no run document", file=str(path))
-    if run.get("version") != FORMAT_VERSION:
-        raise HistoryError(
-            f"has version {run.get('version')}, this outlast reads {FORMAT_VERSION}", file=str(path)
         )
-    return run
+    return read_envelope(path, "run", FORMAT_VERSION)

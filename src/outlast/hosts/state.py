@@ -10,6 +10,7 @@ left of a lab can be found from it: it is the journal of what was made.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import secrets
 from pathlib import Path
@@ -17,6 +18,7 @@ from typing import Final
 
 from outlast.clock import timestamp
 from outlast.errors import UnavailableError
+from outlast.former_name import FORMER_NAME, VARIABLES, variable
 
 RUNS: Final = "OUTLAST_RUNS"
 """The variable by which a campaign keeps the stores of its runs together."""
@@ -25,8 +27,8 @@ STARTED_PROJECT: Final = "compose.json"
 """In the folder of an attached lab: ``up --compose`` started its Compose project, so ``down`` removes it."""
 
 
-def _base(variable: str, xdg: str, default: str) -> Path:
-    chosen = os.environ.get(variable)
+def _base(name: str, xdg: str, default: str) -> Path:
+    chosen = variable(name)
     if chosen:
         return Path(chosen).absolute()
     return default_folder(xdg, default, "outlast")
@@ -70,6 +72,38 @@ def labs_folder() -> Path:
 def runs_folder() -> Path:
     """Return the folder that holds a folder for each stored run: $OUTLAST_RUNS, else runs in the state folder."""
     return _made(Path(os.environ.get(RUNS) or state_folder() / "runs"))
+
+
+def former_state_folder() -> Path:
+    """Return where Holdfast kept its state: $HOLDFAST_STATE, else its default. The folder is not made."""
+    chosen = os.environ.get(VARIABLES["OUTLAST_STATE"])
+    return (
+        Path(chosen).absolute() if chosen else default_folder("XDG_STATE_HOME", ".local/state", FORMER_NAME)
+    )
+
+
+def run_folder(name: str) -> Path:
+    """Return the folder of the stored run with this name: ours, or Holdfast's if only that one exists."""
+    own, former = runs_folder() / name, former_state_folder() / "runs" / name
+    return former if not os.path.exists(own) and os.path.exists(former) else own  # noqa: PTH110 - never raises
+
+
+def run_folders() -> list[Path]:
+    """Return the folders of all stored runs, the oldest first.
+
+    Holdfast's are among them, unless a variable confines Outlast to one place and none names Holdfast's.
+    """
+    folders = {}
+    is_confined = os.environ.get("OUTLAST_STATE") and not os.environ.get(VARIABLES["OUTLAST_STATE"])
+    if not is_confined and not os.environ.get(RUNS):
+        with contextlib.suppress(OSError):
+            folders = _subfolders(former_state_folder() / "runs")
+    folders |= _subfolders(runs_folder())
+    return [folders[name] for name in sorted(folders)]
+
+
+def _subfolders(parent: Path) -> dict[str, Path]:
+    return {folder.name: folder for folder in parent.iterdir() if folder.is_dir()}
 
 
 def new_run_folder(name: str) -> Path:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
+from outlast.former_name import program_name
 from outlast.monitoring import postgres_exporter
 from outlast.monitoring.exporter.config import PORT as EXPORTER_PORT
 from outlast.monitoring.prometheus import SLOW_SCRAPE_S, ScrapeJob
@@ -17,7 +18,7 @@ from outlast.systems.raftlog.settings import ADMIN_PORT
 PATRONI_SCRAPE_S: Final = 5
 """Its REST API is answered by the process that keeps the leader's lock: it is not to be kept busy."""
 
-_POSTGRES_METRICS: Final = "outlast_pg_.*|pg_up|pg_exporter_last_scrape_.*"
+_POSTGRES_METRICS: Final = "(outlast|holdfast)_pg_.*|pg_up|pg_exporter_last_scrape_.*"
 _HAPROXY_METRICS: Final = "haproxy_(server|backend)_.*"
 _ETCD_METRICS: Final = (
     "etcd_server_.*|etcd_disk_.*_(sum|count)|etcd_mvcc_db_.*|etcd_network_peer_sent_failures_total"
@@ -29,7 +30,7 @@ def jobs(spec: ClusterSpec) -> list[ScrapeJob]:
     scraped = []
     addresses = [service.address for service in spec.services if service.kind == "exporter"][:1]
     for address in addresses:
-        scraped.append(ScrapeJob("outlast", {f"{address}:{EXPORTER_PORT}": {"lab": spec.name}}))
+        scraped.append(ScrapeJob(program_name(), {f"{address}:{EXPORTER_PORT}": {"lab": spec.name}}))
         if (
             spec.system not in WITHOUT_SERVERS
             and missing(postgres_exporter.PROGRAM, image=spec.image) is None

@@ -24,6 +24,7 @@ from urllib.parse import urlsplit
 import outlast
 from outlast.clock import deadline_ns, seconds_until, timestamp
 from outlast.errors import ConfigError
+from outlast.former_name import VARIABLES, is_former_command, program_name, variable
 from outlast.history.history import JSON
 from outlast.systems.http import HttpConnection
 
@@ -58,7 +59,7 @@ class Receiver:
         """Return the headers of one delivery."""
         headers = {
             "Content-Type": "application/json",
-            "User-Agent": f"outlast/{outlast.__version__}",
+            "User-Agent": f"{program_name()}/{outlast.__version__}",
             "X-Outlast-Event": event,
             "X-Outlast-Delivery": delivery,
         }
@@ -66,6 +67,8 @@ class Receiver:
             headers["X-Outlast-Signature"] = (
                 f"sha256={hmac.new(self.secret, body, hashlib.sha256).hexdigest()}"
             )
+        if _expects_former_headers():
+            headers |= {name.replace("-Outlast-", "-Holdfast-"): value for name, value in headers.items()}
         return headers
 
     def post(self, event: str, delivery: str, body: bytes, timeout_s: float) -> str:
@@ -100,12 +103,19 @@ def choose(url: str) -> None:
 
 def receiver() -> Receiver | None:
     """Return whom to tell: who was chosen, else who is named in OUTLAST_WEBHOOK_URL, else nobody."""
-    url = os.environ.get(URL_VARIABLE, "")
+    url = variable(URL_VARIABLE)
     return _chosen.get() or (Receiver(url, _secret()) if url else None)
 
 
+def _expects_former_headers() -> bool:
+    """Return whether the receiver may have been set up for Holdfast: the user has its command, or its variables."""
+    return is_former_command() or any(
+        os.environ.get(VARIABLES[name]) for name in (URL_VARIABLE, SECRET_VARIABLE)
+    )
+
+
 def _secret() -> bytes:
-    return os.environ.get(SECRET_VARIABLE, "").encode()
+    return variable(SECRET_VARIABLE).encode()
 
 
 class Sender:

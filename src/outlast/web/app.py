@@ -21,7 +21,7 @@ from starlette.exceptions import HTTPException
 import outlast
 from outlast.errors import ClusterError, ConfigError, HostError, OutlastError, UnavailableError
 from outlast.history.store import load_run
-from outlast.hosts.state import runs_folder
+from outlast.hosts.state import run_folder
 from outlast.report.html import page_of
 from outlast.web.api import drills, labs
 from outlast.web.api.actions import HubDependency
@@ -100,7 +100,7 @@ async def stream(hub: HubDependency, lab: Name | None = None) -> Response:
 @pages.get("/runs/{run}/report", response_class=HTMLResponse)
 async def report(run: Name) -> Response:
     """A run's report, the page that ``outlast report --html`` writes."""
-    folder = runs_folder() / run
+    folder = run_folder(run)
     if not _RUN_NAME.fullmatch(run) or not (folder / "run.json").is_file():
         return JSONResponse({"error": f"there is no run {run}"}, 404)
     text = await asyncio.to_thread(lambda: page_of([(load_run(folder), folder)]))

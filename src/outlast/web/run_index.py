@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 from typing import Any, Final
 
+from outlast.errors import HistoryError
+from outlast.history.envelope import RUN_VERSION, read_envelope
 from outlast.history.history import JSON
-from outlast.hosts.state import runs_folder
+from outlast.hosts.state import run_folders
 
 SHOWN_MAX: Final = 60
 RUN_FILE: Final = "run.json"
@@ -21,9 +22,8 @@ class RunIndex:
 
     def newest(self) -> list[JSON]:
         """Return the newest runs' summaries, the newest first. Reads only files that are new."""
-        folders = sorted((folder for folder in runs_folder().iterdir() if folder.is_dir()), reverse=True)
         summaries: list[JSON] = []
-        for folder in folders:
+        for folder in reversed(run_folders()):
             summary = self._summary(folder)
             if summary is not None:
                 summaries.append(summary)
@@ -50,9 +50,9 @@ class RunIndex:
             known = self._known.get(folder.name)
             if known is not None and known[0] == changed:
                 return known[1]
-            document = json.loads(path.read_text(encoding="utf-8"))["document"]
+            document = read_envelope(path, "run", RUN_VERSION)["document"]
             summary = _summary(folder.name, document)
-        except (OSError, ValueError, KeyError, TypeError):
+        except (HistoryError, OSError, ValueError, KeyError, TypeError):
             return None  # still running, or no run of this version
         self._known[folder.name] = (changed, summary)
         return summary

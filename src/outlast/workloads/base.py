@@ -101,6 +101,10 @@ class Invocation(NamedTuple):
     txn: Txn | None = None
 
 
+Call = Invocation
+"""The released name of Invocation."""
+
+
 @dataclass(frozen=True, slots=True)
 class Options:
     """What a drill may choose of a workload's ops.

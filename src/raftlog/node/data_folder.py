@@ -20,8 +20,8 @@ from uuid import UUID, uuid4
 
 from raftlog.config import NodeConfig
 from raftlog.disk import storage_error, sync_folder
-from raftlog.errors import ConfigError, CorruptError, StorageError
-from raftlog.store.versions import Version
+from raftlog.errors import ConfigError, CorruptError, StorageError, newer_format
+from raftlog.store.versions import NEWEST, Version, too_old
 
 FORMATS: Final = (1, 2)
 """With one shard, and with several: a version that knows no shards refuses such a folder, and such a peer."""
@@ -48,7 +48,8 @@ class DataFolder:
 
     version: the one that its log needs (store/versions.py).
 
-    Raises ConfigError for a foreign folder, CorruptError for one that lacks a part, StorageError when the disk refuses.
+    Raises ConfigError for a foreign folder, CorruptError for one that lacks a part, VersionError for a newer one,
+    StorageError when the disk refuses.
     """
 
     def __init__(self, config: NodeConfig) -> None:
@@ -76,12 +77,16 @@ class DataFolder:
         config, path = self._config, self._config.data_dir / "store.json"
         try:
             raw = json.loads(path.read_text())
+            if isinstance(raw["format"], int) and raw["format"] > FORMATS[-1]:
+                raise newer_format(str(path), raw["format"], FORMATS[-1])
             owner = (raw["cluster"], raw["node"], raw["format"])
             shards = raw.get("shards", 1)
             store, new = UUID(raw["store"]), bool(raw.get("new", False))
             version = int(raw.get("version", Version.FIRST))
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise StorageError(f"{path} is not valid: {error}") from error
+        if version > NEWEST:
+            raise too_old(str(config.data_dir), version)
         if owner[:2] != (config.cluster, config.node_id) or owner[2] not in (*FORMATS, _GUARDED):
             raise ConfigError(
                 f"{config.data_dir} belongs to node {owner[1]} of cluster {owner[0]!r} "
@@ -94,6 +99,8 @@ class DataFolder:
                 hint=f"the number is fixed when a cluster is founded: set shards = {shards}, "
                 "or empty the folder if this node has never been a member",
             )
+        if config.security and not raw.get("secured"):
+            write_store(config, store, new=new, version=version)
         return store, new, version
 
     def log_begun(self) -> None:
@@ -136,6 +143,7 @@ def write_store(config: NodeConfig, store: UUID, *, new: bool, version: int = Ve
         "store": str(store),
         **format_fields(config),
         **({"format": _GUARDED} if version >= Version.GUARDED else {}),
+        **({"secured": True} if config.security else {}),  # from then on, plaintext needs allow_plaintext
         "new": new,
         "version": version,
     }

@@ -27,7 +27,7 @@ from raftlog.security.credentials import Credentials
 from raftlog.snapshot.transfer import shard_in
 from raftlog.store.commands import raise_version
 from raftlog.store.open_files import file_budget
-from raftlog.store.versions import FLAGS, NEWEST, ClusterVersion, too_old
+from raftlog.store.versions import FLAGS, NEWEST, ClusterVersion
 from raftlog.turns import Turns
 from raftlog.wal.wal import Wal
 
@@ -108,8 +108,6 @@ class Node:
         config = self.config
         self._folder = DataFolder(config)
         self.version = ClusterVersion(config.node_id, self._folder.version, self._log_needs, NEWEST)
-        if self.version.needed > NEWEST:
-            raise too_old(str(config.data_dir), self.version.needed)
         files_open_max = max(2, file_budget(config.kafka.connections_max) // config.shards)
         restored = [restore_shard(config, number, files_open_max) for number in range(config.shards)]
         self.wal = Wal(

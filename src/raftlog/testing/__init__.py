@@ -1,1 +1,1 @@
-"""What tests and benchmarks share: clusters of processes on loopback, scenarios, conformance to etcd-io/raft."""
+"""What tests and benchmarks share: clusters of processes on loopback."""

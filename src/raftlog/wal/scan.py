@@ -20,7 +20,7 @@ from typing import Final, NamedTuple
 from uuid import UUID
 
 from raftlog.core.types import Entry, HardState
-from raftlog.errors import CorruptError
+from raftlog.errors import CorruptError, newer_format
 from raftlog.records import HEAD, RecordKind, decode_entry, encode, read
 
 FORMAT: Final = 1
@@ -59,8 +59,11 @@ class Header:
         return encode(RecordKind.HEADER, body + b"".join(heads))
 
     @classmethod
-    def decode(cls, body: bytes) -> Header:
-        """Return the header in a record's body. Raises CorruptError for another format."""
+    def decode(cls, body: bytes, name: str = "the segment") -> Header:
+        """Return the header in a record's body. Raises VersionError for a newer format, CorruptError for damage."""
+        # Only the magic and the version keep their places in every format.
+        if body[:4] == _MAGIC and (version := int.from_bytes(body[4:6])) > FORMAT:
+            raise newer_format(name, version, FORMAT)
         rest = body[_HEADER.size :]
         if not rest or len(rest) % _LOG_HEAD.size or body[:4] != _MAGIC:
             raise CorruptError("not a raftlog segment")
@@ -113,7 +116,7 @@ def scan(data: bytes, name: str, *, last: bool) -> Segment | None:
             return None  # an earlier version gave a segment its name before its header
         raise CorruptError(f"{name}: its header is damaged", hint=_HINT)
     _, body, at = first
-    header = Header.decode(data[body:at])
+    header = Header.decode(data[body:at], name)
     segment = Segment(header, [[] for _ in header.heads], [head.hard for head in header.heads], end=at)
     shard = 0
     part: list[tuple[int, Entry]] = []

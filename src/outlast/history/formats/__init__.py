@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final, TextIO
 
 from outlast.errors import HistoryError
+from outlast.former_name import current_format
 from outlast.gc_pause import pause_gc
 from outlast.history.formats.cobra import read_cobra
 from outlast.history.formats.dbcop import read_dbcop
@@ -58,6 +59,7 @@ def read_history(path: str | Path, format: str | None = None, *, model: str | No
     the file cannot be read or makes no sense. Cost: about 2 µs an EDN token; our own store far less.
     """
     path = Path(path)
+    format = current_format(format)
     format = guess_format(path) if format is None else format
     _check_name(format)
     if format == "outlast":

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Final
+
+from outlast.former_name import is_former_command
 
 FILE: Final = "exporter.json"
 PORT: Final = 9187
@@ -29,7 +31,7 @@ class ExporterConfig:
     nodes: PostgreSQL servers. candidates: those that may become primary. dcs: members of etcd or raftlog. monitor:
     pg_auto_failover's; balancer: Pgpool-II, and the user who is its client; None for what there is not. user,
     passfile: the exporter's own role, which may look and nothing else. sync: as in the cluster's specification.
-    sample_s: how often each node is asked.
+    sample_s: how often each node is asked. former_names: whether each metric is also exported as ``holdfast_…``.
     """
 
     lab: str
@@ -50,6 +52,7 @@ class ExporterConfig:
     passfile: str
     sync: str
     sample_s: float = SAMPLE_S
+    former_names: bool = field(default_factory=is_former_command)
 
     def to_json(self) -> bytes:
         """Return it as the exporter's file holds it."""

@@ -3,6 +3,7 @@ they are known from pg_auto_failover's and postgres_exporter's own."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator
 from typing import Final
 
@@ -56,7 +57,10 @@ def exposition(state: LabSamples) -> bytes:
     """Return all metrics in Prometheus' text format."""
     registry = CollectorRegistry(auto_describe=False)
     registry.register(LabCollector(state))
-    return generate_latest(registry)
+    text = generate_latest(registry)
+    if state.config.former_names:
+        text += re.sub(rb"(?m)^(# HELP |# TYPE |)outlast_", rb"\1holdfast_", text)
+    return text
 
 
 def _gauge(name: str, about: str, labels: tuple[str, ...], rows: Rows) -> Metric:

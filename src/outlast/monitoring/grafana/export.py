@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import UnavailableError
+from outlast.former_name import program_name
 from outlast.monitoring.grafana.catalogue import DASHBOARDS
 
 DASHBOARDS_FOLDER: Final = "dashboards"
@@ -24,22 +25,28 @@ def provisioned(place: str, prometheus_url: str) -> dict[str, str]:
 
     place: where that Grafana finds the dashboards; prometheus_url: where it finds Prometheus.
     """
+    name = program_name()  # the holdfast command replaces the files and dashboards that it wrote before
     source = {
-        "name": "Outlast",
+        "name": name.title(),
         "type": "prometheus",
         "access": "proxy",
         "url": prometheus_url,
         "isDefault": True,
     }
-    provider = {"name": "outlast", "folder": "Outlast", "type": "file", "options": {"path": place}}
+    provider = {"name": name, "folder": name.title(), "type": "file", "options": {"path": place}}
     provisioning = {
         "datasources": {"apiVersion": 1, "datasources": [source]},
         "dashboards": {"apiVersion": 1, "providers": [provider]},
     }
     return {
-        **{f"{DASHBOARDS_FOLDER}/{board.file}.json": dashboard_json(board.file) for board in DASHBOARDS},
         **{
-            f"{PROVISIONING_FOLDER}/{kind}/outlast.yaml": json.dumps(document, indent=1) + "\n"
+            f"{DASHBOARDS_FOLDER}/{board.file}.json": dashboard_json(board.file).replace(
+                '"uid": "outlast-', f'"uid": "{name}-'
+            )
+            for board in DASHBOARDS
+        },
+        **{
+            f"{PROVISIONING_FOLDER}/{kind}/{name}.yaml": json.dumps(document, indent=1) + "\n"
             for kind, document in provisioning.items()
         },
     }

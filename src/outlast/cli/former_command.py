@@ -1,0 +1,19 @@
+"""The ``holdfast`` program: ``outlast`` under its former name, with the former names in its output too."""
+
+from __future__ import annotations
+
+import os
+import sys
+
+from outlast.cli import main as program
+from outlast.former_name import FORMER_NAME, PROGRAM_VARIABLE
+
+
+def main() -> None:
+    """Run the command line and exit with its code."""
+    os.environ[PROGRAM_VARIABLE] = FORMER_NAME
+    sys.exit(program.run(sys.argv[1:], program=FORMER_NAME))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,46 @@
+"""The envelope of every stored JSON document: ``{"format": "outlast-KIND", "version": N, …}``."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any, Final
+
+import outlast
+from outlast.errors import HistoryError
+from outlast.former_name import FORMER_NAME
+
+RUN_VERSION: Final = 1
+"""The version of ``run.json``. It is here so that a listing need not import the store, which brings Arrow."""
+
+
+def read_envelope(path: Path, kind: str, newest: int) -> dict[str, Any]:
+    """Return a stored document with its envelope.
+
+    Args:
+        path: The file.
+        kind: ``run``, ``matrix`` or ``campaign``.
+        newest: The newest version of that format which this program reads.
+
+    Raises:
+        HistoryError: The file cannot be read, is of another kind, or has a newer version.
+    """
+    try:
+        stored = json.loads(path.read_text(encoding="utf-8"))
+    except (OSError, ValueError) as error:
+        raise HistoryError(f"cannot be read: {error}", file=str(path)) from error
+    if not isinstance(stored, dict) or stored.get("format") not in (
+        f"outlast-{kind}",
+        f"{FORMER_NAME}-{kind}",
+    ):
+        raise HistoryError(f"is not an Outlast {kind} file", file=str(path))
+    version = stored.get("version")
+    if type(version) is not int or version < 1:
+        raise HistoryError(f"has version {version!r}, which is not a format version", file=str(path))
+    if version > newest:
+        raise HistoryError(
+            f"has version {version} of the {kind} format; Outlast {outlast.__version__} reads up to version {newest}",
+            file=str(path),
+            hint="upgrade Outlast to open it",
+        )
+    return stored

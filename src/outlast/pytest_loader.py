@@ -1,0 +1,20 @@
+"""The entry point that pytest loads. It registers ``outlast.pytest_plugin``, which was called ``holdfast`` once."""
+
+from __future__ import annotations
+
+from importlib.metadata import entry_points
+from typing import TYPE_CHECKING
+
+from outlast.former_name import FORMER_NAME, is_former_release_installed
+
+if TYPE_CHECKING:
+    import pytest
+
+
+def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
+    """Register the plugin in place of the former release's, unless ``-p no:holdfast`` can only mean ours."""
+    if is_former_release_installed():
+        pluginmanager.set_blocked(FORMER_NAME)
+    elif pluginmanager.is_blocked(FORMER_NAME) and not entry_points(group="pytest11", name=FORMER_NAME):
+        return
+    pluginmanager.import_plugin("outlast.pytest_plugin")

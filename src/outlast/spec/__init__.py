@@ -1,0 +1,1 @@
+"""The released name of ``outlast.config``, for its documented module."""
