@@ -6,10 +6,13 @@ Installing Outlast brings what drills on PostgreSQL need and nothing that only s
 
 from __future__ import annotations
 
-import json
+import re
 import shlex
+import sys
+from contextlib import suppress
 from importlib.metadata import PackageNotFoundError, distribution
 from importlib.util import find_spec
+from pathlib import Path
 from typing import Final
 
 from outlast.errors import UnavailableError
@@ -39,8 +42,14 @@ class MissingExtraError(UnavailableError):
 
 def missing(extra: str) -> MissingExtraError | None:
     """Return the error for an extra that is not installed, None when it is. Imports nothing."""
-    absent = [module for module in EXTRAS[extra] if find_spec(module) is None]
+    absent = [module for module in EXTRAS[extra] if not _is_installed(module)]
     return MissingExtraError(extra, absent) if absent else None
+
+
+def _is_installed(module: str) -> bool:
+    """Whether a module can be imported. A bare directory, such as a project's own docker/, does not count."""
+    spec = find_spec(module)
+    return spec is not None and spec.origin is not None
 
 
 def require(extra: str) -> None:
@@ -49,28 +58,41 @@ def require(extra: str) -> None:
         raise error
 
 
+def checkout() -> Path | None:
+    """Return the source checkout that Outlast runs from; None for an installed copy."""
+    source = Path(__file__).parents[1]
+    return source.parent if source.name == "src" and (source.parent / "pyproject.toml").is_file() else None
+
+
 def install_command(extra: str) -> str:
-    """Return the command that adds an extra, from where this installation came.
+    """Return the command that adds an extra to this environment.
 
-    Source: PEP 610, direct_url.json: a checkout, a wheel, a repository; without one, a package index.
+    Outside a checkout it names the extra's packages, not Outlast. The wheel or repository that Outlast came from may
+    be gone or may have changed, and on a package index the name may belong to another project.
     """
-    wanted = f"outlast[{extra}]"
-    try:
-        recorded = distribution("outlast").read_text("direct_url.json")
-    except PackageNotFoundError:
-        recorded = None
-    if recorded is None:
-        return shlex.join(["pip", "install", wanted])
-    from urllib.parse import urlsplit  # here: only who lacks an extra waits for these
-    from urllib.request import url2pathname
+    if (root := checkout()) is not None:
+        return pip_install_command("-e", f"{root}[{extra}]")
+    declared: list[str] = []
+    with suppress(PackageNotFoundError):
+        declared = distribution("outlast").requires or []
+    marker = re.compile(rf"""extra\s*==\s*["']{re.escape(extra)}["']""")
+    packages = [line.partition(";")[0].strip() for line in declared if marker.search(line)]
+    return pip_install_command(*packages or [f"./outlast[{extra}]"])
 
-    origin = json.loads(recorded)
-    url: str = origin["url"]
-    if "vcs_info" in origin:
-        vcs = origin["vcs_info"]
-        return shlex.join(["pip", "install", f"{wanted} @ {vcs['vcs']}+{url}@{vcs['commit_id']}"])
-    place = url2pathname(urlsplit(url).path) if url.startswith("file:") else url
-    if "dir_info" in origin:
-        editable = ["-e"] if origin["dir_info"].get("editable") else []
-        return shlex.join(["pip", "install", *editable, f"{place}[{extra}]"])
-    return shlex.join(["pip", "install", f"{wanted} @ {url}"])
+
+def pip_install_command(*arguments: str) -> str:
+    """Return a shell command that installs packages into this environment, which need not be active or have pip."""
+    if _is_installed("pip"):
+        installer = [sys.executable, "-m", "pip", "install"]
+    elif _is_made_by_uv():
+        installer = ["uv", "pip", "install", "--python", sys.executable]
+    else:
+        installer = ["pip", "--python", sys.executable, "install"]
+    return shlex.join([*installer, *arguments])
+
+
+def _is_made_by_uv() -> bool:
+    try:
+        return re.search(r"^uv\s*=", Path(sys.prefix, "pyvenv.cfg").read_text(), re.MULTILINE) is not None
+    except (OSError, ValueError):
+        return False

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import os
+import shlex
 import subprocess
-import sys
 import venv
 from pathlib import Path
 
 import pytest
 from skips import needs
+from wheel_env import build_wheel, run, succeed
 
 import outlast
 
-ROOT = Path(__file__).parents[2]
 ENVIRONMENT_MB_MAX = 400
 """What an environment may take on disk: 627 MB before there were extras."""
 
@@ -35,23 +34,11 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return the programs of an environment that has the wheel, pytest and nothing else."""
     folder = tmp_path_factory.mktemp("wheel")
-    build = [sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", str(folder)]
-    subprocess.run(build, cwd=ROOT, check=True, capture_output=True, timeout=120)
-    (wheel,) = folder.glob("*.whl")
+    wheel = build_wheel(folder)
     venv.create(folder / "venv", with_pip=True)
     pip = [str(folder / "venv/bin/pip"), "install", "--quiet", "--disable-pip-version-check"]
     subprocess.run([*pip, str(wheel), "pytest"], check=True, capture_output=True, timeout=240)
     return folder / "venv/bin"
-
-
-def run(command: list[str | Path], folder: Path) -> subprocess.CompletedProcess[str]:
-    """Run a program of the environment in a folder of its own, with none of this checkout to be seen."""
-    environment = {
-        key: value for key, value in os.environ.items() if not key.startswith(("PYTHON", "PYTEST"))
-    }
-    return subprocess.run(
-        [*command], cwd=folder, env=environment, capture_output=True, text=True, timeout=200, check=False
-    )
 
 
 def test_the_command_has_the_version(installed: Path, tmp_path: Path) -> None:
@@ -71,8 +58,9 @@ def test_what_an_extra_lacks_is_refused_with_the_command_that_installs_it(
     for arguments in (["suite", "raft-failure"], ["drill", "isolation"], ["serve"]):
         done = run([installed / "outlast", *arguments], tmp_path)
         assert done.returncode == 64, done.stderr
-        assert "hint: pip install 'outlast[" in done.stderr
-        assert ".whl" in done.stderr
+        assert f"hint: {installed}/python -m pip install " in done.stderr
+    hint = shlex.split(done.stderr.partition("hint: ")[2])
+    assert "uvicorn-" in succeed([*hint, "--dry-run"], tmp_path).partition("Would install")[2]
 
 
 def test_the_environment_stays_small(installed: Path) -> None:

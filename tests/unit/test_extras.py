@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import json
 import re
+import shlex
 import subprocess
 import sys
 import tomllib
@@ -67,7 +67,12 @@ def test_the_extras_are_those_of_the_distribution() -> None:
         ("raftlog", ["suite", "raft-failure"]),
         ("raftlog", ["suite", "raft-recovery"]),
         ("raftlog", ["drill", "kv-leader-kill", "--system", "raftlog"]),
+        ("raftlog", ["drill", "postgres-kill", "raft-power-loss"]),
+        ("tls", ["campaign", "postgres-kill", "--set", "tls=on"]),
         ("transactions", ["drill", "isolation"]),
+        ("transactions", ["drill", "postgres-kill", "isolation"]),
+        ("transactions", ["suite", "isolation"]),
+        ("transactions", ["campaign", "isolation"]),
         ("transactions", ["check", "history.edn", "--format", "jepsen-edn", "--model", "list-append"]),
         ("transactions", ["check", "history.edn", "--format", "jepsen-edn", "--model", "rw-register"]),
         ("web", ["serve", "--port", "0"]),
@@ -83,7 +88,8 @@ def test_a_command_that_needs_an_extra_is_refused_with_what_installs_it(
     assert done.returncode == 64, done.stdout + done.stderr
     assert f"hint: {extras.install_command(extra)}" in re.sub(r"\s*\n\s+", " ", done.stderr)
     assert "Traceback" not in done.stderr
-    assert not list(tmp_path.glob("labs/*")), "a lab was made before the refusal"
+    assert not (tmp_path / "labs").exists(), "a lab was made before the refusal, even if it is gone now"
+    assert not list(tmp_path.glob("runs/*")), "a run began before the refusal"
 
 
 def test_a_member_that_a_suite_skips_for_an_extra_names_the_command(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -141,28 +147,39 @@ print("all of them")
     assert done.stdout == "all of them\n", done.stderr
 
 
+def test_in_a_checkout_the_command_installs_that_checkout() -> None:
+    wanted = f"{Path.cwd()}[web]"
+    assert shlex.split(extras.install_command("web"))[-2:] == ["-e", wanted]
+
+
+def test_elsewhere_the_command_names_the_packages_of_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
+    declared = ["click>=8.1", "kio<0.7,>=0.6.5; extra == 'raftlog'", 'h11>=0.14 ; extra == "raftlog"']
+    monkeypatch.setattr(extras, "checkout", lambda: None)
+    monkeypatch.setattr(extras, "distribution", lambda _name: SimpleNamespace(requires=declared))
+    assert extras.install_command("raftlog").endswith(" install 'kio<0.7,>=0.6.5' 'h11>=0.14'")
+
+
 @pytest.mark.parametrize(
-    ("origin", "command"),
+    ("has_pip", "settings", "command"),
     [
-        (None, "pip install 'outlast[web]'"),
-        (
-            {"url": "file:///home/a%20b/outlast", "dir_info": {"editable": True}},
-            "pip install -e '/home/a b/outlast[web]'",
-        ),
-        ({"url": "file:///src/outlast", "dir_info": {}}, "pip install '/src/outlast[web]'"),
-        (
-            {"url": "file:///tmp/outlast-1-py3-none-any.whl", "archive_info": {}},
-            "pip install 'outlast[web] @ file:///tmp/outlast-1-py3-none-any.whl'",
-        ),
-        (
-            {"url": "https://host/outlast", "vcs_info": {"vcs": "git", "commit_id": "abc"}},
-            "pip install 'outlast[web] @ git+https://host/outlast@abc'",
-        ),
+        (True, "uv = 0.9.0", "'/my env/python' -m pip install scipy"),
+        (False, "uv = 0.9.0", "uv pip install --python '/my env/python' scipy"),
+        (False, "", "pip --python '/my env/python' install scipy"),
     ],
 )
-def test_the_command_installs_from_where_outlast_came(
-    origin: dict[str, object] | None, command: str, monkeypatch: pytest.MonkeyPatch
+def test_the_command_installs_into_this_environment_with_or_without_pip(
+    has_pip: bool, settings: str, command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    recorded = SimpleNamespace(read_text=lambda _name: None if origin is None else json.dumps(origin))
-    monkeypatch.setattr(extras, "distribution", lambda _name: recorded)
-    assert extras.install_command("web") == command
+    (tmp_path / "pyvenv.cfg").write_text(f"home = /usr/bin\n{settings}\n")
+    monkeypatch.setattr(extras, "sys", SimpleNamespace(executable="/my env/python", prefix=str(tmp_path)))
+    monkeypatch.setattr(extras, "find_spec", lambda _name: pytest.__spec__ if has_pip else None)
+    assert extras.pip_install_command("scipy") == command
+
+
+def test_a_directory_of_the_same_name_is_not_the_package(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "dockerfiles").mkdir()
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setitem(extras.EXTRAS, "docker", ("dockerfiles",))
+    assert "dockerfiles" in str(extras.missing("docker"))

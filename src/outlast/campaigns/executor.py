@@ -124,7 +124,8 @@ async def judged(executor: Executor, words: Sequence[str]) -> Mapping[str, Any] 
         end = await executor.run(words)
         if not end.disturbed:
             if "error" in end.document:
-                raise UnavailableError(end.document["error"]["message"])
+                error = end.document["error"]
+                raise UnavailableError(error["message"], hint=error.get("hint"))
             return end.document
     return None
 

@@ -31,7 +31,7 @@ from outlast.cli.options import (
 )
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
 from outlast.clock import timestamp
-from outlast.clusters import lookup
+from outlast.clusters import lifecycle, lookup
 from outlast.config import ClusterSpec, load_cluster
 from outlast.errors import ConfigError
 from outlast.report.junit import junit
@@ -151,6 +151,8 @@ def plan(
         spec = lookup.attach(options.lab, "load").spec
     else:
         spec = with_route(load_cluster(options.system or USUAL, overrides), options.route)
+        if (error := lifecycle.missing_extra(spec)) is not None:
+            raise error
     drill = chaos_drill(scenario, duration_s, options.seed, spec)
     return plan_drill(replace(drill, route=options.route), spec), spec  # type: ignore[arg-type]
 

@@ -33,7 +33,7 @@ from outlast.cli.options import (
     webhook_option,
 )
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
-from outlast.clusters import lookup
+from outlast.clusters import lifecycle, lookup
 from outlast.config import ClusterSpec, load_cluster, load_drill, split_overrides
 from outlast.errors import ConfigError
 from outlast.history.history import JSON
@@ -160,6 +160,8 @@ def plan(name: str, options: RunOptions, overrides: Sequence[str]) -> tuple[Plan
         spec = with_route(load_cluster(source, for_cluster, needs=drill.cluster), drill.route)
     planned = plan_drill(drill, spec)
     check_workloads(drill, spec)
+    if options.lab is None and (error := lifecycle.missing_extra(spec)) is not None:
+        raise error
     return planned, spec
 
 

@@ -43,6 +43,7 @@ from outlast.checkers.transactions.check import ListAppend, RwRegister
 from outlast.config import DrillSpec
 from outlast.config.limits import LIMITS, Limit
 from outlast.errors import ConfigError
+from outlast.extras import MissingExtraError, missing
 from outlast.history.soak_rows import INSERT, UPDATE
 from outlast.workloads import WORKLOADS
 from outlast.workloads.bank import TOTAL
@@ -111,7 +112,7 @@ class CheckDefinition:
 
     own_ops: whether it looks at the ops of its own workload alone, so that another may share the history. judges: of
     Per.WRITES, the checkers that a workload must list. after_mistake: what takes its place in a drill that deletes rows
-    on purpose, because what is left of them says nothing about the cluster.
+    on purpose, because what is left of them says nothing about the cluster. extra: the optional part it needs.
     """
 
     name: str
@@ -121,6 +122,7 @@ class CheckDefinition:
     own_ops: bool = False
     judges: frozenset[str] = frozenset({"lost_writes", "command_ended"})
     after_mistake: str = ""
+    extra: str = ""
 
 
 def _write_errors(terms: Terms) -> Checker:
@@ -191,8 +193,12 @@ CHECKS: Final[tuple[CheckDefinition, ...]] = (
     CheckDefinition("log_order", lambda terms: LogOrder(terms.workload), Per.WORKLOAD),
     CheckDefinition("group_reads", lambda _: GroupReads(), Per.WORKLOAD),
     CheckDefinition("log_transactions", lambda _: LogTransactions(), Per.WORKLOAD),
-    CheckDefinition("list_append", lambda terms: ListAppend(terms.consistency), Per.WORKLOAD),
-    CheckDefinition("rw_register", lambda terms: RwRegister(terms.consistency), Per.WORKLOAD),
+    CheckDefinition(
+        "list_append", lambda terms: ListAppend(terms.consistency), Per.WORKLOAD, extra="transactions"
+    ),
+    CheckDefinition(
+        "rw_register", lambda terms: RwRegister(terms.consistency), Per.WORKLOAD, extra="transactions"
+    ),
     CheckDefinition("long_fork", lambda _: LongFork(), Per.WORKLOAD),
     CheckDefinition("cas_register", lambda _: Linearizable("cas-register"), Per.WORKLOAD),
     CheckDefinition("bank", lambda _: Bank(TOTAL), Per.WORKLOAD),
@@ -281,6 +287,12 @@ def validate_checks(drill: DrillSpec) -> None:
             file=f"drill {drill.name}",
             key="workload",
         )
+
+
+def missing_checker_extra(drill: DrillSpec) -> MissingExtraError | None:
+    """Return the error for a drill whose checkers need an extra that is not installed; None for any other."""
+    extras = (_BY_NAME[name].extra for workload in drill.workload for name in WORKLOADS[workload].checkers)
+    return next(filter(None, (missing(extra) for extra in extras if extra)), None)
 
 
 def make_checkers(terms: Terms) -> tuple[Checker, ...]:

@@ -21,7 +21,7 @@ from outlast.errors import ConfigError, UnavailableError
 from outlast.faults.attached import adapted
 from outlast.faults.registry import fault
 from outlast.routes.registry import check_route, own_route
-from outlast.run.checks import Terms, make_checkers, validate_checks
+from outlast.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
 from outlast.run.plan import PlannedInjection, make_plan
 from outlast.run.restored_final_read import check_restorable
 from outlast.run.routed_load import load_route
@@ -82,13 +82,15 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
 
 
 def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:
-    """Raise UnavailableError for a workload that cannot run on such a cluster. Needs no lab."""
+    """Raise UnavailableError for a workload that cannot run on such a cluster, or be judged here. Needs no lab."""
     for name, asked in drill.workload.items():
         workload = WORKLOADS[name]
         if spec.system in WITHOUT_SERVERS and not isinstance(workload, Routed):
             raise _no_servers(name, spec)
         if isinstance(workload, Restricted):
             workload.check_cluster(spec, with_defaults(workload, asked.params))
+    if (error := missing_checker_extra(drill)) is not None:
+        raise error
 
 
 def _no_servers(workload: str, spec: ClusterSpec) -> UnavailableError:

@@ -57,6 +57,7 @@ from outlast.monitoring.services import with_monitoring
 from outlast.report.run_report import RunReport, run_report
 from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport, SuiteReport
 from outlast.routes.registry import with_route
+from outlast.run.checks import missing_checker_extra
 from outlast.run.drill import run_drill
 from outlast.run.operator import operator
 from outlast.run.own_watch import OwnWatch
@@ -183,7 +184,7 @@ async def run_suite(
         else spec
         for check in suite.checks
     }
-    _refuse_without_extras([*specs.values(), *(member.spec for member in members)], request)
+    _refuse_without_extras(list(specs.values()), members, request)
     reports: list[MemberReport] = []
     ended = ""
     labs = SuiteLabs(suite.name, request)
@@ -233,12 +234,15 @@ async def run_suite(
     )
 
 
-def _refuse_without_extras(specs: Sequence[ClusterSpec], request: RunRequest) -> None:
+def _refuse_without_extras(
+    check_specs: Sequence[ClusterSpec], members: Sequence[_Member], request: RunRequest
+) -> None:
     """Raise MissingExtraError when every member would be skipped for an optional part that is not installed."""
-    if request.lab is None and specs:
-        errors = [lifecycle.missing_extra(spec) for spec in specs]
-        if errors[0] is not None and all(errors):
-            raise errors[0]
+    of_lab = lifecycle.missing_extra if request.lab is None else lambda _spec: None
+    errors = [of_lab(spec) for spec in check_specs]
+    errors += [of_lab(member.spec) or missing_checker_extra(member.planned.drill) for member in members]
+    if errors and errors[0] is not None and all(errors):
+        raise errors[0]
 
 
 @dataclass(frozen=True, slots=True)

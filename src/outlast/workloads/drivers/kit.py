@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from outlast.extras import pip_install_command
 from outlast.history.orders import HARDENED
 
 PROGRAMS: Final = Path(__file__).with_name("programs")
@@ -40,7 +41,7 @@ class Driver:
 
 def _python(name: str, title: str, *libraries: str) -> Driver:
     sources = (f"with_{name}.py", "clients.py")
-    return Driver(name, title, "Python", sources, libraries, f"pip install {libraries[0]}")
+    return Driver(name, title, "Python", sources, libraries, pip_install_command(libraries[0]))
 
 
 KIT: Final = (
