@@ -1,6 +1,6 @@
 name: Outlast
 description: Prove that a PostgreSQL cluster survives, in a job on a Linux runner
-# uses: outlast-project/outlast@main
+# With a copy of this repository in yours: `uses: ./vendor/outlast`. It installs Outlast from that copy.
 inputs:
   run:
     description: A suite or a drill with its options, as after `outlast`

@@ -1,4 +1,5 @@
-# A GitLab CI/CD component: include it with component: $CI_SERVER_FQDN/outlast-project/outlast/survives@main
+# A GitLab CI/CD template. With a copy of this repository in yours: `include: local: vendor/outlast/templates/survives.yml`.
+# As a component, from a project of its own on your server, it needs the input `source`.
 # The runner must allow namespaces in its containers: privileged = true, or a shell executor.
 spec:
   inputs:
@@ -6,8 +7,8 @@ spec:
       description: A suite or a drill with its options, as after `outlast`
       default: suite failover --profile fast
     source:
-      description: What pip installs
-      default: outlast[all] @ git+https://github.com/outlast-project/outlast
+      description: What pip installs, such as a directory, a wheel or the URL of your copy of the repository
+      default: ./vendor/outlast[all]
 ---
 survives:
   image: python:3.12-bookworm

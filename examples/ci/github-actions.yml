@@ -23,8 +23,8 @@ jobs:
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: Install
         run: |
-          # Not on PyPI yet: from the repository. A wheel of your own (make dist) does as well.
-          python -m pip install 'outlast @ git+https://github.com/outlast-project/outlast' pytest pytest-xdist
+          # Outlast is not on PyPI. Keep its wheel in your repository, or name your own copy of its source here.
+          python -m pip install vendor/outlast-*.whl pytest pytest-xdist
           outlast doctor
       - name: A suite
         run: |
