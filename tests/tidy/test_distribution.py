@@ -61,7 +61,7 @@ def test_the_wheel_holds_the_packages_whole_and_nothing_else(built: Path) -> Non
         held = {name for name in files.namelist() if ".dist-info/" not in name}
         licenses = [name for name in files.namelist() if name.endswith(".dist-info/licenses/LICENSE")]
     wanted = {name.removeprefix("src/") for name in tracked("src") if not name.startswith(NOT_IN_THE_WHEEL)}
-    assert held == wanted
+    assert held == wanted | {f"outlast/{name}" for name in tracked("examples")}
     assert len(licenses) == 1
     for needed in (
         "outlast/py.typed",

@@ -61,6 +61,7 @@ EXAMPLES: Final[Mapping[str, tuple[str, str]]] = {
     "learn": ("learn", "learn 1"),
     "ls": ("ls drills", "ls settings --json"),
     "doctor": ("doctor", "doctor --lab orders"),
+    "examples": ("examples", "examples samples --json"),
     "validate": ("validate cluster.yaml", "validate drill.yaml --json"),
     "import": (
         "import patroni.yml haproxy.cfg --out cluster.yaml",

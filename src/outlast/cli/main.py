@@ -78,6 +78,7 @@ GROUPS: Final[Mapping[str, Mapping[str, tuple[str, str]]]] = {
         "learn": ("learn", "Five lessons on high availability: predict, then watch a real cluster"),
         "ls": ("listing", "List drills, faults, presets, systems, settings, runs, …"),
         "doctor": ("doctor", "Check what this machine has and lacks; --lab: examine a cluster"),
+        "examples": ("example_files", "Copy the example clusters, drills, applications and CI jobs"),
         "validate": ("validate", "Check a cluster or drill file"),
         "import": ("imports", "Make a cluster file from your patroni.yml, haproxy.cfg, compose file, …"),
         "image": ("images", "Build, list and remove the images of Docker labs"),

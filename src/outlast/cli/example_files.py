@@ -1,0 +1,59 @@
+"""``outlast examples``: copies the example files that the tour and the tutorial use."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+import click
+
+import outlast
+from outlast.cli.options import json_option
+from outlast.cli.output import print_json, say
+from outlast.errors import ConfigError
+from outlast.extras import checkout
+
+
+@click.command()
+@click.argument("folder", type=click.Path(path_type=Path, file_okay=False), default="examples")
+@json_option
+def examples(folder: Path, as_json: bool) -> None:
+    """Copy the example clusters, drills, applications and CI jobs into FOLDER, by default ./examples.
+
+    Existing files are never overwritten. If one differs from its example, nothing is copied.
+    """
+    files = {folder / name: content for name, content in _shipped().items()}
+    for path, content in files.items():
+        if (obstacle := _obstacle(path, content)) is not None:
+            raise ConfigError(
+                f"{obstacle} already exists and differs from the example; nothing was copied",
+                hint="move it away, or name another directory: outlast examples FOLDER",
+            )
+    new = [path for path in files if not path.exists()]
+    for path in new:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(files[path])
+    if as_json:
+        print_json({"written": [str(path) for path in new]})
+    else:
+        say(f"{len(files)} example files are in {folder}, {len(new)} of them new")
+
+
+def _shipped() -> dict[Path, bytes]:
+    """Return the contents of the examples by relative path. The wheel has them inside the package."""
+    root = (checkout() or Path(outlast.__file__).parent) / "examples"
+    return {
+        name: (root / name).read_bytes()
+        for name in sorted(path.relative_to(root) for path in root.rglob("*") if path.is_file())
+        if not any(part.startswith((".", "__pycache__")) for part in name.parts)
+    }
+
+
+def _obstacle(path: Path, content: bytes) -> Path | None:
+    """Return the existing path that prevents this content from being at ``path``, or None."""
+    nearest = next(place for place in (path, *path.parents) if place.is_symlink() or place.exists())
+    fits = (path.is_file() and path.read_bytes() == content) if nearest == path else nearest.is_dir()
+    return None if fits else nearest
+
+
+COMMANDS: Final = (examples,)
