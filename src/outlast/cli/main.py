@@ -184,7 +184,9 @@ def run(arguments: list[str], command: click.Command = outlast_command, program:
         result = command.main(arguments, prog_name=program, standalone_mode=False, default_map=defaults)
     except click.exceptions.Exit as stop:
         return stop.exit_code
-    except (BrokenPipeError, SystemExit):  # click, too, leaves by itself when nobody reads on
+    except (BrokenPipeError, SystemExit) as left:  # click, too, leaves by itself when nobody reads on
+        if isinstance(left, SystemExit) and left.code == 0:  # it has completed a word for a shell
+            return 0
         nowhere = os.open(os.devnull, os.O_WRONLY)
         os.dup2(nowhere, 1)  # what is left in the buffer must not fail again at the end
         os.close(nowhere)
