@@ -14,7 +14,10 @@ if TYPE_CHECKING:
 def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
     """Register the plugin in place of the former release's, unless ``-p no:holdfast`` can only mean ours."""
     if is_former_release_installed():
-        pluginmanager.set_blocked(FORMER_NAME)
+        # A placeholder takes the name: blocking it would be undone by a later -p holdfast.
+        if pluginmanager.has_plugin(FORMER_NAME):
+            pluginmanager.unregister(name=FORMER_NAME)
+        pluginmanager.register(object(), FORMER_NAME)
     elif pluginmanager.is_blocked(FORMER_NAME) and not entry_points(group="pytest11", name=FORMER_NAME):
         return
     pluginmanager.import_plugin("outlast.pytest_plugin")

@@ -1,0 +1,95 @@
+"""Runs, suites, soaks, matrices and campaigns that each release stored still open; newer ones are refused."""
+
+from __future__ import annotations
+
+import json
+import tarfile
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from outlast.cli.main import run
+from outlast.web.run_index import RunIndex
+
+RELEASED = Path(__file__).parents[2] / "support/released"
+RUNS = {
+    "20261226T083955Z-lost-writes-60c5": {"verdict": "fail", "acked": 494, "acked_lost": 141},
+    "20261226T083955Z-switchover-9a2b": {"verdict": "pass", "acked": 271, "acked_lost": 0},
+    "20261226T085950Z-switchover-5401": {"verdict": "pass", "acked": 287, "acked_lost": 0},
+    "20261226T090039Z-lost-writes-c53b": {"verdict": "fail", "acked": 494, "acked_lost": 142},
+    "20261226T105240Z-kv-partition-633d": {"verdict": "pass", "acked": 2261},  # of the suite consensus
+    "20261226T105328Z-soak-36e6": {"verdict": "pass", "drill": "soak"},
+}
+"""What the release that stored a run reported of it."""
+MATRIX, CAMPAIGN = "20261226T084138Z-matrix-9e20", "20261226T090134Z-campaign-ffa7"
+STORED = RUNS | {MATRIX: {"verdict": "pass"}, CAMPAIGN: {"verdict": "pass"}}
+CODES = {"pass": 0, "fail": 1}
+
+
+@pytest.fixture(autouse=True)
+def _as_the_releases_left_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("OUTLAST_STATE")
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    for archive, folder in (
+        ("0.1.0/runs", "holdfast"),
+        ("0.1.0/suite-and-soak", "holdfast"),
+        ("0.2.0/runs", "outlast"),
+    ):
+        with tarfile.open(RELEASED / f"{archive}.tar.gz") as packed:
+            packed.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+            packed.extractall(tmp_path / folder)
+
+
+def ask(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, Any]:
+    code = run([*arguments, "--json"])
+    return code, json.loads(capsys.readouterr().out)
+
+
+@pytest.mark.parametrize("name", STORED)
+def test_the_report_is_that_of_the_release(name: str, capsys, tmp_path: Path) -> None:
+    code, report = ask(capsys, "report", name, "--html", str(tmp_path / "page.html"))
+    assert {key: report.get(key) for key in STORED[name]} == STORED[name]
+    assert code == CODES[report["verdict"]]
+    assert report["verdict"].upper() in (tmp_path / "page.html").read_text()
+
+
+@pytest.mark.parametrize("name", RUNS)
+def test_a_run_is_judged_again_with_the_same_verdict(name: str, capsys) -> None:
+    code, result = ask(capsys, "check", "--format", "holdfast", name)
+    assert (result["verdict"], code) == (RUNS[name]["verdict"], CODES[result["verdict"]])
+
+
+def test_listings_have_the_runs_of_both_state_folders(capsys) -> None:
+    assert [row["name"] for row in ask(capsys, "ls", "runs")[1]["runs"]] == sorted(STORED)
+    assert [row["run"] for row in RunIndex().newest()] == sorted(RUNS, reverse=True)
+
+
+def test_a_chosen_state_folder_lists_only_its_own_runs(capsys, monkeypatch, tmp_path: Path) -> None:
+    monkeypatch.setenv("OUTLAST_STATE", str(tmp_path / "chosen"))
+    assert ask(capsys, "ls", "runs") == (0, {"runs": []})
+    assert ask(capsys, "report", MATRIX)[0] == 0
+
+
+def test_clean_leaves_the_former_state_folder_alone(capsys, tmp_path: Path) -> None:
+    before = sorted((tmp_path / "holdfast").rglob("*"))
+    assert ask(capsys, "clean", "--runs")[0] == 0
+    assert sorted((tmp_path / "holdfast").rglob("*")) == before
+
+
+@pytest.mark.parametrize(("name", "kind"), [(max(RUNS), "run"), (MATRIX, "matrix"), (CAMPAIGN, "campaign")])
+def test_a_newer_version_is_named_and_hides_no_other_run(
+    name: str, kind: str, capsys, tmp_path: Path
+) -> None:
+    (path,) = tmp_path.glob(f"*/runs/{name}/{kind}.json")
+    path.write_text(json.dumps({"format": f"outlast-{kind}", "version": 99}))
+    refusal = f"has version 99 of the {kind} format"
+    code, answer = ask(capsys, "report", name)
+    assert code == 64
+    assert refusal in answer["error"]["message"]
+    code, listed = ask(capsys, "ls", "runs")
+    assert (code, [row["name"] for row in listed["runs"]]) == (0, sorted(STORED))
+    assert [(row["name"], refusal in row["error"]) for row in listed["runs"] if "error" in row] == [
+        (name, True)
+    ]
+    assert {row["run"] for row in RunIndex().newest()} == set(RUNS) - {name}

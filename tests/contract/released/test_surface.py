@@ -1,0 +1,21 @@
+"""Whatever a release offered is still there."""
+
+from __future__ import annotations
+
+import public_surface
+import pytest
+
+from outlast import api
+
+
+def test_no_line_of_a_released_surface_is_gone() -> None:
+    released = public_surface.released()
+    assert len(released) > 1000
+    assert sorted(set(released) - public_surface.current()) == []
+
+
+def test_a_name_that_goes_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(api.Recording, "operator_acts")
+    assert (
+        "python outlast.Recording.operator_acts" in set(public_surface.released()) - public_surface.current()
+    )
