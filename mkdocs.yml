@@ -63,6 +63,7 @@ nav:
       - reference/python.md
       - reference/schemas.md
       - json.md
+      - compatibility.md
       - GLOSSARY.md
       - balancer-api.md
       - CHANGELOG.md

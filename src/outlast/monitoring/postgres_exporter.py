@@ -13,6 +13,7 @@ from importlib.resources import files
 from typing import Final
 
 from outlast.errors import ClusterError
+from outlast.former_name import is_former_command
 from outlast.hosts.base import Host, Lab, Program
 from outlast.monitoring.exporter.config import ExporterConfig
 from outlast.monitoring.prometheus import GO_ENV
@@ -32,8 +33,9 @@ PROBE_TIMEOUT_S: Final = 2.0
 
 
 def queries() -> str:
-    """Return our queries, as postgres_exporter reads them."""
-    return (files("outlast.monitoring") / "rules" / QUERIES_FILE).read_text()
+    """Return our queries, as postgres_exporter reads them. The holdfast command gets each under both names."""
+    text = (files("outlast.monitoring") / "rules" / QUERIES_FILE).read_text()
+    return text + text.replace("outlast_pg_", "holdfast_pg_") if is_former_command() else text
 
 
 async def start_all(host: Host, told: ExporterConfig, running: set[str]) -> None:
