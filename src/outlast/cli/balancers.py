@@ -227,7 +227,7 @@ async def _status(described: BalancerCluster, specs: Sequence[ClusterSpec], as_j
 def _show(name: str, views: Sequence[BalancerView], view: ClusterView) -> None:
     balancer = next((each for each in views if each.name == name), None)
     if balancer is None:
-        say(f"\npgBalancer: {name}: left out, its program is not installed (make systems)")
+        say(f"\npgBalancer: {name}: left out, its program is not installed (see outlast doctor)")
     else:
         say(f"\npgBalancer: {name} - {'healthy' if balancer.healthy else 'unhealthy'}")
         say(

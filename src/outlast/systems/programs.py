@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import UnavailableError
+from outlast.extras import checkout
 from outlast.hosts.runtimes import image_files, image_output
 from outlast.pace import scaled
 
@@ -61,9 +62,7 @@ def program(name: str, image: str | None = None) -> str:
     path = os.pathsep.join((os.environ.get("PATH", os.defpath), *_PLACES))
     path_found = shutil.which(name, path=path)
     if path_found is None:
-        raise UnavailableError(
-            f"{name} is not installed", hint=f"make systems, as root; or apt-get install {package}"
-        )
+        raise UnavailableError(f"{name} is not installed", hint=package_hint(package))
     return path_found
 
 
@@ -84,6 +83,12 @@ def self_description(path: str, flag: str, image: str | None = None) -> str:
     return _printed(path, flag)
 
 
+def package_hint(package: str) -> str:
+    """Return how to install one of the Debian packages of ``make systems``, which only a checkout has."""
+    install = f"apt-get install {package}"
+    return install if checkout() is None else f"make systems, as root; or {install}"
+
+
 def postgres_package_hint(suffix: str = "", major: int | None = None) -> str:
     """Return how to install Debian's PostgreSQL, or an extension of it such as ``-repmgr``.
 
@@ -92,8 +97,8 @@ def postgres_package_hint(suffix: str = "", major: int | None = None) -> str:
         major: The PostgreSQL version; by default the one that this machine's distribution has.
     """
     own = _distribution_major()
-    install = f"apt-get install postgresql-{major or own or 'VERSION'}{suffix}"
-    return f"make systems, as root; or {install}" if major in (None, own) else install
+    package = f"postgresql-{major or own or 'VERSION'}{suffix}"
+    return package_hint(package) if major in (None, own) else f"apt-get install {package}"
 
 
 @cache
