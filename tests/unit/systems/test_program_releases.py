@@ -12,6 +12,7 @@ from outlast.config.loader import load_cluster
 from outlast.errors import UnavailableError
 from outlast.systems.pg_auto_failover import keeper
 from outlast.systems.pgpool import releases, settings
+from outlast.systems.pgpool.system import SYSTEM
 from outlast.systems.programs import postgres_package_hint
 
 RENAMED = {"socket_dir", "unix_socket_directories", "delegate_IP", "delegate_ip", "logdir", "work_dir"}
@@ -45,6 +46,23 @@ def test_an_export_has_the_names_of_the_pgpool_that_will_read_it(tmp_path: Path)
     spec = load_cluster("pgpool", [pgpool_build(tmp_path, "4.6.1")])
     assert names(exports.pgpool_conf(spec, {})) == {"unix_socket_directories", "logdir"}
     assert names(exports.pgpool_conf(spec, {}, releases.OLDEST)) == {"socket_dir", "logdir"}
+
+
+@pytest.mark.parametrize(
+    ("preset", "version", "sets", "refused"),
+    [
+        ("pgpool-watchdog", "4.6.1", [], True),
+        ("pgpool-watchdog", "4.6.1", ["pgpool.wd_lifecheck_method=query"], False),
+        ("pgpool-watchdog", "4.6.3", [], False),
+        ("pgpool-watchdog", "4.5.9", [], False),
+        ("pgpool", "4.6.1", [], False),
+    ],
+)
+def test_a_watchdog_that_would_hear_no_heartbeat_is_refused(
+    tmp_path: Path, preset: str, version: str, sets: list[str], refused: bool
+) -> None:
+    reason = SYSTEM.available(load_cluster(preset, [pgpool_build(tmp_path, version), *sets]))
+    assert "wd_lifecheck_method=query" in str(reason) if refused else reason is None
 
 
 @needs("pgpool")

@@ -1,4 +1,4 @@
-"""Settings that Pgpool-II has renamed. It skips a name that it does not know, so each release must get its own."""
+"""What differs between releases of Pgpool-II. It skips a setting that it does not know, so each gets its own names."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from outlast.errors import UnavailableError
 from outlast.systems.builds import program_of
 from outlast.systems.programs import self_description
 
-Release = tuple[int, int]
+Release = tuple[int, int, int]
 
-OLDEST: Final[Release] = (4, 3)
+OLDEST: Final[Release] = (4, 3, 0)
 """Debian 12's. Outlast's own settings are written with its names."""
 
 _RENAMED: Final[Mapping[str, tuple[Release, str]]] = {
-    "socket_dir": ((4, 4), "unix_socket_directories"),
-    "delegate_IP": ((4, 4), "delegate_ip"),
-    "logdir": ((4, 7), "work_dir"),
+    "socket_dir": ((4, 4, 0), "unix_socket_directories"),
+    "delegate_IP": ((4, 4, 0), "delegate_ip"),
+    "logdir": ((4, 7, 0), "work_dir"),
 }
 """By old name: the release that renamed it, and the new name. Source: src/config/pool_config_variables.c."""
 
@@ -39,7 +39,20 @@ def renamed(settings: Mapping[str, str], release: Release) -> dict[str, str]:
     return {names.get(name, name): value for name, value in settings.items()}
 
 
+def broken_life_check(spec: ClusterSpec) -> str | None:
+    """Return why the watchdog of a cluster's Pgpool-II would never notice a lost peer, None when it would."""
+    if spec.pgpool.get("wd_lifecheck_method", "heartbeat") != "heartbeat":
+        return None
+    release = release_of(spec)
+    if not (4, 6, 0) <= release < (4, 6, 3):  # fixed by its commit b249a118c
+        return None
+    return (
+        f"Pgpool-II {'.'.join(map(str, release))} listens for heartbeats on loopback only, so its watchdog never "
+        "starts its life check: use 4.6.3 or newer, or --set pgpool.wd_lifecheck_method=query"
+    )
+
+
 @cache
 def _release(path: str, image: str | None) -> Release:
-    found = re.search(r"version (\d+)\.(\d+)", self_description(path, "--version", image))
-    return (int(found[1]), int(found[2])) if found else OLDEST
+    found = re.search(r"version (\d+)\.(\d+)(?:\.(\d+))?", self_description(path, "--version", image))
+    return (int(found[1]), int(found[2]), int(found[3] or 0)) if found else OLDEST

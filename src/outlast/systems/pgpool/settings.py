@@ -234,6 +234,8 @@ def _watchdog(spec: ClusterSpec, balancer: ServiceSpec) -> dict[str, str]:
         # The life check begins after ten of these: with the default of 10 a new lab would be unguarded for 100 s.
         "wd_interval": "1",
         **HEARTBEATS[spec.profile],
+        "wd_lifecheck_user": SUPERUSER,  # for wd_lifecheck_method = query
+        "wd_lifecheck_dbname": "postgres",
         "delegate_IP": str(spec.virtual_address()),
         "if_up_cmd": f"/bin/sh {COMMAND} address-up $_IP_$",
         "if_down_cmd": f"/bin/sh {COMMAND} address-down $_IP_$",

@@ -17,6 +17,7 @@ from outlast.systems.pgpool import lease, recovery, settings
 from outlast.systems.pgpool.balancers import entrance
 from outlast.systems.pgpool.cluster import PgpoolCluster
 from outlast.systems.pgpool.refusals import refusals
+from outlast.systems.pgpool.releases import broken_life_check
 from outlast.systems.pgpool.rest import program as rest
 from outlast.systems.pgpool.servers import BALANCER_AGENT, NODE_AGENT
 from outlast.systems.postgres.parameter_check import refused_parameters
@@ -56,7 +57,8 @@ class PgpoolSystem:
 
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can. Pgpool-II itself may be missing."""
-        return self.illegal(spec) or StreamingSystem().available(spec)
+        broken = broken_life_check(spec) if settings.uses_watchdog(spec) else None
+        return self.illegal(spec) or broken or StreamingSystem().available(spec)
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> ReplicationCluster:
         """Return the cluster that runs in a lab that was deployed before."""
