@@ -1,0 +1,109 @@
+"""The wheel on a minimal Debian, as an ordinary user: nothing of the developers' machines is there to help."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+import debian_root
+import pytest
+import skips
+from debian_root import CHECKOUT, DebianRoot
+
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.timeout(1200),
+    pytest.mark.xdist_group("stock-debian"),
+    skips.unless(debian_root.lacking()),
+]
+
+SYSTEMS = (
+    *("postgresql-17-auto-failover", "pg-auto-failover-cli", "postgresql-17-repmgr", "pgpool2"),
+    *("patroni", "python3-etcd", "etcd-server", "haproxy", "pgbouncer", "pgbackrest"),
+    *("prometheus", "prometheus-alertmanager", "prometheus-postgres-exporter"),
+)
+OWN_POSTGRES = "--bin postgres=/usr/lib/postgresql/17"
+
+# Prints what Prometheus has scraped, once it has heard from the exporters of all three nodes.
+SCRAPED = """
+import json, subprocess, time, urllib.request
+nodes = json.loads(subprocess.check_output(["outlast", "status", "--json"]))["nodes"]
+(port,) = (node["published_port"] for node in nodes if node["name"] == "prometheus")
+def ask(query):
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/query?query={query}", timeout=30) as answer:
+        return json.load(answer)["data"]["result"]
+for _ in range(120):
+    if len(ask("outlast_pg_server_in_recovery")) == 3:
+        break
+    time.sleep(1)
+print(json.dumps({
+    "in_recovery": sorted(series["value"][1] for series in ask("outlast_pg_server_in_recovery")),
+    "collectors": ask("pg_scrape_collector_success"),
+    "down": ask("up==0"),
+}))
+"""
+
+
+def installed(folder: Path, release: str, packages: Sequence[str] = ()) -> Iterator[DebianRoot]:
+    try:
+        root = debian_root.build(folder / "root", release, packages)
+        root.install(debian_root.build_wheel(folder / "dist"))
+        yield root
+    finally:
+        shutil.rmtree(folder)
+
+
+@pytest.fixture(params=[pytest.param("bookworm", marks=pytest.mark.slow), "trixie"])
+def minimal(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[DebianRoot]:
+    yield from installed(tmp_path_factory.mktemp("minimal"), request.param)
+
+
+@pytest.fixture(scope="module")
+def debian_13(tmp_path_factory: pytest.TempPathFactory) -> Iterator[DebianRoot]:
+    yield from installed(tmp_path_factory.mktemp("debian-13"), "trixie", SYSTEMS)
+
+
+def test_the_first_drill_of_the_readme_passes(minimal: DebianRoot) -> None:
+    assert minimal.run("id -u; getent passwd 1000 || echo none").split() == [str(debian_root.UID), "none"]
+    first = re.search(r"^ *(outlast drill [^#\n]*)", (CHECKOUT / "README.md").read_text(), re.MULTILINE)
+    assert first is not None
+    assert re.search(r"^PASS ", minimal.run(first[1]), re.MULTILINE)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        f"switchover --system patroni {OWN_POSTGRES} --bin patroni=/usr/bin --bin etcd=/usr/bin",
+        "switchover --system pg_auto_failover",
+        "switchover --system repmgr",
+        f"switchover --system pgpool {OWN_POSTGRES}",
+        f"switchover --system streaming {OWN_POSTGRES}",
+        f"switchover --route pgbouncer {OWN_POSTGRES}",
+        f"watchdog-leader-power-off {OWN_POSTGRES} --set pgpool.wd_lifecheck_method=query",
+        "point-in-time",
+    ],
+    ids=["patroni", "pg_auto_failover", "repmgr", "pgpool", "streaming", "proxies", "watchdog", "backup"],
+)
+def test_drills_pass_with_the_packages_of_debian_13(debian_13: DebianRoot, arguments: str) -> None:
+    assert re.search(r"^PASS ", debian_13.run(f"outlast drill {arguments} --profile fast"), re.MULTILINE)
+
+
+@pytest.mark.slow
+def test_monitoring_scrapes_every_node_on_debian_13(debian_13: DebianRoot, tmp_path: Path) -> None:
+    (tmp_path / "scraped.py").write_text(SCRAPED)
+    script = debian_13.put(tmp_path / "scraped.py")
+    output = debian_13.run(f"outlast up patroni --with monitoring >&2; python {script}; outlast down >&2")
+    assert json.loads(output) == {"in_recovery": ["0", "1", "1"], "collectors": [], "down": []}
+
+
+@pytest.mark.slow
+def test_make_systems_and_hints_name_packages_that_debian_13_has(debian_13: DebianRoot) -> None:
+    script = debian_13.put(CHECKOUT / "tools/systems.sh")
+    debian_13.run(f"apt-get update -qq; apt-get install --simulate $(sh {script} --list)", uid=0)
+    assert "postgresql-17-repmgr" in debian_13.run(f"sh {script} --list").split()
+    hint = "from outlast.systems.programs import postgres_package_hint as hint; print(hint('-repmgr'))"
+    assert debian_13.run(f'python -c "{hint}"').split()[-1] == "postgresql-17-repmgr"
