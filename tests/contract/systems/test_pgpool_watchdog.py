@@ -11,7 +11,7 @@ from pathlib import Path
 import httpx
 import pytest
 from labs import lab_up
-from skips import needs
+from skips import cannot, needs
 
 from outlast.clusters import lookup
 from outlast.clusters import operation as operate
@@ -24,6 +24,7 @@ from outlast.faults.targets import resolve
 from outlast.hosts.base import Program
 from outlast.pace import scaled
 from outlast.systems.pgpool.cluster import PgpoolCluster
+from outlast.systems.pgpool.releases import broken_life_check
 from outlast.systems.pgpool.rest.program import REST_USER
 from outlast.systems.pgpool.settings import MAIN_PORT
 from outlast.systems.pgpool.system import TOOLS
@@ -35,9 +36,9 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow, needs(*TOOLS)]
 @pytest.fixture(scope="module")
 def _state(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     state = tmp_path_factory.mktemp("watchdog")
-    with lab_up(
-        state, "guarded", load_cluster("pgpool-watchdog", ["profile=fast", "pgpool.primary_lease=6"])
-    ):
+    spec = load_cluster("pgpool-watchdog", ["profile=fast", "pgpool.primary_lease=6"])
+    cannot(broken_life_check(spec))
+    with lab_up(state, "guarded", spec):
         yield state
 
 
