@@ -36,6 +36,7 @@ nav:
       - drivers.md
       - testing-guide.md
       - import.md
+      - postgresql-versions.md
       - Words of other tools: words.md
       - suites.md
       - attach.md

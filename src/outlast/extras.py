@@ -20,8 +20,9 @@ from outlast.errors import UnavailableError
 EXTRAS: Final = {
     "dask": ("distributed",),
     "docker": ("docker",),
+    "fetch": ("rattler",),
     "raftlog": ("uvloop", "h11", "kio", "crc32c", "zlib_ng", "zstandard", "cramjam", "boto3"),
-    "tls": ("trustme",),
+    "tls": ("trustme", "cryptography"),
     "transactions": ("scipy", "pysat"),
     "web": ("fastapi", "uvicorn", "jwt"),
 }

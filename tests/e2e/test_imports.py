@@ -20,11 +20,13 @@ def drilled(
     cluster = tmp_path / "cluster.yaml"
     made = outlast("import", *(str(IMPORTS / name) for name in files), "-o", str(cluster))
     assert made.code == 0, made.err
-    assert outlast("validate", str(cluster)).code == 0
     words = [word for text in ("ports={}", *sets) for word in ("--set", text)]
+    words.append("--fetch")
     done = outlast("drill", drill, "--system", str(cluster), *words, "--json", "--seed", "7", timeout_s=300)
     assert done.code == 0, done.out + done.err
+    assert outlast("validate", str(cluster)).code == 0
     found = json.loads(done.out)
+    assert found["version_warning"] is None
     assert (found["verdict"], found["acked_lost"]) == ("pass", 0)
 
 

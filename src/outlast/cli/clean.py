@@ -16,6 +16,7 @@ from outlast.cli.output import print_json, say
 from outlast.clusters import lookup
 from outlast.history.store import is_stored
 from outlast.hosts.state import cache_folder, runs_folder
+from outlast.systems.postgres.install import fetched_folder
 
 MIB: Final = 1024 * 1024
 
@@ -37,7 +38,7 @@ class Kept:
 
 @click.command()
 @click.option("--runs", is_flag=True, help="Remove stored runs, their reports included.")
-@click.option("--cache", is_flag=True, help="Remove the cache; it is rebuilt when needed.")
+@click.option("--cache", is_flag=True, help="Remove the cache; also fetched PostgreSQL, if no lab is up.")
 @click.option(
     "--older-than", type=Duration(), metavar="D", help="Remove only items older than this: 12h, 30d."
 )
@@ -54,7 +55,9 @@ def clean(runs: bool, cache: bool, older_than: float | None, as_json: bool) -> N
             "--runs",
             tuple(filter(_finished, _entries(runs_folder(), older_than))),
         ),
-        Kept("cache", cache_folder(), "--cache", _entries(cache_folder(), older_than)),
+        Kept(
+            "cache", cache_folder(), "--cache", tuple(filter(_is_idle, _entries(cache_folder(), older_than)))
+        ),
     )
     chosen = {"--runs": runs, "--cache": cache}
     sizes = {store.what: store.size_bytes for store in kept}
@@ -98,6 +101,11 @@ def _entries(folder: Path, older_than_s: float | None) -> tuple[Path, ...]:
 def _finished(run: Path) -> bool:
     """Return whether nothing writes to a run any more: it has its document, or its lab is gone."""
     return is_stored(run) or not lookup.labs()
+
+
+def _is_idle(entry: Path) -> bool:
+    """Return whether no lab can be running a program from this entry of the cache."""
+    return entry != fetched_folder() or not lookup.labs()
 
 
 def _size_bytes(entry: Path) -> int:

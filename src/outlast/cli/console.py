@@ -14,6 +14,7 @@ from rich.table import Table
 
 from outlast.cli.output import MANNER, log_line, say
 from outlast.report.literal import literal_text
+from outlast.systems.postgres.fetch_consent import CONFIRM
 
 PLAIN_WIDTH: Final = 160
 """Columns of a table that goes to a file or a pipe, where nothing wraps."""
@@ -67,11 +68,26 @@ class Reporter:
     def __enter__(self) -> Reporter:
         if self._status is not None:
             self._status.start()
+        self._outer_confirm = CONFIRM.get()
+        CONFIRM.set(self._confirm)
         return self
 
     def __exit__(self, *_error: object) -> None:
+        CONFIRM.set(self._outer_confirm)
         if self._status is not None:
             self._status.stop()
+
+    async def _confirm(self, question: str) -> bool:
+        """Ask a yes-or-no question, with the changing line out of its way."""
+        from outlast.cli.confirmation import confirm  # here: most commands ask nothing
+
+        if self._status is not None:
+            self._status.stop()
+        try:
+            return not MANNER.as_json and await confirm(question)
+        finally:
+            if self._status is not None:
+                self._status.start()
 
     def __call__(self, message: str) -> None:
         """Say what the work is at."""

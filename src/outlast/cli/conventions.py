@@ -19,6 +19,7 @@ from outlast.cli.help_text import HelpContext
 from outlast.cli.output import MANNER
 from outlast.cli.value_type import ValueType
 from outlast.errors import ConfigError
+from outlast.systems.postgres.fetch_consent import VARIABLE as FETCH_VARIABLE
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
@@ -37,6 +38,19 @@ _NAMED: Final[Mapping[tuple[str, str], str]] = {
     ("", "system"): "presets",
 }
 """What ``outlast ls`` lists of the values of a parameter, by command and parameter; "" for every command."""
+
+_START_CLUSTERS: Final = (
+    "up",
+    "drill",
+    "suite",
+    "chaos",
+    "soak",
+    "campaign",
+    "search",
+    "shrink",
+    "tune",
+    "matrix",
+)
 
 
 class Name(ValueType[str]):
@@ -79,12 +93,30 @@ def manner_options(*, hidden: bool) -> list[click.Parameter]:
     ]
 
 
+def _fetch_option() -> click.Option:
+    """Return --fetch. It sets the environment variable, which the runs that a campaign starts inherit."""
+
+    def take(context: click.Context, _option: click.Parameter, value: bool | None) -> None:
+        if value is None:
+            return
+        if (before := os.environ.get(FETCH_VARIABLE)) is None:
+            context.call_on_close(partial(os.environ.pop, FETCH_VARIABLE, None))
+        else:
+            context.call_on_close(partial(os.environ.update, {FETCH_VARIABLE: before}))
+        os.environ[FETCH_VARIABLE] = "yes" if value else "no"
+
+    about = "Download a missing PostgreSQL version without asking, or never ask."
+    return click.Option(["--fetch/--no-fetch"], default=None, callback=take, expose_value=False, help=about)
+
+
 def equip(command: click.Command, name: str) -> None:
     """Give a command its examples, the variables of its options, and names to complete. Twice is as once."""
     from outlast.cli.options import ProgramCommand  # here: the list of commands needs none of it
 
     if command.context_class is not HelpContext and not isinstance(command, ProgramCommand):
         command.params += manner_options(hidden=True)  # psql has its own -v and -q
+    if command.context_class is not HelpContext and name in _START_CLUSTERS:
+        command.params.append(_fetch_option())
     examples = "\n".join(f"  outlast {example}" for example in EXAMPLES[name])
     command.context_class = HelpContext
     command.epilog = f"\b\nExamples:\n{examples}"

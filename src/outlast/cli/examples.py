@@ -67,6 +67,7 @@ EXAMPLES: Final[Mapping[str, tuple[str, str]]] = {
         "import patroni.yml haproxy.cfg --out cluster.yaml",
         "import docker-compose.yml --nodes 3",
     ),
+    "install": ("install postgresql 17", "install postgresql 16.4 --json"),
     "bench": ("bench bringup", "bench commands --json"),
     "clean": ("clean", "clean --runs --older-than 30d"),
 }

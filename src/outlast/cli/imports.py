@@ -62,6 +62,8 @@ def import_(
     for note in imported.notes:
         ERR.print(literal_text(_line(note)))
     ERR.print(literal_text(_summary(imported)))
+    if (major := imported.spec.version) is not None and ThisMachine().major(major) is None:
+        ERR.print(literal_text(f"this machine lacks PostgreSQL {major}: outlast install postgresql {major}"))
     if illegal:
         ERR.print(literal_text(f"outlast validate will refuse it: {illegal}"))
     if out_file is None:

@@ -81,6 +81,7 @@ GROUPS: Final[Mapping[str, Mapping[str, tuple[str, str]]]] = {
         "examples": ("example_files", "Copy the example clusters, drills, applications and CI jobs"),
         "validate": ("validate", "Check a cluster or drill file"),
         "import": ("imports", "Make a cluster file from your patroni.yml, haproxy.cfg, compose file, …"),
+        "install": ("install", "Fetch a PostgreSQL version that this machine lacks"),
         "image": ("images", "Build, list and remove the images of Docker labs"),
         "clean": ("clean", "Show or remove stored runs and the cache"),
         "bench": ("bench", "Benchmark Outlast against similar tools"),

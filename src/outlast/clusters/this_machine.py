@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from pathlib import Path
 
 from outlast.errors import UnavailableError
 from outlast.routes import pgbouncer
 from outlast.systems.pgpool.refusals import refusals as refusals_of_pgpool
-from outlast.systems.postgres.install import PostgresInstall, find, installed
+from outlast.systems.postgres.install import CONTRIB, PostgresInstall, find, installed
 from outlast.systems.postgres.parameter_check import has_libraries, refusals
 
 
@@ -29,13 +30,12 @@ class ThisMachine:
         return major if most else None
 
     def lacking(self, major: int | None, libraries: tuple[str, ...]) -> tuple[str, ...]:
-        """Return which of these libraries to preload a version lacks."""
-        install = _found(major)
-        return (
-            ()
-            if install is None
-            else tuple(library for library in libraries if not has_libraries(install, [library]))
-        )
+        """Return which of these libraries to preload a version lacks, here or in a build that can be fetched."""
+        install = _found(major, libraries)
+        here = tuple(name for name in libraries if install is None or not has_libraries(install, [name]))
+        if major is None:
+            return here
+        return min(here, tuple(name for name in libraries if Path(name).name not in CONTRIB), key=len)
 
     def refused(self, major: int | None, parameters: Mapping[str, str]) -> Mapping[str, str]:
         """Return what PostgreSQL of a version says against parameters, by name."""
@@ -51,8 +51,8 @@ class ThisMachine:
         return pgbouncer.refusals(parameters)
 
 
-def _found(major: int | None) -> PostgresInstall | None:
+def _found(major: int | None, libraries: tuple[str, ...] = ()) -> PostgresInstall | None:
     try:
-        return find(major)
+        return find(major, libraries=libraries)
     except UnavailableError:
         return None

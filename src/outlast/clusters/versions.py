@@ -12,11 +12,14 @@ from typing import Final
 import psycopg
 
 import outlast
+from outlast.config.cluster import ATTACHED, WITHOUT_SERVERS, ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.systems.base import Cluster, HasPrimary, HasServers
-from outlast.systems.builds import builds_in_use, describe_build, program_of
+from outlast.systems.builds import builds_in_use, describe_build, postgres_of, postgres_origin, program_of
 from outlast.systems.etcd.member import etcd_of
+from outlast.systems.pg_auto_failover import keeper
 from outlast.systems.programs import self_description
+from outlast.systems.repmgr import settings as repmgr
 
 ASK_TIMEOUT_S: Final = 5.0
 _PROGRAMS: Final = {
@@ -30,6 +33,8 @@ _PROGRAMS: Final = {
 async def versions(cluster: Cluster) -> dict[str, str]:
     """Return versions by program: Outlast's, and of what the cluster runs as far as it can be told."""
     by_program = {"outlast": outlast.__version__}
+    if chosen := postgres_version(cluster.spec):  # stands when no primary is left to ask
+        by_program["PostgreSQL"] = chosen
     if isinstance(cluster, HasServers) and isinstance(cluster, HasPrimary):
         with contextlib.suppress(psycopg.Error, OSError, TimeoutError):
             node = await cluster.primary()
@@ -57,6 +62,17 @@ async def versions(cluster: Cluster) -> dict[str, str]:
             image = spec.image if spec.etcd == "machine" else None
             by_program |= await _asked("etcd", etcd_of(spec), image)
     return by_program
+
+
+def postgres_version(spec: ClusterSpec) -> str | None:
+    """Return the version of the PostgreSQL that a lab runs, without asking a server; None if it has none."""
+    if spec.system in (*WITHOUT_SERVERS, ATTACHED):
+        return None
+    find = {"pg_auto_failover": keeper.find, "repmgr": repmgr.find}.get(spec.system)
+    try:
+        return (find(spec.version, postgres_origin(spec)) if find else postgres_of(spec)).version
+    except UnavailableError:
+        return None
 
 
 async def _asked(label: str, path: str, image: str | None) -> dict[str, str]:

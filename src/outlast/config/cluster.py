@@ -35,6 +35,7 @@ from outlast.config.fields import (
     ParameterName,
     Port,
     PortOrFree,
+    PostgresVersion,
     RoleName,
     Subnet,
     Switch,
@@ -329,6 +330,10 @@ class ClusterSpec:
     )
     environment: Mapping[str, Line] = Field(
         default_factory=dict, repr=False, description="environment variables of the manager's processes"
+    )
+    production_version: PostgresVersion | None = Field(
+        default=None,
+        description='your real PostgreSQL version, such as "17.4"; a verdict warns if another ran',
     )
 
     def __post_init__(self) -> None:

@@ -158,6 +158,15 @@ def whole(least: int, most: int) -> Callable[[object], int]:
     return check
 
 
+def _postgres_version(value: object) -> str:
+    if isinstance(value, float):  # 17.10 has become 17.1 by now
+        raise ValueError('must be in quotes when it has a minor version, such as "17.10"')
+    if not re.fullmatch(r"[1-9][0-9]?(\.[0-9]{1,2}){0,2}", str(value)):
+        raise ValueError(f'must be a PostgreSQL version such as 17 or "17.4", got {kind_of(value)}')
+    return str(value)
+
+
+PostgresVersion = Annotated[str, PlainValidator(_postgres_version)]
 Name = Annotated[str, PlainValidator(_name)]
 TargetName = Annotated[str, PlainValidator(_target)]
 DatabaseName = Annotated[str, PlainValidator(_database)]

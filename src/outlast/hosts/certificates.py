@@ -64,7 +64,30 @@ class Authority:
     def issue(self, *names: str, expires: datetime | None = None, user: str | None = None) -> bytes:
         """Return a new ECDSA key and its certificate for some names and addresses, as PEM. user: its common name."""
         issued = self._ca.issue_cert(*names, common_name=user, not_after=expires)
-        return issued.private_key_and_cert_chain_pem.bytes()
+        return issued.private_key_pem.bytes() + self._with_addresses_as_names(
+            issued.cert_chain_pems[0].bytes()
+        )
+
+    def _with_addresses_as_names(self, pem: bytes) -> bytes:
+        """Return a certificate that lists its addresses as DNS names too: libpq before 15 matches only those."""
+        from cryptography import x509  # here: optional, like trustme
+        from cryptography.hazmat.primitives import hashes, serialization
+        from cryptography.hazmat.primitives.asymmetric import ec
+
+        old = x509.load_pem_x509_certificate(pem)
+        new = x509.CertificateBuilder(
+            old.issuer, old.subject, old.public_key(), old.serial_number,
+            old.not_valid_before_utc.replace(tzinfo=None), old.not_valid_after_utc.replace(tzinfo=None),
+        )  # fmt: skip
+        for extension in old.extensions:
+            value = extension.value
+            if isinstance(value, x509.SubjectAlternativeName):
+                addresses = value.get_values_for_type(x509.IPAddress)
+                value = x509.SubjectAlternativeName([*value, *(x509.DNSName(str(ip)) for ip in addresses)])
+            new = new.add_extension(value, extension.critical)
+        key = serialization.load_pem_private_key(self._ca.private_key_pem.bytes(), None)
+        assert isinstance(key, ec.EllipticCurvePrivateKey)
+        return new.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
     def issue_for(self, host: Host, expires: datetime | None = None) -> bytes:
         """Return the same for every address by which a host is reached."""

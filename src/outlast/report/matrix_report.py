@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from outlast.history.history import JSON
+from outlast.report.postgresql_version import version_lines
 from outlast.report.run_report import ModelOutage, Number
 from outlast.report.statistics import median_interval
 
@@ -117,6 +118,13 @@ class MatrixReport:
     duration_s: float
     cells: tuple[CellReport, ...]
     drills: Sequence[Mapping[str, JSON]]
+
+    @property
+    def version_lines(self) -> tuple[str, ...]:
+        """Which PostgreSQL versions ran, after a warning for each that was not the wanted one."""
+        return version_lines(
+            (run.get("postgresql_version"), run.get("version_warning")) for run in self.drills
+        )
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as ``outlast matrix --json`` prints it."""

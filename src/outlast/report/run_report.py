@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from outlast.checkers.base import Verdict
@@ -17,6 +17,7 @@ from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
 from outlast.report.picture import picture
+from outlast.report.postgresql_version import PostgresqlVersion
 from outlast.report.refusals import Refusal, refusals
 from outlast.report.transitions import transitions
 from outlast.units import NS_PER_S
@@ -161,6 +162,7 @@ class RunReport:
     expectation: Expectation | None = None
     picture: tuple[str, ...] = ()
     transitions: tuple[Mapping[str, JSON], ...] = ()
+    postgresql: PostgresqlVersion = field(default_factory=PostgresqlVersion)
 
     @property
     def acked(self) -> int:
@@ -180,6 +182,7 @@ class RunReport:
             "profile": self.profile,
             "sync": self.sync,
             "verdict": self.verdict.value,
+            **self.postgresql.to_document(),
             "seed": self.seed,
             "replay": self.replay,
             "store": self.store,
@@ -255,6 +258,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         else lateness_figures(history.lateness, history.faults, unsent_share(history)),
         transitions=transitions(history),
         picture=picture(history),
+        postgresql=PostgresqlVersion.of(document.versions, document.cluster),
     )
 
 

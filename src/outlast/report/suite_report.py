@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from outlast.checkers.base import Verdict
 from outlast.history.history import JSON
 from outlast.report.findings import CheckResult
+from outlast.report.postgresql_version import PostgresqlVersion
 from outlast.report.run_report import Expectation, Number, RunReport
 
 SKIPPED = "skipped"
@@ -34,6 +35,7 @@ class CodeCheckReport:
     store: str = ""
     expectation: Expectation | None = None
     lateness: Mapping[str, JSON] | None = None
+    postgresql: PostgresqlVersion = field(default_factory=PostgresqlVersion)
 
     def to_document(self) -> dict[str, JSON]:
         """Return it in the shape of a run's document, as far as that goes."""
@@ -44,6 +46,7 @@ class CodeCheckReport:
             "profile": self.profile,
             "sync": self.sync,
             "verdict": self.verdict.value,
+            **self.postgresql.to_document(),
             "seed": self.seed,
             "replay": self.replay,
             "store": self.store or None,

@@ -36,8 +36,11 @@ def print_run(console: Console, run: RunReport) -> None:
         Text.assemble(
             (run.verdict.upper(), _STYLES.get(run.verdict, "bold")),
             literal_text(f"  {run.drill} on {run.system}, profile {run.profile}, sync {run.sync}"),
+            literal_text(f", {run.postgresql.label}" if run.postgresql.label else ""),
         )
     )
+    if run.postgresql.warning:
+        console.print(literal_text(f"      {run.postgresql.warning}", "bold yellow"))
     if run.title:
         console.print(literal_text(f"      {run.title}", "dim"))
     for check in run.checks:
@@ -74,6 +77,7 @@ def print_brief(console: Console, member: MemberReport) -> None:
         return
     run = member if isinstance(member, RunReport) else None
     figures = [] if run is None else _brief_figures(run)
+    figures += filter(None, [member.postgresql.label])
     console.print(
         Text.assemble(
             (member.verdict.upper(), _STYLES.get(member.verdict, "bold")),
@@ -82,6 +86,8 @@ def print_brief(console: Console, member: MemberReport) -> None:
             ),
         )
     )
+    if member.postgresql.warning:
+        console.print(literal_text(f"  {member.postgresql.warning}", "bold yellow"))
     if member.expectation is not None:
         console.print(literal_text(f"  {member.expectation.outcome}"))
     if member.verdict is Verdict.PASS:

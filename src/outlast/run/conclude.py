@@ -19,7 +19,7 @@ from outlast.checkers.rejoin import last_healing_ns, whole_again_s
 from outlast.checkers.too_busy import AsPlanned, excused
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters.service_registry import start_member
-from outlast.clusters.versions import versions
+from outlast.clusters.versions import postgres_version, versions
 from outlast.clusters.wholeness import wait_until_whole
 from outlast.config import DrillSpec, stored_cluster, to_document
 from outlast.errors import ClusterError
@@ -30,6 +30,7 @@ from outlast.history.reading import read_ops
 from outlast.history.store import RECORDINGS, RunDocument, save_run
 from outlast.pace import scaled
 from outlast.report.findings import finding_document
+from outlast.report.postgresql_version import UPGRADED_FROM
 from outlast.report.run_report import RunReport, run_report
 from outlast.run.checks import Terms, make_checkers
 from outlast.run.final_read import final_reader
@@ -141,7 +142,7 @@ async def conclude(
         started=start.started,
         cluster=to_document(cluster.spec),
         drill=to_document(drill),
-        versions=await versions(cluster),
+        versions=await versions(cluster) | _upgraded_from(prepared, cluster),
         plan=tuple(step.to_document() for step in prepared.plan),
         notes={
             "title": drill.title,
@@ -158,6 +159,12 @@ async def conclude(
     return await judge_and_store(
         history, document, prepared.checkers, start, lambda told: (findings, {}), more
     )
+
+
+def _upgraded_from(prepared: PreparedDrill, cluster: Cluster) -> dict[str, str]:
+    """Return the entry of a run's versions for the PostgreSQL that it began with, if the drill changed that."""
+    before = postgres_version(prepared.spec)
+    return {UPGRADED_FROM: before} if before and before != postgres_version(cluster.spec) else {}
 
 
 async def judge_and_store(

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from outlast.checkers.base import Finding, Verdict, worst
 from outlast.clock import now_ns, seconds_between
+from outlast.clusters.versions import postgres_version
 from outlast.config import ClusterSpec, to_document
 from outlast.errors import AbortedError, ClusterError, HistoryError, OutlastError
 from outlast.history.history import JSON, FaultRecord, History, NodeObservation
@@ -23,6 +24,7 @@ from outlast.history.reading import read_ops, recordings
 from outlast.history.sketch import sketch
 from outlast.history.store import RECORDINGS, RunDocument, save_run
 from outlast.report.findings import CheckResult, finding_document
+from outlast.report.postgresql_version import RAN, PostgresqlVersion
 from outlast.report.suite_report import CodeCheckReport
 from outlast.run.node_logs import store_logs
 from outlast.run.request import RunRequest
@@ -50,6 +52,12 @@ class Unjudged:
     start_ns: int = 0
     end_ns: int = 0
     lateness: Lateness | None = None
+
+    @property
+    def versions(self) -> dict[str, str]:
+        """The version of its PostgreSQL, as a run stores it; empty if no cluster came up."""
+        version = None if self.cluster is None else postgres_version(self.cluster.spec)
+        return {RAN: version} if version else {}
 
 
 def error_finding(error: Exception) -> Finding:
@@ -83,6 +91,7 @@ async def code_report(what: Unjudged, findings: Sequence[Finding], request: RunR
         started=what.started,
         duration_s=round(seconds_between(what.began_ns, now_ns()), 3),
         checks=tuple(CheckResult.of(finding) for finding in findings),
+        postgresql=PostgresqlVersion.of(what.versions, to_document(what.spec)),
     )
     if report.verdict is Verdict.PASS:
         return report
@@ -107,6 +116,7 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
         verdict=worst(finding.verdict for finding in findings),
         cluster=to_document(what.spec),
         drill=what.drill,
+        versions=what.versions,
         findings=tuple(finding_document(finding) for finding in findings),
         notes={
             "title": what.title,

@@ -10,6 +10,7 @@ from outlast.checkers.base import Verdict
 from outlast.config.cluster import NodeSpec
 from outlast.history.history import JSON
 from outlast.report.findings import CheckResult
+from outlast.report.postgresql_version import version_lines
 from outlast.report.run_report import lateness_words
 from outlast.run.conclude import RunResult
 from outlast.soak.cost import CostFigures
@@ -41,6 +42,10 @@ def close(diary: Diary, outcome: RunResult, cluster: Cluster, measured: SoakFigu
         say(line, "REPORT")
     verdict = f"Verdict: {outcome.verdict.value.upper()}" + (f" ({ended})" if ended else "")
     say(verdict, "SUCCESS" if passed else "WARNING")
+    postgresql = outcome.report().postgresql
+    versions = version_lines([(postgresql.ran, postgresql.warning)])
+    for line in versions:
+        say(line, "WARNING" if line == postgresql.warning else "REPORT")
     times = measured.times
     led = (measured.first_primary, measured.last_primary)
     nodes = [
@@ -53,6 +58,7 @@ def close(diary: Diary, outcome: RunResult, cluster: Cluster, measured: SoakFigu
             "=" * WIDTH,
             f"Test Date: {datetime.now():%Y-%m-%d %H:%M:%S}",
             verdict,
+            *versions,
             "",
             "Node Configuration:",
             *nodes,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 from pathlib import Path
+from typing import Final
 
 from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
 from outlast.errors import UnavailableError
@@ -12,6 +13,8 @@ from outlast.hosts.agent.syscalls import PRIVATE_PLACES
 from outlast.pace import scaled
 from outlast.systems.postgres.install import Origin, PostgresInstall, find
 from outlast.systems.programs import ANSWER_TIMEOUT_S, program
+
+PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries")
 
 
 def own_program(spec: ClusterSpec, name: str) -> Path | None:
@@ -56,8 +59,18 @@ def postgres_origin(spec: ClusterSpec) -> Origin:
 
 
 def postgres_of(spec: ClusterSpec) -> PostgresInstall:
-    """Return a cluster's PostgreSQL by its version and origin. Raises UnavailableError."""
-    return find(spec.version, postgres_origin(spec), tls=spec.tls)
+    """Return a cluster's PostgreSQL by its version, origin and needs. Raises UnavailableError."""
+    libraries = preloaded_libraries(spec)
+    return find(
+        spec.version, postgres_origin(spec), tls=spec.tls, libraries=libraries, prefer=spec.production_version
+    )
+
+
+def preloaded_libraries(spec: ClusterSpec) -> list[str]:
+    """Return the names of the libraries that a cluster's servers preload, without directories."""
+    lists = [str(spec.postgresql.parameters.get(setting, "")) for setting in PRELOADS]
+    names = (Path(name.strip().strip("\"'")).name for name in ",".join(lists).split(","))
+    return [name for name in names if name]
 
 
 def build_folders(spec: ClusterSpec) -> list[str]:

@@ -56,7 +56,7 @@ class CdcWorkload(AppendWorkload):
                 "the workload cdc needs logical decoding",
                 hint="bring the cluster up with --set postgresql.parameters.wal_level=logical",
             )
-        if params["failover"] and postgres_of(spec).major < FAILOVER_SLOTS_MAJOR:
+        if params["failover"] and (spec.version or postgres_of(spec).major) < FAILOVER_SLOTS_MAJOR:
             raise UnavailableError(
                 f"failover slots need PostgreSQL {FAILOVER_SLOTS_MAJOR}", hint="--set version=…"
             )

@@ -58,7 +58,9 @@ _NODES: Final[Mapping[str, tuple[str, int]]] = {
 _CLIENT_KEYS: Final = ("PGHOST", "POSTGRES_HOST", "POSTGRESQL_HOST", "DB_HOST", "DATABASE_URL")
 _CITUS_WORKER: Final = re.compile(r"(\w*CITUS_GROUP=(?!0\b)\d+|create worker|/worker\w*\.ini)")
 _DATA_FOLDERS: Final = ("/var/lib/postgresql", "/bitnami/postgresql")
-_VERSION: Final = re.compile(r"(?:postgres[\w-]*|postgis|percona[\w/-]*):(\d{2})|pg(\d{2})|spilo-(\d{2})")
+_VERSION: Final = re.compile(
+    r"(?:postgres[\w-]*|postgis|percona[\w/-]*):(9\.\d|\d{2}(?:\.\d{1,2})?)|pg(\d{2}(?:\.\d{1,2})?)|spilo-(\d{2})"
+)
 _MOUNTED: Final[Mapping[str, Importer]] = {
     "haproxy": HaproxyImporter(), "pgbouncer": PgbouncerImporter(), "pgpool": PgpoolImporter()
 }  # fmt: skip
@@ -278,7 +280,7 @@ class _Container:
         if self.walk.get(*path) is None:
             return
         match = _VERSION.search(self.image)
-        number = next((int(group) for group in match.groups() if group), None) if match else None
+        number = next(filter(None, match.groups()), None) if match else None
         take_version(self.draft, number, self.walk.at(*path))
 
     def _take_file(self, path: Path) -> None:

@@ -79,7 +79,8 @@ def take_node_variable(
         reason = why_no_user(draft, value)
         draft.leave_out(at, reason) if reason else draft.take(at, ("user",), value)
     elif key in ("PGVERSION", "PG_VERSION", "PG_MAJOR"):
-        take_version(draft, int(value[:2]) if value[:2].isdecimal() else None, at)
+        number = re.match(r"9\.\d|[1-9]\d(\.\d{1,2})?", value)
+        take_version(draft, number[0] if number else None, at)
     else:
         return _take_role(draft, node, hosts, at, assignment)
     return True

@@ -19,7 +19,7 @@ from outlast.config.importers.walk import Walk, switch
 _KIND: Final = re.compile(r"^kind:\s*[\"']?(\w+)", re.MULTILINE)
 _CLUSTERS: Final = ("postgresql", "PostgresCluster", "PerconaPGCluster")
 _CLOUDNATIVE: Final = re.compile(r"^apiVersion:\s*[\"']?postgresql\.cnpg\.io/", re.MULTILINE)
-_IMAGE_VERSION: Final = re.compile(r":(\d{2})(?!\d)")
+_IMAGE_VERSION: Final = re.compile(r":(\d{2}(?:\.\d{1,2})?)(?!\d)")
 
 
 class OperatorImporter:
@@ -179,7 +179,7 @@ def _instances(walk: Walk, name: str, *path: str | int, first: int | None = None
 def _version(walk: Walk, pattern: str, *path: str) -> None:
     if walk.get_unseen(*path) is not None:
         match = re.search(pattern, walk.text(*path))
-        take_version(walk.draft, int(match[1]) if match else None, walk.at(*path))
+        take_version(walk.draft, match[1] if match else None, walk.at(*path))
 
 
 def _user(walk: Walk, user: str, *path: str) -> None:

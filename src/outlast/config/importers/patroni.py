@@ -57,7 +57,10 @@ _SWITCHES: Final = (
     *("remove_data_directory_on_diverged_timelines", "pg_ctl_timeout"),
 )
 _STORES: Final = ("consul", "zookeeper", "exhibitor", "kubernetes", "raft")
-_PATH_VERSION: Final = re.compile(r"(?:postgresql|pgsql)[-/]?(\d{2})(?:/|\.|$)|/(\d{2})/bin")
+_PATH_VERSION: Final = re.compile(
+    r"(?:postgresql|pgsql)[-/]?((?:9|\d{2})(?:\.\d{1,2})?)(?:/|\.|$)|/(\d{2}(?:\.\d{1,2})?)/bin"
+)
+_OLDEST_MAJOR: Final = 13
 
 
 class PatroniImporter:
@@ -293,19 +296,29 @@ def _server(walk: Walk, node: DraftNode) -> None:
 def version(walk: Walk, text: str, *path: str) -> None:
     """Take PostgreSQL's major version from a path such as /usr/lib/postgresql/16/bin."""
     match = _PATH_VERSION.search(text)
-    number = next((int(group) for group in match.groups() if group), None) if match else None
+    number = next(filter(None, match.groups()), None) if match else None
     take_version(walk.draft, number, walk.at(*path))
 
 
-def take_version(draft: Draft, number: int | None, at: At) -> None:
-    """Take a major version where the machine has it. number: None where the place at says none."""
+def take_version(draft: Draft, number: int | str | None, at: At) -> None:
+    """Take a version such as 17 or "17.4", whether or not the machine has it. number: None if the file names none."""
     if number is None:
         draft.leave_out(at, "it names no version; the lab runs the newest PostgreSQL on this machine")
-    elif draft.machine.major(number) is None:
-        why = f"PostgreSQL {number} is not on this machine; outlast doctor lists the versions that are"
-        draft.leave_out(at, why)
+        return
+    exact, major = str(number), int(str(number).partition(".")[0])
+    known = draft.settings.get(("production_version",))
+    if known is None or known[0] == str(major):  # 17.4 says more than 17
+        draft.settings["production_version",] = (exact, at)
+    if major < _OLDEST_MAJOR:
+        draft.change(
+            at,
+            f"labs run PostgreSQL {_OLDEST_MAJOR} and newer; verdicts will warn that {exact} did not run",
+        )
+    elif draft.machine.major(major) is None:
+        fetch = f"not on this machine yet, outlast install postgresql {major} fetches it"
+        draft.take(at, ("version",), major, f"version: {major}; {fetch}")
     else:
-        draft.take(at, ("version",), number)
+        draft.take(at, ("version",), major)
 
 
 def _tags(walk: Walk, node: DraftNode) -> None:

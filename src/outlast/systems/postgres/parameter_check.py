@@ -16,13 +16,12 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.pace import scaled
-from outlast.systems.builds import postgres_of, postgres_origin
-from outlast.systems.postgres.install import Origin, PostgresInstall, installed
+from outlast.systems.builds import PRELOADS, postgres_of, postgres_origin
+from outlast.systems.postgres.install import BUILD, CONTRIB, Origin, PostgresInstall, installed
 from outlast.systems.postgres.server import quote
 from outlast.systems.postgres.settings import server_parameters
 
 ANSWER_TIMEOUT_S: Final = 20.0
-PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries")
 _NAMED: Final = re.compile(r"parameter \"([^\"]+)\"")
 _PLACE: Final = re.compile(r" in file \"[^\"]*\" line \d+")
 
@@ -59,9 +58,15 @@ def _missing_libraries(parameters: Mapping[str, str], install: PostgresInstall) 
         if lacking := [name for name in wanted if not has_libraries(install, [name])]:
             others = [other for other in installed(install.image) if has_libraries(other, wanted)]
             offer = ", ".join(f"version={other.major} ({other.source})" for other in others)
+            can_fetch = CONTRIB.issuperset(wanted) and not install.image and install.source != BUILD
             return (
                 f"PostgreSQL {install.version} ({install.source}) has no library {', '.join(lacking)}, which "
                 f"postgresql.parameters.{setting} names; "
+                + (
+                    f"outlast install postgresql {install.major} fetches a build that has it; "
+                    if can_fetch
+                    else ""
+                )
                 + (f"what has all of them: {offer}" if offer else "no PostgreSQL found here has all of them")
             )
     return None

@@ -7,8 +7,11 @@ from pathlib import Path
 import pytest
 from tests.unit.config.importers.test_importers import SAMPLES, SETS, imported, said, sample
 
+from outlast.clusters.this_machine import ThisMachine
+from outlast.config import load_cluster
 from outlast.config.importers.base import Action, without_secrets
 from outlast.config.patroni import effective_timing
+from outlast.config.writing import written
 from outlast.errors import ConfigError
 
 TAKEN, CHANGED, LEFT_OUT = Action.TAKEN, Action.CHANGED, Action.LEFT_OUT
@@ -54,15 +57,33 @@ def test_patroni_s_lines_say_why() -> None:
     assert said(found, "replication.username")[0] == (CHANGED, "the lab's role for this is replicator")
     assert "host replication replicator 10.20.0.0/24 md5" in said(found, "pg_hba.1")[0][1]
     assert said(found, "pg_hba.3")[0][0] is LEFT_OUT  # reject would come before the lab's own rules
-    assert said(found, "bin_dir")[0][0] is LEFT_OUT
+    assert "outlast install postgresql 17" in said(found, "bin_dir")[0][1]
 
 
-def test_libraries_choose_a_version_that_has_them_and_the_others_are_left_out() -> None:
-    found = sample("patroni")
-    assert found.spec.version == 15
+def test_libraries_choose_a_version_that_has_them_and_the_others_are_left_out(tmp_path: Path) -> None:
+    text = (
+        "scope: a\npostgresql: {parameters: {shared_preload_libraries: 'pg_stat_statements,timescaledb'}}\n"
+    )
+    found = imported(*files(tmp_path, p_yml=text))
+    assert (found.spec.version, found.spec.production_version) == (15, None)
     assert found.spec.postgresql.parameters["shared_preload_libraries"] == "pg_stat_statements"
     words = [words for _, words in said(found, "shared_preload_libraries")]
     assert any("timescaledb is not in the PostgreSQL that will run" in one for one in words)
+
+
+@pytest.mark.parametrize(
+    ("image", "version", "production_version"),
+    [("17", 17, "17"), ("17.10-bookworm", 17, "17.10"), ("11.22", None, "11.22"), ("9.6", None, "9.6")],
+)
+def test_a_version_that_the_machine_lacks_is_kept(image, version, production_version, tmp_path: Path) -> None:
+    found = imported(*files(tmp_path, compose_yml=f"services: {{db: {{image: 'postgres:{image}'}}}}\n"))
+    (file,) = files(tmp_path, cluster_yaml=written(found.spec))
+    spec = load_cluster(str(file))
+    assert (spec.version, spec.production_version) == (version, production_version)
+
+
+def test_contrib_libraries_are_kept_for_a_version_that_can_be_fetched() -> None:
+    assert ThisMachine().lacking(37, ("pg_stat_statements", "timescaledb")) == ("timescaledb",)
 
 
 def test_a_parameter_that_postgresql_refuses_is_left_out_in_its_words(tmp_path: Path) -> None:
