@@ -110,7 +110,7 @@ def test_the_first_drill_of_the_readme_passes_and_its_run_can_be_read(programs: 
     report = json.loads(succeed([programs / "outlast", *shlex.split(line), "--json"], tmp_path))
     assert report["verdict"] == "pass"
     for command in ("report", "check"):
-        assert "PASS" in succeed([programs / "outlast", command, report["store"]], tmp_path)
+        assert succeed([programs / "outlast", command, report["store"]], tmp_path).lower().startswith("pass")
     succeed([programs / "outlast", "report", report["store"], "--html", "run.html"], tmp_path)
     assert report["drill"] in (tmp_path / "run.html").read_text()
 
