@@ -6,6 +6,8 @@ import os
 import warnings
 from typing import Final
 
+import outlast
+
 FORMER_NAME: Final = "holdfast"
 VARIABLES: Final = {
     "OUTLAST_STATE": "HOLDFAST_STATE",
@@ -27,6 +29,11 @@ def is_former_command() -> bool:
 def program_name() -> str:
     """Return the name by which the user called the program."""
     return FORMER_NAME if is_former_command() else "outlast"
+
+
+def own_versions() -> dict[str, str]:
+    """Return our version for a run's ``versions``: the holdfast command also has it under its own name."""
+    return dict.fromkeys(("outlast", program_name()), outlast.__version__)
 
 
 def variable(name: str) -> str:

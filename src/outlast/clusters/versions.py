@@ -11,9 +11,9 @@ from typing import Final
 
 import psycopg
 
-import outlast
 from outlast.config.cluster import ATTACHED, WITHOUT_SERVERS, ClusterSpec
 from outlast.errors import UnavailableError
+from outlast.former_name import own_versions
 from outlast.systems.base import Cluster, HasPrimary, HasServers
 from outlast.systems.builds import builds_in_use, describe_build, postgres_of, postgres_origin, program_of
 from outlast.systems.etcd.member import etcd_of
@@ -32,7 +32,7 @@ _PROGRAMS: Final = {
 
 async def versions(cluster: Cluster) -> dict[str, str]:
     """Return versions by program: Outlast's, and of what the cluster runs as far as it can be told."""
-    by_program = {"outlast": outlast.__version__}
+    by_program = own_versions()
     if chosen := postgres_version(cluster.spec):  # stands when no primary is left to ask
         by_program["PostgreSQL"] = chosen
     if isinstance(cluster, HasServers) and isinstance(cluster, HasPrimary):

@@ -12,6 +12,7 @@ from datetime import datetime
 from xml.etree import ElementTree as xml
 
 from outlast.checkers.base import Verdict
+from outlast.former_name import program_name
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import Number, RunReport
 from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport
@@ -26,7 +27,7 @@ _NO_XML = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")  
 
 def junit(members: Sequence[MemberReport]) -> str:
     """Return runs, or the members of a suite, as one JUnit document."""
-    root = xml.Element("testsuites", name="outlast")
+    root = xml.Element("testsuites", name=program_name())
     for member in members:
         root.append(_skipped(member) if isinstance(member, SkippedReport) else _suite(member))
     xml.indent(root)
@@ -38,7 +39,9 @@ def _skipped(member: SkippedReport) -> xml.Element:
     suite = xml.Element(
         "testsuite", name=name, tests="1", failures="0", errors="0", skipped="1", time="0.000"
     )
-    case = xml.SubElement(suite, "testcase", classname=f"outlast.{name}", name="verdict", time="0.000")
+    case = xml.SubElement(
+        suite, "testcase", classname=f"{program_name()}.{name}", name="verdict", time="0.000"
+    )
     xml.SubElement(case, "skipped", message=_clean(member.reason))
     return suite
 
@@ -72,7 +75,9 @@ def _suite(run: RunReport | CodeCheckReport) -> xml.Element:
 
 
 def _case(drill: str, name: str, took_s: Number | None, verdict: Verdict, lines: list[str]) -> xml.Element:
-    case = xml.Element("testcase", classname=_clean(f"outlast.{drill}"), name=name, time=_seconds(took_s))
+    case = xml.Element(
+        "testcase", classname=_clean(f"{program_name()}.{drill}"), name=name, time=_seconds(took_s)
+    )
     if verdict is not Verdict.PASS:
         kind = "failure" if verdict is Verdict.FAIL else "error"
         told = xml.SubElement(case, kind, message=_clean(lines[0]), type=verdict.value)

@@ -11,10 +11,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-import outlast
 from outlast.clock import now_ns, timestamp
 from outlast.config import DrillSpec, WorkloadSpec, to_document
 from outlast.errors import ClusterError, ConfigError
+from outlast.former_name import own_versions
 from outlast.history.history import History
 from outlast.history.reading import live_counts, read_ops
 from outlast.history.store import RECORDINGS, RunDocument
@@ -97,7 +97,7 @@ def _document(
         replay=request.replay,
         started=start.started,
         drill=to_document(drill),
-        versions={"outlast": outlast.__version__},
+        versions=own_versions(),
         notes={
             "title": drill.title,
             "sync": "acks=all" if endpoint.protocol == "kafka" else "majority",

@@ -16,7 +16,7 @@ import pytest
 
 import outlast
 from outlast.config import load_cluster
-from outlast.former_name import PROGRAM_VARIABLE
+from outlast.former_name import PROGRAM_VARIABLE, own_versions
 from outlast.hosts.state import cache_folder, state_folder
 from outlast.monitoring.exporter.config import ExporterConfig
 from outlast.monitoring.exporter.metrics import exposition
@@ -142,6 +142,12 @@ def test_a_webhook_of_the_former_variables_gets_both_sets_of_headers(monkeypatch
     headers = receiver.headers("verdict", "1", b"{}")
     for name in ("Event", "Delivery", "Signature"):
         assert headers[f"X-Holdfast-{name}"] == headers[f"X-Outlast-{name}"]
+
+
+def test_only_the_former_command_records_its_version_under_the_former_name(monkeypatch) -> None:
+    assert own_versions() == {"outlast": outlast.__version__}
+    monkeypatch.setenv(PROGRAM_VARIABLE, "holdfast")
+    assert own_versions() == {"outlast": outlast.__version__, "holdfast": outlast.__version__}
 
 
 def test_only_the_former_command_exports_the_former_metrics(monkeypatch, tmp_path) -> None:
