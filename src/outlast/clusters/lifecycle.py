@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from outlast import pace
 from outlast.clock import now_ns, seconds_between
+from outlast.clusters.early_exit import failing_on_exit
 from outlast.clusters.lookup import lab_folder, write_spec
 from outlast.clusters.removal import sweep, take_down
 from outlast.clusters.service_registry import find_service, published_ports, start_services
@@ -188,16 +189,17 @@ async def bring_up(
         if spec.tls:
             Authority(proxy.address for proxy in services_of(spec, "haproxy")).save(folder)
         write_spec(folder, spec)
-        cluster = await kind.deploy(lab, spec, progress)
-        writable = now_ns()
-        beside = asyncio.create_task(_beside(cluster, progress))
-        try:
-            await kind.complete(cluster, progress)
-            await beside
-        finally:
-            beside.cancel()
-        await apply_links(cluster)
-        await _sync_disks(lab, spec)
+        async with failing_on_exit(folder, spec):
+            cluster = await kind.deploy(lab, spec, progress)
+            writable = now_ns()
+            beside = asyncio.create_task(_beside(cluster, progress))
+            try:
+                await kind.complete(cluster, progress)
+                await beside
+            finally:
+                beside.cancel()
+            await apply_links(cluster)
+            await _sync_disks(lab, spec)
         _tell_other_ports(spec, lab, progress)
         if keep:
             await lab.release()

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Mapping
+from functools import partial
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec, ServiceKind, ServiceSpec
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host
-from outlast.monitoring import alertmanager, exporter_service, prometheus
+from outlast.monitoring import alertmanager, exporter_service, postgres_exporter, prometheus
 from outlast.monitoring.jobs import jobs, receiver
 from outlast.systems import http
 from outlast.systems.base import Cluster, Role
@@ -83,6 +84,22 @@ class ExporterService(_HttpService):
     async def launch(self, cluster: Cluster, host: Host, running: set[str]) -> None:
         """Start the exporters."""
         await exporter_service.start(cluster, host, running)
+        for job in jobs(cluster.spec):
+            for target in job.targets if job.name == "postgres" else ():
+                if target.startswith(f"{host.address}:"):
+                    unmet = partial(_not_listening, cluster, target)
+                    await wait_for(
+                        unmet, READY_TIMEOUT_S, f"{postgres_exporter.PROGRAM} to listen at {target}"
+                    )
+
+
+async def _not_listening(cluster: Cluster, target: str) -> str:
+    address, _, port = target.rpartition(":")
+    try:
+        (await cluster.lab.dial(address, int(port), LOOK_TIMEOUT_S)).close()
+    except OSError as error:
+        return f"it accepts no connection ({error})"
+    return ""
 
 
 class PrometheusService(_HttpService):

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import signal as signals
+from collections.abc import Sequence
 from pathlib import Path
+from typing import Final
 
 from outlast.errors import HostError
-from outlast.hosts.agent import memory
+from outlast.hosts.agent import exit_watch, memory
 from outlast.hosts.agent.clocks import HostClock
 from outlast.hosts.agent.memory import HostMemory
-from outlast.hosts.agent.programs import Programs
-from outlast.hosts.base import Disk
+from outlast.hosts.agent.programs import HostProcess, Programs
+from outlast.hosts.base import Disk, Program
+
+_ENDING: Final = (signals.SIGTERM, signals.SIGINT, signals.SIGQUIT, signals.SIGKILL)
 
 
 class AgentHost(Programs):
@@ -43,6 +48,27 @@ class AgentHost(Programs):
     def is_on(self) -> bool:
         """Whether power_on was the last of the two to succeed."""
         return self._is_on
+
+    async def spawn(self, program: Program) -> HostProcess:
+        """Start a program that outlives the tool. During a bring-up, its exit is an error."""
+        process = await super().spawn(program)
+        exit_watch.watch(
+            exit_watch.WatchedProgram(self, program.name, process.pid, self.folder / program.log)
+        )
+        return process
+
+    async def signal(
+        self,
+        number: signals.Signals,
+        *,
+        name: str | None = None,
+        pids: Sequence[int] = (),
+        tree: bool = False,
+    ) -> list[int]:
+        """Send a signal by program name or pid; returns the pids that took it."""
+        if number in _ENDING:
+            exit_watch.unwatch(self, name, pids)
+        return await super().signal(number, name=name, pids=pids, tree=tree)
 
     async def power_on(self) -> None:
         """Start the host again, with its files and address; no program runs."""

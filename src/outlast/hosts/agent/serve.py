@@ -14,6 +14,7 @@ import resource
 import signal
 import socket
 import sys
+from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,6 +25,7 @@ from outlast.hosts.agent.messages import INIT_SOCKET
 from outlast.hosts.agent.request_server import RequestServer, answer, log
 
 FILES_MAX: Final = 65536
+EXITS_KEPT: Final = 1024
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +70,8 @@ class HostAgent:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.children: dict[int, Child] = {}
+        self._exits: deque[tuple[int, int]] = deque(maxlen=EXITS_KEPT)
+        """Pid and exit status of the latest processes that have ended, detached daemons included."""
         self._lifeline: int | None = None
         self.server = RequestServer(messages.listen(folder / INIT_SOCKET))
         self.server.on_disconnect = self.caller_left
@@ -76,6 +80,7 @@ class HostAgent:
             "spawn": self._spawn,
             "signal": self._signal,
             "processes": lambda _message, _fds, _caller: {"processes": processes()},
+            "exits": lambda _message, _fds, _caller: {"exits": list(self._exits)},
             "preload": self._preload,
             "release": self._release,
         }
@@ -179,6 +184,7 @@ class HostAgent:
                 return
             if pid == 0:
                 return
+            self._exits.append((pid, os.waitstatus_to_exitcode(status)))
             child = self.children.pop(pid, None)
             if child is None:
                 continue  # an orphan that fell to us

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.hosts.agent import exit_watch
 from outlast.hosts.base import Host, Lab, Program
 from outlast.systems import hostnames, http, maintenance
 from outlast.systems.base import ClusterView, HealthCheck, NodeView, OutageModel, Role
@@ -160,6 +161,7 @@ class PatroniServers(OperableServers):
             await wait_for(
                 lambda: _exists(settings.watchdog_pipe(host)), LOOK_TIMEOUT_S, f"{node}'s watchdog"
             )
+        exit_watch.unwatch(host, POSTGRES)  # from now on Patroni stops and restarts it
         own = own_program(self.spec, "patroni")
         await host.spawn(
             Program(

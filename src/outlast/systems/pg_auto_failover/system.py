@@ -9,6 +9,7 @@ and needs no base backup, which would wait for a checkpoint spread over minutes.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import signal
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.errors import UnavailableError
+from outlast.hosts.agent import exit_watch
 from outlast.hosts.base import Lab
 from outlast.systems import credentials
 from outlast.systems.base import Progress
@@ -109,18 +111,22 @@ class PgAutoFailoverSystem:
         spec = cluster.spec
         others = [node for node in spec.nodes if node is not spec.primary()]
         progress(f"{len(others)} standbys join")
-        for node in sorted(others, key=settings.priority, reverse=True):
-            await self._register(cluster, node.name)
         names = [node.name for node in spec.nodes]
         monitor = cluster.monitor.name
         joining = {node.name for node in others}
-        await wait_for_with_logs(
-            lambda: self._unjoined(cluster, joining, progress),
-            self._timeouts.replica_s,
-            "the cluster to be whole",
-            cluster,
-            [*names, monitor],
-        )
+        with contextlib.ExitStack() as restartable:
+            for node in sorted(others, key=settings.priority, reverse=True):
+                await self._register(cluster, node.name)
+                restartable.enter_context(
+                    exit_watch.restartable(cluster.lab.hosts[node.name], keeper.PROCESS)
+                )
+            await wait_for_with_logs(
+                lambda: self._unjoined(cluster, joining, progress),
+                self._timeouts.replica_s,
+                "the cluster to be whole",
+                cluster,
+                [*names, monitor],
+            )
         await asyncio.gather(*(keeper.set_time_outs(spec, cluster.lab.hosts[name]) for name in names))
         await cluster.set_sync()
         await wait_for_with_logs(
@@ -188,11 +194,14 @@ class PgAutoFailoverSystem:
         Under ``create --run``, version 2.0 gives up for good when its first connection to the monitor times out.
         """
         view = await cluster.view()
-        for name in [node.name for node in view.nodes if node.name in joining and node.assigned_state]:
+        for name in sorted(joining):
             if not await cluster.process_ids(name, keeper.PROCESS):
                 progress(f"pg_autoctl on {name} has ended while joining; starting it again")
                 joining.remove(name)
-                await cluster.start_node(name)
+                if view.node(name).assigned_state:
+                    await cluster.start_node(name)
+                else:
+                    await self._register(cluster, name)
         return view.missing
 
     async def _missing(self, cluster: PgAutoFailoverCluster) -> str:

@@ -18,6 +18,7 @@ from typing import Final
 from psycopg.conninfo import make_conninfo
 
 from outlast.errors import ClusterError
+from outlast.hosts.agent import exit_watch
 from outlast.hosts.base import Completed, Host, Program
 from outlast.pace import scaled
 from outlast.systems.credentials import PASSFILE
@@ -88,14 +89,18 @@ class PostgresServer:
         done = await self._run("pg_ctl", "start", "-D", "data", "-l", LOG, "-w",
                                "-t", str(max(1, int(scaled(timeout_s)))), timeout_s=timeout_s + 5)  # fmt: skip
         # When a standby ends at once, pg_ctl takes that for a recovery that was told to shut it down, and exits with 0.
-        if done.code != 0 or not await self.pids():
+        if done.code != 0 or not (pids := await self.pids()):
             raise ClusterError(
                 f"PostgreSQL did not start on {self.host.name}: {done.stderr.strip()}\n"
                 f"{last_lines(log_file(self.host.folder))}"
             )
+        exit_watch.watch(
+            exit_watch.WatchedProgram(self.host, "postgres", pids[0], log_file(self.host.folder))
+        )
 
     async def stop(self, timeout_s: float, mode: str = "fast") -> None:
         """Stop the server; mode as in pg_ctl: smart, fast or immediate. Raises ClusterError when it won't."""
+        exit_watch.unwatch(self.host, "postgres")
         done = await self._run("pg_ctl", "stop", "-D", str(self.data), "-m", mode, "-w", "-t",
                                str(max(1, int(scaled(timeout_s)))), timeout_s=timeout_s + 5)  # fmt: skip
         if done.code != 0 and await self.pids():

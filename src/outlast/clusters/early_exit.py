@@ -1,0 +1,108 @@
+"""End a bring-up as soon as one of the lab's programs exits, and report why it did."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+import signal
+from collections.abc import AsyncIterator, Iterable
+from pathlib import Path
+from typing import Final
+
+from outlast.config import ClusterSpec
+from outlast.config.importers.base import is_secret, without_secrets
+from outlast.errors import ClusterError, ConfigError, HostError, UnavailableError
+from outlast.hosts.agent import exit_watch
+from outlast.hosts.agent.exit_watch import ExitWatch, WatchedProgram
+from outlast.systems import credentials
+from outlast.systems.postgres.server import last_lines
+
+POLL_S: Final = 0.25
+LINES_READ: Final = 400
+LINES_QUOTED: Final = 6
+"""How many error lines are quoted, and how many lines from the end of the log."""
+
+LINE_CHARS_MAX: Final = 400
+_ERROR: Final = re.compile(
+    r"\b(?:\w*error|fatal|panic|alert|crit(?:ical)?|emerg|not defined)\b", re.IGNORECASE
+)
+_CONTROL: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+
+
+@contextlib.asynccontextmanager
+async def failing_on_exit(lab_folder: Path, spec: ClusterSpec) -> AsyncIterator[None]:
+    """Interrupt the block when a program that it has started exits; see hosts/agent/exit_watch.py.
+
+    Raises ClusterError with the program, its host, its exit status and the end of its log.
+    """
+    with exit_watch.watching() as watch:
+        polling = asyncio.create_task(_until_exit(watch))
+        try:
+            async with _interrupted_by(polling):
+                yield
+        except (ConfigError, UnavailableError):
+            raise
+        except Exception as error:
+            # The block may have met a consequence of the exit first, such as a refused connection.
+            if exited := polling.result() if polling.done() else await watch.first_exit():
+                raise _exit_error(*exited, _secrets(lab_folder, spec)) from error
+            raise
+        finally:
+            polling.cancel()
+        if exited := await watch.first_exit():
+            raise _exit_error(*exited, _secrets(lab_folder, spec))
+
+
+async def _until_exit(watch: ExitWatch) -> tuple[WatchedProgram, int]:
+    while True:
+        if exited := await watch.first_exit():
+            return exited
+        await asyncio.sleep(POLL_S)
+
+
+@contextlib.asynccontextmanager
+async def _interrupted_by(task: asyncio.Task[object]) -> AsyncIterator[None]:
+    """Cancel the block, and raise TimeoutError, when a task ends."""
+    async with asyncio.timeout(None) as timeout:
+
+        def interrupt(_task: object) -> None:
+            with contextlib.suppress(RuntimeError):  # the block has ended already
+                timeout.reschedule(0)
+
+        task.add_done_callback(interrupt)
+        yield
+
+
+def _secrets(lab_folder: Path, spec: ClusterSpec) -> list[str]:
+    secrets = [value for name, value in dict(spec.environment).items() if is_secret(name)]
+    with contextlib.suppress(HostError):  # none have been generated yet
+        secrets += credentials.load(lab_folder).passwords.values()
+    return secrets
+
+
+def _exit_error(program: WatchedProgram, status: int, secrets: Iterable[str]) -> ClusterError:
+    how = f"exited with status {status}"
+    if status < 0:
+        how = f"was killed by signal {-status} ({signal.strsignal(-status)})"
+    quoted = excerpt(last_lines(program.log, LINES_READ, 1 << 16), secrets)
+    output = "".join(f"\n    {line}" for line in quoted)
+    return ClusterError(
+        f"{program.name} on {program.host.name} {how} while the cluster was starting"
+        + (f"; from its log:{output}" if quoted else "; its log is empty"),
+        hint="check this program's version and the settings that it gets; outlast doctor lists the versions",
+    )
+
+
+def excerpt(log: str, secrets: Iterable[str]) -> list[str]:
+    """Return a log's last error lines and its last lines, in order, without secrets or control characters.
+
+    Many programs print their usage or shutdown messages after the error, so the last lines alone can miss it.
+    """
+    for secret in sorted(filter(None, secrets), key=len, reverse=True):
+        log = log.replace(secret, "…")
+    lines = [line for line in _CONTROL.sub("", log).splitlines() if line.strip()]
+    numbers = range(len(lines))
+    errors = [number for number in numbers if _ERROR.search(lines[number])]
+    chosen = {*(errors[-LINES_QUOTED:] or numbers[:LINES_QUOTED]), *numbers[-LINES_QUOTED:]}
+    return [without_secrets(lines[number][:LINE_CHARS_MAX]) for number in sorted(chosen)]

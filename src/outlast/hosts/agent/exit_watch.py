@@ -1,0 +1,93 @@
+"""Notice when a program that must keep running exits.
+
+Inside ``watching()``, every program that a host spawns is watched, whichever task spawns it. A program is no longer
+watched once Outlast signals it to end, or spawns another of its name on its host. Outside, nothing is watched.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Collection, Iterator
+from contextvars import ContextVar
+from dataclasses import dataclass
+from pathlib import Path
+
+from outlast.hosts.agent.messages import INIT_SOCKET
+from outlast.hosts.agent.request_client import ask
+from outlast.hosts.base import Host
+
+
+@dataclass(frozen=True, slots=True)
+class WatchedProgram:
+    """A running program. pid: in its host's namespace; log: the file that takes its output."""
+
+    host: Host
+    name: str
+    pid: int
+    log: Path
+
+
+class ExitWatch:
+    """The programs that must keep running."""
+
+    def __init__(self) -> None:
+        self.programs: dict[tuple[str, str], WatchedProgram] = {}
+        """By host name and program name."""
+
+    async def first_exit(self) -> tuple[WatchedProgram, int] | None:
+        """Return a program that has exited and its exit status, None while all run.
+
+        Raises HostError when a host that should be on has ended.
+        """
+        for host in {program.host.name: program.host for program in self.programs.values()}.values():
+            if not host.is_on:
+                continue
+            exits = (await ask(host.folder / INIT_SOCKET, {"op": "exits"}))["exits"]
+            running = {one.pid: one for one in self.programs.values() if one.host.name == host.name}
+            for pid, status in exits if isinstance(exits, list) else ():
+                if pid in running:
+                    return running[pid], status
+        return None
+
+
+_CURRENT: ContextVar[ExitWatch | None] = ContextVar("exit_watch", default=None)
+
+
+@contextlib.contextmanager
+def watching() -> Iterator[ExitWatch]:
+    """Watch the programs that this task, and the tasks that it creates, start inside the block."""
+    current = ExitWatch()
+    token = _CURRENT.set(current)
+    try:
+        yield current
+    finally:
+        _CURRENT.reset(token)
+
+
+def _programs() -> dict[tuple[str, str], WatchedProgram]:
+    current = _CURRENT.get()
+    return {} if current is None else current.programs
+
+
+def watch(program: WatchedProgram) -> None:
+    """Watch a program. Call it for a daemon that has detached itself; ``Host.spawn`` calls it for the others."""
+    _programs()[program.host.name, program.name] = program
+
+
+def unwatch(host: Host, name: str | None = None, pids: Collection[int] = ()) -> None:
+    """Stop watching programs of a host, by name or pid, because they may exit from now on."""
+    programs = _programs()
+    for key, program in list(programs.items()):
+        if program.host.name == host.name and (program.name == name or program.pid in pids):
+            del programs[key]
+
+
+@contextlib.contextmanager
+def restartable(host: Host, name: str) -> Iterator[None]:
+    """Let a program exit once inside the block. The caller starts it again, and the new process is watched."""
+    paused = _programs().pop((host.name, name), None)
+    try:
+        yield
+    finally:
+        if paused is not None:
+            _programs().setdefault((host.name, name), paused)
