@@ -9,7 +9,6 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,6 +17,7 @@ from pathlib import Path
 import psycopg
 
 from outlast.clock import deadline_ns, seconds_until
+from raftlog.testing.ports import free_ports
 
 _START_TIMEOUT_S = 30.0
 
@@ -43,10 +43,8 @@ def unprivileged(*command: str | Path) -> list[str]:
 
 
 def free_port() -> int:
-    """Return a port of 127.0.0.1 that was free a moment ago."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
+    """Return a port of 127.0.0.1 that is reserved for a server."""
+    return free_ports(1)[0]
 
 
 class Server:

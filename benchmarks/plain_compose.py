@@ -13,16 +13,13 @@ import psycopg
 from outlast.clusters.compose.parts import IMAGE
 from outlast.config import ClusterSpec, load_cluster
 from outlast.hosts.docker import compose
-from outlast.hosts.ports import bind_port
+from raftlog.testing.ports import free_ports
 
 
 def with_ports(cluster: str, settings: Sequence[str]) -> list[str]:
     """Return settings of a cluster with a free port for each node."""
     names = [node.name for node in load_cluster(cluster, settings).nodes]
-    listeners = [bind_port(name, None) for name in names]
-    ports = {name: one.getsockname()[1] for name, one in zip(names, listeners, strict=True)}
-    for listener in listeners:
-        listener.close()
+    ports = dict(zip(names, free_ports(len(names)), strict=True))
     return [*settings, f"ports={json.dumps(ports)}"]
 
 

@@ -18,16 +18,17 @@ _LISTENS: Final = "0A"
 
 
 def bind_port(name: str, port: int | None, *, else_free: bool = False) -> socket.socket:
-    """Return a socket bound at a port of 127.0.0.1, or at a free one: without a port, and with else_free while that is
-    in use. Raises UnavailableError when it is in use.
+    """Return a socket that listens at a port of 127.0.0.1, or at a free one: without a port, and with else_free while
+    that is in use. Raises UnavailableError when it is in use.
     """
     listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     try:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listener.bind(("127.0.0.1", port or 0))
+        listener.listen(512)  # with SO_REUSEADDR two sockets can bind one port, and only this fails
     except OSError as error:
         listener.close()
-        if else_free:
+        if else_free and port:
             return bind_port(name, None)
         holder = port_holder(port or 0) if error.errno == errno.EADDRINUSE else ""
         why = f"{holder} has it" if holder else error.strerror

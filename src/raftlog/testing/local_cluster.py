@@ -10,11 +10,11 @@ import json
 import math
 import os
 import signal
-import socket
 import ssl
 import subprocess
 import sys
 import time
+import weakref
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from http.client import HTTPConnection, HTTPSConnection
@@ -23,22 +23,11 @@ from typing import Any
 
 from raftlog.config import PROFILES
 from raftlog.errors import RaftlogError
+from raftlog.testing.ports import free_ports as free_ports
 
 
 class WaitTimeout(RaftlogError):
     """A condition did not come true in time; the message says which, and what was seen last."""
-
-
-def free_ports(count: int) -> list[int]:
-    """Return ports on 127.0.0.1 that are free now."""
-    sockets = [socket.socket() for _ in range(count)]
-    try:
-        for reserved in sockets:
-            reserved.bind(("127.0.0.1", 0))
-        return [reserved.getsockname()[1] for reserved in sockets]
-    finally:
-        for reserved in sockets:
-            reserved.close()
 
 
 def _pace() -> float:
@@ -167,7 +156,9 @@ class LocalCluster:
         founders: int | None = None,
     ) -> None:
         self.folder = folder
-        ports = iter(free_ports(3 * nodes))
+        reservations = contextlib.ExitStack()
+        weakref.finalize(self, reservations.close)
+        ports = iter(free_ports(3 * nodes, reservations))
         self.nodes: dict[int, NodeProcess] = {}
         for number in range(1, nodes + 1):
             kafka, peer, admin = (f"127.0.0.1:{next(ports)}" for _ in range(3))

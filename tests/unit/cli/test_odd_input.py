@@ -25,6 +25,7 @@ from outlast.errors import UnavailableError
 from outlast.hosts.agent.lab import remove_tree
 from outlast.systems.base import NodeView, Role
 from outlast.systems.postgres.settings import POSTGRES_PORT
+from raftlog.testing.ports import free_ports
 
 LONG = "x" * 5000
 EXAMPLE = Path(__file__).parents[3] / "examples" / "pgbalancer_cluster_simple.json"
@@ -110,9 +111,8 @@ def test_a_balancer_file_is_worked_on_where_it_cannot_be_remembered(
 
 
 def test_a_pinned_port_in_use_is_refused_before_anything_is_made() -> None:
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        port = listener.getsockname()[1]
+    (port,) = free_ports(1)
+    with socket.create_server(("127.0.0.1", port)):
         spec = load_cluster("patroni", [f"ports={{pg-node-3: {port}}}"])
         with pytest.raises(UnavailableError, match=f"port {port} for pg-node-3") as refused:
             pinned_ports(spec)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import socket
 
 import pytest
 from psycopg import pq
@@ -11,13 +10,11 @@ from psycopg.pq.abc import PGconn
 
 from outlast.hosts.agent.next_host import send_to_next_host
 from outlast.systems.wait import wait_for
+from raftlog.testing.ports import free_ports
 
 
 def closed_port() -> int:
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port: int = free.getsockname()[1]
-        return port
+    return free_ports(1)[0]
 
 
 async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import hmac
 import json
-import socket
 import threading
 import time
 from collections.abc import Iterator
@@ -18,6 +17,7 @@ from outlast.errors import ConfigError
 from outlast.notify import webhook
 from outlast.notify.webhook import TRIES, Receiver, Sender
 from outlast.pace import scaled
+from raftlog.testing.ports import free_ports
 
 
 @dataclass
@@ -97,10 +97,7 @@ def test_tries_are_bounded_and_what_was_lost_is_said(heard: Heard) -> None:
 
 
 def test_a_dead_receiver_delays_nobody() -> None:
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        url = f"http://127.0.0.1:{free.getsockname()[1]}/"
-    sender = Sender(Receiver(url))
+    sender = Sender(Receiver(f"http://127.0.0.1:{free_ports(1)[0]}/"))
     start = time.monotonic()
     for _ in range(5000):
         sender.tell("alert", {})
