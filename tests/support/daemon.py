@@ -1,4 +1,7 @@
-"""A Docker daemon for tests: with a data folder of its own, it touches no firewall and no other daemon."""
+"""A Docker daemon for tests: it has a data folder of its own, and leaves other daemons and their firewall rules alone.
+
+Where the FORWARD policy is DROP, as a system Docker leaves it, one rule is appended while the daemon runs.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +20,7 @@ import docker
 from skips import cannot
 from waiting import until
 
+from outlast.hosts.docker import firewall
 from outlast.hosts.docker.daemon import ask_now
 from outlast.pace import scaled
 
@@ -70,7 +74,27 @@ def _daemon() -> tuple[str, str | None]:
     atexit.register(_remove, folder)
     if said := _start(program, folder):
         return "", f"no Docker daemon starts here: {said}"
+    rules = contextlib.ExitStack()
+    atexit.register(rules.close)
+    try:
+        rules.enter_context(bridges_open())
+    except subprocess.CalledProcessError as error:
+        return "", f"the FORWARD policy is DROP, and iptables refuses a rule for containers: {error.stderr}"
     return f"unix://{folder / 'socket'}", None
+
+
+@contextlib.contextmanager
+def bridges_open() -> Iterator[None]:
+    """Let containers of one network reach each other, where the FORWARD policy would drop their packets.
+
+    The rule comes last, so every rule of the machine's own still applies. Each test process adds and removes its own.
+    """
+    rule = [*firewall.ACCEPT_BRIDGED.split(), "-m", "comment", "--comment", f"outlast-tests-{os.getpid()}"]
+    with contextlib.ExitStack() as added:
+        for iptables in firewall.dropping_programs():
+            subprocess.run([iptables, "-w", "-A", *rule], check=True, capture_output=True, text=True)
+            added.callback(subprocess.run, [iptables, "-w", "-D", *rule], check=True)
+        yield
 
 
 def restart_daemon() -> None:

@@ -15,6 +15,7 @@ from outlast.clock import now_ns
 from outlast.clusters.lookup import lab_folder, labs
 from outlast.errors import ConfigError, HostError
 from outlast.hosts import runtimes
+from outlast.hosts.docker.endpoint import selection_kept
 from outlast.hosts.residue import find_residue, take_census
 from outlast.hosts.state import STARTED_PROJECT, labs_folder, state_folder
 from outlast.pace import scaled_deadline_ns
@@ -80,7 +81,7 @@ async def sweep() -> list[Removal]:
             return swept
         for name in labs():
             folder = labs_folder() / name
-            with contextlib.suppress(HostError):
+            with contextlib.suppress(HostError), selection_kept():
                 lab = runtimes.open_lab(folder)
                 if lab.is_orphan:
                     swept.append(await take_down(name))

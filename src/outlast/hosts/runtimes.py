@@ -147,8 +147,9 @@ def no_containers() -> str | None:
 
 def image_files(image: str) -> tuple[Path, ...]:
     """Return the programs of a container image and its PostgreSQL's libraries. Raises UnavailableError."""
-    from outlast.hosts.docker import contents
+    from outlast.hosts.docker import contents, daemon
 
+    daemon.require_local()
     return contents.files(image)
 
 

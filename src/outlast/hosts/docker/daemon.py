@@ -13,6 +13,7 @@ from typing import Any, Final, TypeVar
 
 from outlast.errors import HostError, OutlastError, UnavailableError
 from outlast.extras import require
+from outlast.hosts.docker import endpoint
 from outlast.hosts.ports import port_holder
 from outlast.pace import scaled
 
@@ -21,51 +22,68 @@ API_MIN: Final = "1.40"
 
 FREE_BYTES_MIN: Final = 8 << 20
 TIMEOUT_S: Final = 30.0
-VARIABLE: Final = "DOCKER_HOST"
+VARIABLE: Final = endpoint.HOST_VARIABLE
 T = TypeVar("T")
 _TAKEN_PORT: Final = re.compile(r"127\.0\.0\.1:(\d+)\b.*(?:already allocated|already in use)")
 
 
 def address() -> str:
-    """Return where the daemon is, "" for the machine's usual one."""
-    return os.environ.get(VARIABLE, "")
+    """Return what choose takes to find the present daemon again. Raises UnavailableError for a missing context."""
+    return endpoint.current().reference
 
 
 def choose(where: str) -> None:
     """Ask the daemon at an address from now on: the one that a lab was made by, whatever this shell says."""
-    if where:
-        os.environ[VARIABLE] = where
+    endpoint.select(where)
 
 
 def daemon() -> Any:
-    """Return the daemon that DOCKER_HOST names, else the machine's. Raises UnavailableError saying what to do."""
-    return _daemon(address())
+    """Return the daemon that the docker CLI would use. Raises UnavailableError saying what to do."""
+    return _daemon(endpoint.current())
+
+
+def require_local() -> None:
+    """Raise UnavailableError when the daemon's address is another machine's."""
+    require("docker")
+    if not endpoint.current().is_local():
+        raise _elsewhere("is not at a unix socket or TCP address of this machine")
+
+
+def _elsewhere(why: str) -> UnavailableError:
+    return UnavailableError(
+        f"the Docker daemon at {endpoint.current()} {why}, and labs share files and sockets with their containers",
+        hint="choose a local daemon with DOCKER_HOST or docker context use; --runtime netns needs none",
+    )
 
 
 def require_daemon() -> None:
     """Raise UnavailableError, saying what to do, unless this user can have labs of containers here."""
+    require_local()
     daemon()
     if os.geteuid() != 0:
         raise UnavailableError(
             "labs of containers need root: what containers write belongs to root",
             hint="run as root; or --runtime netns, which needs neither root nor a daemon",
         )
+    info = ask_now("asking the daemon", lambda daemon: daemon.info())
+    if (kernel := info.get("KernelVersion")) and kernel != os.uname().release:
+        raise _elsewhere(f"runs on another kernel ({kernel}), as Docker Desktop's does")
     # Asked first: a daemon that cannot store a new network leaves its bridge, and its route, on the machine.
-    data = Path(ask_now("asking the daemon", lambda daemon: daemon.info())["DockerRootDir"])
+    data = Path(info["DockerRootDir"])
     if data.is_dir() and shutil.disk_usage(data).free < FREE_BYTES_MIN:
         raise refusal(str(data), "no space left")
 
 
 @cache
-def _daemon(_address: str) -> Any:
+def _daemon(where: endpoint.Endpoint) -> Any:
     require("docker")
     import docker
     from docker.errors import DockerException
-    from docker.utils import kwargs_from_env, version_lt
+    from docker.utils import version_lt
 
     try:
-        client = docker.APIClient(version="auto", timeout=scaled(TIMEOUT_S), **kwargs_from_env())
-    except DockerException as error:
+        client = docker.APIClient(version="auto", timeout=scaled(TIMEOUT_S), **_connection(where))
+    except (DockerException, ValueError) as error:
         raise _unreachable(str(error)) from error
     if version_lt(client.api_version, API_MIN):
         raise UnavailableError(
@@ -75,8 +93,23 @@ def _daemon(_address: str) -> Any:
     return client
 
 
+def _connection(where: endpoint.Endpoint) -> dict[str, Any]:
+    """Return the SDK's arguments for a daemon. The DOCKER_TLS_* variables apply only outside a context."""
+    from docker.tls import TLSConfig
+    from docker.utils import kwargs_from_env
+
+    if not where.context:
+        return {**kwargs_from_env(), "base_url": where.host}
+    if not where.has_tls:
+        return {"base_url": where.host}
+    files = {file.stem: str(file) for file in where.certificates.glob("*.pem")} if where.certificates else {}
+    own = (files["cert"], files["key"]) if {"cert", "key"} <= files.keys() else None
+    tls = TLSConfig(client_cert=own, ca_cert=files.get("ca"), verify=not where.skip_tls_verify)
+    return {"base_url": where.host, "tls": tls}
+
+
 def _unreachable(said: str) -> UnavailableError:
-    where = address() or "unix:///var/run/docker.sock"
+    where = endpoint.current()
     if "Permission" in said:
         return UnavailableError(
             f"this user may not talk to the Docker daemon at {where}",
@@ -84,7 +117,8 @@ def _unreachable(said: str) -> UnavailableError:
         )
     return UnavailableError(
         f"no Docker daemon answers at {where}",
-        hint="start it (systemctl start docker), or set DOCKER_HOST; --runtime netns needs none",
+        hint="start it (systemctl start docker), or choose another with DOCKER_HOST or docker context use; "
+        "--runtime netns needs none",
     )
 
 

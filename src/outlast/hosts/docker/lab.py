@@ -19,7 +19,7 @@ from outlast.hosts.agent.lab import AgentLab, remove_tree, saved_lab
 from outlast.hosts.agent.messages import GATE_SOCKET, INIT_SOCKET, WIRES_SOCKET
 from outlast.hosts.agent.net import AgentNet
 from outlast.hosts.base import Ability, PublishedPort
-from outlast.hosts.docker import container, network
+from outlast.hosts.docker import container, firewall, network
 from outlast.hosts.docker.container import ContainerPlan
 from outlast.hosts.docker.daemon import address, ask, choose, require_daemon
 from outlast.hosts.docker.health import PUBLISHED
@@ -99,6 +99,8 @@ class DockerLab(AgentLab[DockerHost]):
                 failures = [failure for failure in await starts if failure is not None]
             if failures:
                 raise failures[0]
+            if first := next(iter(plan.hosts.items()), None):
+                await firewall.require_traffic(lab, *first)
         except BaseException:
             await asyncio.shield(lab.destroy())
             raise

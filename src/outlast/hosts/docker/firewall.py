@@ -1,0 +1,63 @@
+"""Notice a firewall that drops traffic between a lab's containers.
+
+With br_netfilter loaded, as Docker has it, packets that cross a bridge pass iptables' FORWARD chain. A daemon that runs
+with ``--iptables=false``, or whose rules were flushed, has no rule there that accepts them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import shutil
+import subprocess
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import UnavailableError
+from outlast.hosts.agent.messages import INIT_SOCKET
+from outlast.hosts.agent.spread_rules import RemoteHost
+from outlast.hosts.base import Lab
+from outlast.pace import scaled
+
+TIMEOUT_S: Final = 5.0
+ACCEPT_BRIDGED: Final = "FORWARD -i br-+ -o br-+ -m physdev --physdev-is-bridged -j ACCEPT"
+"""An iptables rule that accepts packets which stay on one of Docker's bridges."""
+
+
+async def require_traffic(lab: Lab, name: str, address: str) -> None:
+    """Raise UnavailableError unless the lab's own container can connect to a host's running container."""
+    host = RemoteHost(name, address, lab.folder / "hosts" / name / INIT_SOCKET)
+    listener, _is_free = await asyncio.to_thread(host.open_receiver, 0, stream=True)
+    with listener:
+        try:
+            (await lab.dial(address, listener.getsockname()[1], scaled(TIMEOUT_S))).close()
+        except OSError as error:
+            dropping = await asyncio.to_thread(dropping_programs)
+            cause = (
+                "the policy of iptables' FORWARD chain is DROP, and no rule accepts their packets"
+                if dropping
+                else "a firewall on this machine may block packets that cross Docker's bridge"
+            )
+            raise UnavailableError(
+                f"the lab's containers cannot reach each other: {cause}",
+                hint="restart Docker without --iptables=false, so that it adds its rules; or run "
+                f"{(dropping or ['iptables'])[0]} -A {ACCEPT_BRIDGED}; or use --runtime netns",
+            ) from error
+
+
+def dropping_programs() -> list[str]:
+    """Return the paths of the iptables programs, one for each backend, whose FORWARD policy is DROP."""
+    path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
+    names = ["iptables-nft" if shutil.which("iptables-nft", path=path) else "iptables"]
+    with contextlib.suppress(OSError):
+        if "filter" in Path("/proc/net/ip_tables_names").read_text().split():  # asking would create the table
+            names.append("iptables-legacy")
+    dropping = []
+    for program in filter(None, (shutil.which(name, path=path) for name in names)):
+        with contextlib.suppress(OSError, subprocess.SubprocessError):
+            argv = [program, "-w", "-S", "FORWARD"]
+            listed = subprocess.run(argv, capture_output=True, timeout=scaled(TIMEOUT_S), check=True)
+            if b"-P FORWARD DROP" in listed.stdout:
+                dropping.append(program)
+    return dropping
