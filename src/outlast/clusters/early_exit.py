@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
+import shutil
 import signal
 from collections.abc import AsyncIterator, Iterable
 from pathlib import Path
@@ -24,6 +25,9 @@ LINES_QUOTED: Final = 6
 """How many error lines are quoted, and how many lines from the end of the log."""
 
 LINE_CHARS_MAX: Final = 400
+FREE_BYTES_MIN: Final = 64 << 20
+"""With less than this a disk counts as full: etcd allocates that much for one file."""
+
 _ERROR: Final = re.compile(
     r"\b(?:\w*error|fatal|panic|alert|crit(?:ical)?|emerg|not defined)\b", re.IGNORECASE
 )
@@ -90,8 +94,15 @@ def _exit_error(program: WatchedProgram, status: int, secrets: Iterable[str]) ->
     return ClusterError(
         f"{program.name} on {program.host.name} {how} while the cluster was starting"
         + (f"; from its log:{output}" if quoted else "; its log is empty"),
-        hint="check this program's version and the settings that it gets; outlast doctor lists the versions",
+        hint=_hint(program.host.folder),
     )
+
+
+def _hint(folder: Path) -> str:
+    """A full disk is named, because the program could not log it."""
+    if (free := shutil.disk_usage(folder).free) < FREE_BYTES_MIN:
+        return f"the disk is full: {free >> 20} MiB were free in {folder}; free some, or move OUTLAST_STATE"
+    return "check this program's version and the settings that it gets; outlast doctor lists the versions"
 
 
 def excerpt(log: str, secrets: Iterable[str]) -> list[str]:
