@@ -20,7 +20,7 @@ REFUSED: Final = 64
 
 _COPIED: Final = (
     *("outage_s", "rejoin_s", "acked", "acked_lost", "two_writers_s"),
-    *("duration_s", "started", "replay"),
+    *("duration_s", "started", "replay", "postgresql_version", "version_warning"),
 )
 """What a row has from its run's report, by the same names."""
 

@@ -110,6 +110,8 @@ async def suite(name: str, options: SuiteOptions) -> int:
             f"{report.verdict.upper()}  suite {name} on {report.system}: {report.ran} ran, "
             f"{report.skipped} skipped, {report.duration_s} s" + (f"; {report.ended}" if report.ended else "")
         )
+        for line in report.version_lines:
+            say(f"      {line}")
         say(f"  repeat {report.replay}")
     if card.rows or options.html_file is not None:
         ERR.print(literal_text(_write_html(report, options.html_file, is_scorecard=bool(card.rows))))

@@ -78,6 +78,8 @@ class CampaignRun:
     started: str = ""
     replay: str = ""
     store: str = ""
+    postgresql_version: str | None = None
+    version_warning: str | None = None
 
 
 class CampaignStore:

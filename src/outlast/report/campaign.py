@@ -67,6 +67,7 @@ def lines_below(campaign: CampaignReport) -> Iterator[str]:
             yield f"    {group.replay}"
     yield from comparison_lines(campaign)
     yield f"{campaign.verdict.upper()}  {campaign.drill}"
+    yield from (f"      {line}" for line in campaign.version_lines)
     yield f"  store  {campaign.store}"
     yield f"  repeat {campaign.replay}"
 

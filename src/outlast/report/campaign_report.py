@@ -13,6 +13,7 @@ from typing import Final
 from outlast.checkers.base import Verdict
 from outlast.history.campaigns import DRILL, CampaignRun, CampaignStore
 from outlast.history.history import JSON
+from outlast.report.postgresql_version import version_lines
 from outlast.report.statistics import Comparison, Quantile, compare_rates, compare_values, quantiles, wilson
 from outlast.report.suite_report import SKIPPED
 
@@ -128,12 +129,14 @@ class CampaignReport:
     cells: tuple[CampaignCell, ...]
     differences: tuple[CellDifference, ...]
     first_bad: tuple[str, ...]
+    version_lines: tuple[str, ...] = ()
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as ``outlast campaign --json`` prints it."""
         return {
             "drill": self.drill,
             "verdict": self.verdict.value,
+            "version_lines": list(self.version_lines),
             "seed": self.seed,
             "replay": self.replay,
             "store": self.store,
@@ -186,6 +189,7 @@ def campaign_report(store: CampaignStore) -> CampaignReport:
             for other in others
         ),
         first_bad=tuple(settings[0] for settings in bad if settings),
+        version_lines=version_lines((run.postgresql_version, run.version_warning) for run in store.runs),
     )
 
 

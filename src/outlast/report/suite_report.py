@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from outlast.checkers.base import Verdict
 from outlast.history.history import JSON
 from outlast.report.findings import CheckResult
-from outlast.report.postgresql_version import PostgresqlVersion
+from outlast.report.postgresql_version import PostgresqlVersion, version_lines
 from outlast.report.run_report import Expectation, Number, RunReport
 
 SKIPPED = "skipped"
@@ -104,6 +104,12 @@ class SuiteReport:
         """How many members ran."""
         return len(self.members) - self.skipped
 
+    @property
+    def version_lines(self) -> tuple[str, ...]:
+        """Which PostgreSQL versions ran, after a warning for each that was not the wanted one."""
+        ran = [member.postgresql for member in self.members if not isinstance(member, SkippedReport)]
+        return version_lines((version.ran, version.warning) for version in ran)
+
     def to_document(self) -> dict[str, JSON]:
         """Return it as ``outlast suite --json`` prints it."""
         return {
@@ -111,6 +117,7 @@ class SuiteReport:
             "title": self.title,
             "system": self.system,
             "verdict": self.verdict.value,
+            "version_lines": list(self.version_lines),
             "ended": self.ended,
             "seed": self.seed,
             "replay": self.replay,

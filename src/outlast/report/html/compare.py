@@ -16,6 +16,7 @@ from outlast.report.html.chart import ChartPanel, throughput_panel
 from outlast.report.html.lanes import Bar, ChartData, fault_bars, run_end_s
 from outlast.report.html.page import clock_words, render, settings_of
 from outlast.report.html.series import OpTimes, bucket_width_s, op_times, series
+from outlast.report.postgresql_version import version_lines
 from outlast.report.run_report import Number, RunReport, run_report
 
 StoredRun = tuple[tuple[History, RunDocument], Path]
@@ -104,6 +105,7 @@ def comparison_values(runs: Iterable[StoredRun]) -> dict[str, object]:
     end_s = max(side.data.end_s for side in kept)
     differing = _differing(kept)
     common, kinds = _kinds(kept)
+    versions = [side.run.postgresql for side in kept]
     verdicts = [side.run.verdict.value for side in kept]
     return {
         "verdict": str(worst(Verdict(verdict) for verdict in verdicts)),
@@ -111,6 +113,7 @@ def comparison_values(runs: Iterable[StoredRun]) -> dict[str, object]:
         "runs": [side.run for side in kept],
         "documents": [side.document for side in kept],
         "common": common,
+        "version_lines": version_lines((version.ran, version.warning) for version in versions),
         "kinds": kinds,
         "spreads": [
             spread
