@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -11,9 +12,10 @@ from outlast.clusters import exports
 from outlast.config.loader import load_cluster
 from outlast.errors import UnavailableError
 from outlast.systems.pg_auto_failover import keeper
-from outlast.systems.pgpool import releases, settings
+from outlast.systems.pgpool import command, orders, releases, settings
 from outlast.systems.pgpool.system import SYSTEM
 from outlast.systems.programs import postgres_package_hint
+from outlast.systems.streaming.leadership import Leadership, Record
 
 RENAMED = {"socket_dir", "unix_socket_directories", "delegate_IP", "delegate_ip", "logdir", "work_dir"}
 
@@ -63,6 +65,33 @@ def test_a_watchdog_that_would_hear_no_heartbeat_is_refused(
 ) -> None:
     reason = SYSTEM.available(load_cluster(preset, [pgpool_build(tmp_path, version), *sets]))
     assert "wd_lifecheck_method=query" in str(reason) if refused else reason is None
+
+
+@pytest.mark.parametrize(
+    ("status", "new_main", "fenced"),
+    [("down\nup\n", 1, False), ("up\ndown\n", 0, True), ("down\nup\n", -1, True)],
+)
+def test_a_repeated_failover_command_does_not_fence_a_primary_that_is_attached(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, status: str, new_main: int, fenced: bool
+) -> None:
+    nodes = {
+        str(at): {"name": name, "address": name, "successors": {}, "eligible": []}
+        for at, name in enumerate("ab")
+    }
+    config = {"address": "lb", "peers": [], "lease_s": 0, "sync": "off", "pcp": "", "nodes": nodes}
+    sent: list[tuple[str, str]] = []
+
+    def tell(_folder: Path, address: str, order: dict[str, str], _timeout_s: float) -> dict[str, bool]:
+        sent.append((address, order["do"]))
+        return {"was_running": False, "running": False}
+
+    monkeypatch.setattr(orders, "read_config", lambda _folder: config)
+    monkeypatch.setattr(orders, "tell", tell)
+    Leadership(tmp_path).write(Record("b", 2, ()))
+    (tmp_path / command.STATUS).write_text(status)
+    with pytest.raises(orders.CommandError, match="nobody is promoted") if fenced else nullcontext():
+        command.Commands(tmp_path).failover(1, new_main, command.UNKNOWN)
+    assert (("b", "fence") in sent) == fenced
 
 
 @needs("pgpool")

@@ -15,6 +15,7 @@ from typing import Final
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Program
 from outlast.systems.pgpool import orders, settings
+from outlast.systems.pgpool.command import STATUS
 from outlast.systems.pgpool.pcp import Pcp, PcpError
 from outlast.systems.postgres import server
 from outlast.systems.postgres.seed import POSTGRES_UID
@@ -23,8 +24,6 @@ from outlast.systems.wait import wait_for
 PROCESS: Final = "pgpool"
 READY_TIMEOUT_S: Final = 30.0
 STOP_TIMEOUT_S: Final = 10.0
-STATUS: Final = "pgpool_status"
-"""Where it keeps, a line a backend, whether that was up, for its next start."""
 _LEFTOVERS: Final = (
     "pgpool.pid",
     f".s.PGSQL.{settings.MAIN_PORT}",

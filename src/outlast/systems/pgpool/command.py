@@ -36,6 +36,8 @@ from outlast.units import parse_lsn
 TARGET: Final = "target"
 """A file that is there while Outlast moves the primary: the node that was asked for, or nothing for the best."""
 LOG: Final = "log/failover.log"
+STATUS: Final = "pgpool_status"
+"""Where Pgpool-II records whether each backend is up, one a line. It writes the file before it runs a command."""
 STATE_TIMEOUT_S: Final = 4.0
 FENCE_TIMEOUT_S: Final = 12.0
 PROMOTE_TIMEOUT_S: Final = 40.0
@@ -80,12 +82,23 @@ class Commands:
 
     def failover(self, failed: int, new_main: int, old_primary: int) -> None:
         """Promote a standby when it is the primary that was lost. Raises CommandError when no choice is safe."""
+        # Since 4.4, Pgpool-II repeats the command for every backend that went down earlier in the same queue of
+        # requests, even one that has been attached and promoted since. With no backend left, it skips writing STATUS.
+        if new_main != UNKNOWN and self._is_attached(failed):
+            say(f"{self._nodes[failed].name} is attached: nothing to do")
+            return
         with self._record() as record:
             # Unknown: it looked for one while that was dead already, say because a standby was attached just then.
             if old_primary not in (failed, UNKNOWN) or self._nodes[failed].name != record.primary:
                 self._standby_lost(failed)
                 return
             self._primary_lost(record, failed, new_main)
+
+    def _is_attached(self, number: int) -> bool:
+        try:
+            return (self._folder / STATUS).read_text().splitlines()[number] == "up"
+        except (FileNotFoundError, IndexError):
+            return False
 
     def _primary_lost(self, record: Record, failed: int, new_main: int) -> None:
         old = self._nodes[failed]
