@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, NoReturn
+from weakref import WeakKeyDictionary
 
 import pytest
 
@@ -66,7 +67,8 @@ MARKERS: Final = (
     "destructive: the name of ha_destructive until 0.2",
 )
 
-_SHOWN: Final = pytest.StashKey[tuple[int, int]]()
+_SHOWN: Final[WeakKeyDictionary[pytest.Item, tuple[int, int]]] = WeakKeyDictionary()
+"""How many faults and recordings the cluster had before each test. pytest 6 has no ``item.stash`` for it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,6 +175,8 @@ def ha_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """
     from outlast.errors import OutlastError, UnavailableError
 
+    if pytest.__version__.startswith("6."):  # its import hook hides our presets from importlib.resources
+        pytest.fail(f"{FIXTURE} needs pytest 7 or newer, and this is {pytest.__version__}", pytrace=False)
     config = request.config
     wanted = _wanted(getattr(request, "param", None), config)
     with contextlib.ExitStack() as stack:
@@ -196,7 +200,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     from outlast.errors import OutlastError, UnavailableError
 
     if isinstance(cluster, OwnCluster):
-        item.stash[_SHOWN] = (len(cluster.injected), len(cluster.recordings))
+        _SHOWN[item] = (len(cluster.injected), len(cluster.recordings))
         try:
             cluster.wait_until("whole")
         except OutlastError as error:
@@ -220,7 +224,7 @@ def pytest_runtest_makereport(
     from outlast.api.evidence import figures, keep
 
     if isinstance(cluster, OwnCluster):
-        injected, recordings = item.stash.get(_SHOWN, (0, 0))
+        injected, recordings = _SHOWN.get(item, (0, 0))
         if report.when == "call":
             item.user_properties += figures(
                 cluster.recordings[recordings:]

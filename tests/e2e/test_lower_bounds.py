@@ -20,7 +20,6 @@ REQUIRED = [
     *(line for extra in EXTRAS for line in PROJECT["optional-dependencies"][extra]),
 ]
 OLDEST_PYTEST = "7.0.0"
-"""The first that runs on Python 3.11."""
 
 EVERY_COMMAND_AND_FILE = """
 from outlast.cli.listing import KINDS
@@ -99,9 +98,20 @@ def test_the_docker_client_can_address_a_socket(programs: Path, tmp_path: Path) 
     assert succeed([programs / "python", "-c", DOCKER_CLIENT], tmp_path) == ""
 
 
-def test_the_plugin_does_not_disturb_other_tests_on_the_oldest_pytest(programs: Path, tmp_path: Path) -> None:
-    (tmp_path / "test_other.py").write_text("def test_other(): pass")
-    assert "1 passed" in succeed([programs / "pytest", "--ha-required"], tmp_path)
+def test_on_pytest_6_the_fixture_is_refused_and_other_tests_run(programs: Path, tmp_path: Path) -> None:
+    uv("pip", "install", "--python", programs / "python", "--target", tmp_path / "old", "pytest==6.2.5")
+    (tmp_path / "test_two.py").write_text("def test_other(): pass\ndef test_cluster(ha_cluster): pass\n")
+    command = [
+        programs / "python",
+        "-m",
+        "pytest",
+        "-p",
+        "no:anyio",
+        "test_two.py",
+    ]  # anyio needs pytest 7 too
+    done = run(command, tmp_path, PYTHONPATH=str(tmp_path / "old"))
+    assert "1 passed, 1 error" in done.stdout, done.stdout + done.stderr
+    assert "needs pytest 7 or newer" in done.stdout
 
 
 @pytest.mark.lab

@@ -63,6 +63,8 @@ def test_the_extras_are_those_of_the_distribution() -> None:
     ("extra", "arguments"),
     [
         ("docker", ["up", "--runtime", "docker"]),
+        ("docker", ["suite", "failover", "--runtime", "docker"]),
+        ("docker", ["campaign", "postgres-kill", "--runtime", "docker"]),
         ("raftlog", ["up", "raftlog"]),
         ("raftlog", ["suite", "raft-failure"]),
         ("raftlog", ["suite", "raft-recovery"]),

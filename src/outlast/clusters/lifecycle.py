@@ -61,9 +61,9 @@ def _taken(name: str) -> ConfigError:
 
 def missing_extra(spec: ClusterSpec) -> MissingExtraError | None:
     """Return the error for a cluster whose optional packages are not installed; None for any other."""
-    if spec.tls and (error := missing("tls")):
-        return error
-    return missing(spec.system) if spec.system in EXTRAS else None  # a system's extra has its name
+    # The extra of a system or a runtime has its name.
+    needed = (spec.runtime, "tls" if spec.tls else "", spec.system)
+    return next(filter(None, (missing(name) for name in needed if name in EXTRAS)), None)
 
 
 def _runtime_for(spec: ClusterSpec) -> runtimes.Runtime:
