@@ -16,6 +16,7 @@ from outlast import pace
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters.early_exit import failing_on_exit
 from outlast.clusters.lookup import lab_folder, write_spec
+from outlast.clusters.provisioning import provide_postgres
 from outlast.clusters.removal import sweep, take_down
 from outlast.clusters.service_registry import find_service, published_ports, start_services
 from outlast.clusters.system_registry import system
@@ -163,10 +164,10 @@ async def bring_up(
     check_dataset(spec)
     made_by = _runtime_for(spec)
     folder = lab_folder(name)
-    spec = with_archive(spec, folder)
     kind = system(spec.system)
     if (error := missing_extra(spec)) is not None:
         raise error
+    spec = with_archive(await provide_postgres(spec, progress), folder)
     reason = kind.available(spec)
     if reason is not None:
         raise UnavailableError(f"{spec.system} cannot run here: {reason}", hint="outlast doctor says more")
