@@ -55,7 +55,16 @@ class DebianRoot:
         become = ["setpriv", f"--reuid={uid}", f"--regid={uid}", "--clear-groups"]
         # The outer shell stays root: a change of uid would cancel the signal that --kill-child asks for.
         inside = ["sh", "-c", '"$@"; exit', "sh", *become, "sh", "-ec", f"cd; {script}"]
-        command = [*apart, "env", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "sh", "-ec", _ENTER, "sh", str(self.path)]
+        command = [
+            *apart,
+            "env",
+            "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
+            "sh",
+            "-ec",
+            _ENTER,
+            "sh",
+            str(self.path),
+        ]
         command += ["env", f"PATH={own.pop('PATH')}", *inside]
         return _output(command, timeout_s, {**own, "PATH": os.defpath, **(env or {})})
 
