@@ -83,13 +83,25 @@ def test_the_first_drill_of_the_readme_passes(minimal: DebianRoot) -> None:
         f"switchover --system pgpool {OWN_POSTGRES}",
         f"switchover --system streaming {OWN_POSTGRES}",
         f"switchover --route pgbouncer {OWN_POSTGRES}",
-        f"watchdog-leader-power-off {OWN_POSTGRES} --set pgpool.wd_lifecheck_method=query",
         "point-in-time",
     ],
-    ids=["patroni", "pg_auto_failover", "repmgr", "pgpool", "streaming", "proxies", "watchdog", "backup"],
+    ids=["patroni", "pg_auto_failover", "repmgr", "pgpool", "streaming", "proxies", "backup"],
 )
 def test_drills_pass_with_the_packages_of_debian_13(debian_13: DebianRoot, arguments: str) -> None:
     assert re.search(r"^PASS ", debian_13.run(f"outlast drill {arguments} --profile fast"), re.MULTILINE)
+
+
+@pytest.mark.slow
+def test_the_watchdog_of_debian_13_is_refused_and_comes_up_as_the_error_advises(
+    debian_13: DebianRoot,
+) -> None:
+    advice = re.search(r"--set \S+=query", debian_13.run("! outlast up pgpool-watchdog 2>&1"))
+    assert advice is not None
+    status = debian_13.run(
+        f"outlast up pgpool-watchdog {advice[0]} >&2; outlast status --json; outlast down >&2"
+    )
+    states = [node["state"] for node in json.loads(status)["nodes"] if node["name"].startswith("pgpool")]
+    assert sorted(states) == ["watchdog-leader", "watchdog-standby", "watchdog-standby"]
 
 
 @pytest.mark.slow
