@@ -14,8 +14,9 @@ INSTALL_PYTHON = """
 import asyncio, os, sys, rattler
 
 async def install(version, prefix):
+    build = f"python {version}.* *_cp" + version.replace(".", "")  # not the free-threaded one
     records = await rattler.solve(
-        ["conda-forge"], [f"python {version}.* *_cp???"], virtual_packages=rattler.VirtualPackage.detect()
+        ["conda-forge"], [build], virtual_packages=rattler.VirtualPackage.detect()
     )
     await rattler.install(records, prefix, cache_dir=f"{prefix}-packages", show_progress=False)
 
