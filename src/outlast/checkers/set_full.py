@@ -19,7 +19,7 @@ from outlast.checkers.values import acked, any_of, each_key, list_of, nothing_to
 from outlast.clock import now_ns
 from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Ops, Outcome
-from outlast.history.values import freeze
+from outlast.history.values import freeze, written
 
 _SHOWN = 8
 _WHY = {
@@ -71,7 +71,7 @@ class SetFull:
     def _finding(self, elements: int, reads: int, wrong: dict[str, list[tuple[Hashable, int]]]) -> Finding:
         anomalies = {name: len(cases) for name, cases in wrong.items() if cases}
         evidence = tuple(
-            Evidence(f"{name}: {'nil' if element is None else element} {_WHY[name]}", ops=(read,))
+            Evidence(f"{name}: {written(element)} {_WHY[name]}", ops=(read,))
             for name, cases in wrong.items()
             for element, read in cases[:_SHOWN]
         )

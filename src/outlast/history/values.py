@@ -5,9 +5,16 @@ Python takes ``True``, ``1`` and ``1.0`` for one key; in a history they are thre
 
 from __future__ import annotations
 
+import json
+import re
 from collections.abc import Hashable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final
+
+SET_KEY: Final = "'#{}"
+"""The only key of a map that stands for a set, where a list would be taken for a vector. No symbol is written so."""
+_WORD: Final = re.compile(r"""(?:[:']|[^\W\d])[^\s,()\[\]{}"]*""")
+_CONSTANTS: Final = frozenset({"nil", "true", "false", "nan", "inf", "unknown"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,3 +45,40 @@ def freeze(value: Any) -> Hashable:
     if isinstance(value, dict):
         return frozenset((key, freeze(item)) for key, item in value.items())
     return value  # type: ignore[no-any-return]
+
+
+def written(value: Any) -> str:
+    """Return a value, decoded or frozen, as messages write it: in EDN's notation, and never two values alike.
+
+    A string is in quotes unless it is a plain word, so that ``4`` and ``"4"`` differ. O(size).
+    """
+    if value is None:
+        return "nil"
+    if isinstance(value, str):
+        is_word = _WORD.fullmatch(value) and value not in _CONSTANTS
+        has_quotes = value[:2] in ('":', "\"'") and value.endswith('"')
+        return value if is_word or has_quotes else json.dumps(value, ensure_ascii=False)
+    if isinstance(value, list | tuple):
+        return f"[{' '.join(map(written, value))}]"
+    if isinstance(value, dict | frozenset):
+        entries = dict(value)
+        if set(entries) == {SET_KEY}:
+            return written_set(entries[SET_KEY])
+        pairs = sorted(f"{_written_key(key)} {written(item)}" for key, item in entries.items())
+        return "{" + ", ".join(pairs) + "}"
+    return str(freeze(value))
+
+
+def written_set(members: Any) -> str:
+    """Return the members of a set as messages write them, integers first and in order."""
+    numbers = sorted(member for member in members if type(member) is int)
+    others = sorted(written(member) for member in members if type(member) is not int)
+    return "#{" + " ".join([*map(str, numbers), *others]) + "}"
+
+
+def _written_key(key: Any) -> str:
+    """Return a key of a map, which is JSON text unless it is a string that cannot be read as JSON."""
+    try:
+        return written(json.loads(key))
+    except (TypeError, ValueError):
+        return written(key)
