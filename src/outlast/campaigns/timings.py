@@ -66,8 +66,9 @@ def _pgpool_rule(spec: ClusterSpec) -> tuple[float, float]:
 def _repmgr_rule(spec: ClusterSpec) -> tuple[float, float]:
     """A stall must outlast a ping and all attempts to reconnect, each of which waits for connect_timeout."""
     look_s, attempts, pause_s = repmgr.timing(spec).values()
-    last_s = attempts * repmgr.CONNECT_TIMEOUT_S + (attempts - 1) * pause_s
-    return last_s, look_s + last_s + repmgr.CONNECT_TIMEOUT_S
+    connect_s = repmgr.connect_timeout_s(spec)
+    last_s = attempts * connect_s + (attempts - 1) * pause_s
+    return last_s, look_s + last_s + connect_s
 
 
 KNOBS: Final[Mapping[str, Knob]] = {

@@ -13,6 +13,7 @@ from ruamel.yaml import YAML
 from ruamel.yaml.scalarstring import SingleQuotedScalarString
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast.config.etcd import etcd_options
 from outlast.errors import UnavailableError
 from outlast.routes.base import services_of
 from outlast.routes.haproxy import config_text
@@ -26,6 +27,7 @@ from outlast.systems.postgres.seed import SUPERUSER
 from outlast.systems.postgres.settings import POSTGRES_PORT, REPLICATOR, hba_lines
 
 DATA_DIR: Final = "/var/lib/postgresql/data"
+ETCD_FILE: Final = "etcd.env"
 USERLIST: Final = "/etc/pgbouncer/userlist.txt"
 _PASSWORDS: Final = "PATRONI_SUPERUSER_PASSWORD, PATRONI_REPLICATION_PASSWORD and PATRONI_RESTAPI_PASSWORD"
 _SWITCHES: Final = ("on", "off", "yes", "no", "y", "n", "true", "false")
@@ -52,6 +54,9 @@ def configurations(
             f"{node.name}.patroni.yml": _patroni_yml(spec, node, patroni_defaults or {})
             for node in spec.nodes
         }
+    if options := etcd_options(spec.etcd):
+        variables = (f"ETCD_{name.upper().replace('-', '_')}={value}\n" for name, value in options.items())
+        files[ETCD_FILE] = "# Add these to the environment of every etcd member.\n" + "".join(variables)
     if spec.system == "pgpool" and pgpool.balancers(spec):
         note = f"# A lab's own {' and '.join(_COMMANDS)} run inside the lab only: put yours here."
         files["pgpool.conf"] = f"{note}\n{pgpool_conf(spec, {})}"

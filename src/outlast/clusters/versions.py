@@ -12,6 +12,7 @@ from typing import Final
 import psycopg
 
 from outlast.config.cluster import ATTACHED, WITHOUT_SERVERS, ClusterSpec
+from outlast.config.etcd import chosen_etcd
 from outlast.errors import UnavailableError
 from outlast.former_name import own_versions
 from outlast.systems.base import Cluster, HasPrimary, HasServers
@@ -59,7 +60,7 @@ async def versions(cluster: Cluster) -> dict[str, str]:
             label, name = _PROGRAMS[spec.system]
             by_program |= await _asked(label, program_of(spec, name), spec.image)
         if spec.dcs or spec.system == "etcd":
-            image = spec.image if spec.etcd == "machine" else None
+            image = spec.image if chosen_etcd(spec.etcd) == "machine" else None
             by_program |= await _asked("etcd", etcd_of(spec), image)
     return by_program
 

@@ -8,12 +8,10 @@ the DCS can have a majority.
 from __future__ import annotations
 
 import dataclasses
-import os
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Annotated, Any, Literal
 
-from pydantic import AfterValidator, BeforeValidator, Field, JsonValue, PlainValidator, ValidationInfo
+from pydantic import BeforeValidator, Field, JsonValue, PlainValidator, ValidationInfo
 from pydantic.dataclasses import dataclass
 
 from outlast.config.addressing import (
@@ -23,7 +21,10 @@ from outlast.config.addressing import (
     spare_addresses,
     virtual_address,
 )
+from outlast.config.builds import BUILDABLE, Buildable, BuildPath, ImageName
 from outlast.config.document import kind_of
+from outlast.config.etcd import EtcdChoice as EtcdChoice
+from outlast.config.etcd import EtcdSetting, etcd_options
 from outlast.config.fields import (
     STRICT,
     Address,
@@ -44,6 +45,7 @@ from outlast.config.fields import (
 )
 from outlast.config.formats.base import Path
 from outlast.config.haproxy import HaproxySpec
+from outlast.config.pgbackrest import PgbackrestSetting
 from outlast.config.zones import LinkSpec, check_zones, link_ends
 
 System = Literal["patroni", "pg_auto_failover", "repmgr", "streaming", "pgpool", "etcd", "raftlog"]
@@ -56,7 +58,6 @@ Sync = Literal["off", "on", "strict", "quorum"]
 Profile = Literal["default", "fast"]
 Dataset = Literal["healthcare", "shop", "ha-test"]
 Runtime = Literal["netns", "docker"]
-EtcdChoice = Literal["any", "embedded", "machine"]
 ServiceKind = Literal[
     "monitor",
     "witness",
@@ -80,29 +81,6 @@ _NODE_PREFIX: Mapping[str, str] = {"etcd": "etcd-node", "raftlog": "raft-node"}
 _NODES_DEFAULT: Any = 3  # what a person would write; the field's validator makes members of it
 _DCS_DEFAULT: Any = None
 _GROUPS = ("nodes", "dcs", "services")
-
-
-BUILDABLE = ("postgres", "patroni", "pg_autoctl", "pgpool", "repmgr", "etcd")
-
-
-def _buildable(value: object) -> str:
-    if value not in BUILDABLE:
-        raise ValueError(f"must be one of {', '.join(BUILDABLE)}")
-    return str(value)
-
-
-def _absolute(path: str) -> str:
-    return os.path.abspath(os.path.expanduser(path))  # noqa: PTH100, PTH111 - Path raises for an unknown ~user
-
-
-def _image(value: object) -> str:
-    if (
-        not isinstance(value, str)
-        or not re.fullmatch(r"[a-z0-9][\w.:/@-]*", value, re.ASCII)
-        or ".." in value
-    ):
-        raise ValueError("must be the name of a Docker image, such as postgres:17")
-    return value
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
@@ -267,9 +245,10 @@ class ClusterSpec:
     version: Annotated[int, PlainValidator(whole(12, 40))] | None = Field(
         default=None, description="PostgreSQL major version; null takes the newest found"
     )
-    etcd: EtcdChoice = Field(
+    etcd: EtcdSetting = Field(
         default="any",
-        description="which etcd: embedded (3.5.1, from PyPI), machine (the one on PATH), any (the first of these)",
+        description="which etcd: embedded (3.5.1, from PyPI), machine (the one on PATH), any (the first of these); "
+        "or its options: {program: any, quota-backend-bytes: …}",
     )
     shards: Annotated[int, PlainValidator(whole(1, 64))] = Field(
         default=1, description="raftlog's Raft groups, each with a leader of its own"
@@ -287,15 +266,13 @@ class ClusterSpec:
     runtime: Runtime = Field(
         default="netns", description="what hosts are: namespaces (netns) or containers (docker)"
     )
-    image: Annotated[str, PlainValidator(_image)] | None = Field(
+    image: ImageName | None = Field(
         default=None,
         description="Docker image that PostgreSQL and other programs come from; null takes this machine's",
     )
-    bin: Mapping[Annotated[str, PlainValidator(_buildable)], Annotated[Line, AfterValidator(_absolute)]] = (
-        Field(
-            default_factory=dict,
-            description=f"your own builds, each a program, its folder or its prefix: {', '.join(BUILDABLE)}",
-        )
+    bin: Mapping[Buildable, BuildPath] = Field(
+        default_factory=dict,
+        description=f"your own builds, each a program, its folder or its prefix: {', '.join(BUILDABLE)}",
     )
     container_names: Mapping[Name, Name] = Field(
         default_factory=dict,
@@ -319,7 +296,7 @@ class ClusterSpec:
         default_factory=dict, description="settings of the pg_auto_failover monitor, without their prefix"
     )
     repmgr: Mapping[ParameterName, Parameter] = Field(
-        default_factory=dict, description="repmgr.conf settings of failover and fencing, by name"
+        default_factory=dict, description="repmgr.conf settings of failover, fencing and connections, by name"
     )
     pgpool: Mapping[str, Parameter] = Field(
         default_factory=dict, description="pgpool.conf parameters, by name"
@@ -327,6 +304,9 @@ class ClusterSpec:
     haproxy: HaproxySpec = Field(default_factory=HaproxySpec, description="checks and times of every HAProxy")
     pgbouncer: Mapping[ParameterName, Parameter] = Field(
         default_factory=dict, description="pgbouncer.ini parameters, by name"
+    )
+    pgbackrest: PgbackrestSetting = Field(
+        default_factory=dict, description="with backup=on, pgbackrest.conf options by name"
     )
     environment: Mapping[str, Line] = Field(
         default_factory=dict, repr=False, description="environment variables of the manager's processes"
@@ -358,6 +338,10 @@ class ClusterSpec:
             raise problem("needs disks=on, PostgreSQL servers and the runtime netns", "wal_disks")
         if self.hostnames != "off" and (self.system, self.runtime) != ("patroni", "netns"):
             raise problem("needs Patroni and the runtime netns", "hostnames")
+        if etcd_options(self.etcd) and not self.dcs and self.system != "etcd":
+            raise problem(f"this {self.system} cluster has no etcd to take these options", "etcd")
+        if self.pgbackrest and not self.backup:
+            raise problem("pgBackRest runs only with backup=on", "pgbackrest", hint="set backup: on")
         if self.system == ATTACHED:
             return  # where its nodes are is not for us to say
         check_addresses(self.subnet, located)

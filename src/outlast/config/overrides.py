@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pydantic import JsonValue
 
 from outlast.config.document import Document, Place, did_you_mean, parse_value
+from outlast.config.etcd import PROGRAM
 from outlast.config.settings import known_keys, scope_of
 from outlast.errors import ConfigError
 
@@ -63,5 +64,11 @@ def apply_overrides(document: Document, texts: Iterable[str], *, known: Iterable
     for override in map(parse_override, texts):
         if override.path[0] not in known:
             raise ConfigError(f"is not a setting of a {what}", file=override.place.file, key=override.path[0])
-        document = document.with_value(override.path, override.value, override.place)
+        path, etcd = override.path, document.data.get("etcd")
+        # The section etcd is a choice of program, or a mapping that holds the choice. Setting one keeps the other.
+        if path[0] == "etcd" and len(path) > 1 and isinstance(etcd, str):
+            document = document.with_value(("etcd",), {PROGRAM: etcd}, document.place(("etcd",)))
+        elif path == ("etcd",) and isinstance(override.value, str) and isinstance(etcd, dict):
+            path = ("etcd", PROGRAM)
+        document = document.with_value(path, override.value, override.place)
     return document

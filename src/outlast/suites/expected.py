@@ -13,6 +13,7 @@ from typing import Final
 from outlast.checkers.base import Finding, Verdict, worst
 from outlast.checkers.too_busy import TOO_BUSY
 from outlast.config import ClusterSpec
+from outlast.config.etcd import chosen_etcd
 from outlast.history.history import JSON
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import Expectation, RunReport
@@ -142,7 +143,7 @@ WEAKNESSES: Final[tuple[Weakness, ...]] = (
             "etcd 3.5.1 without peers answers before its log is on the disk",
             must=True,
         ),
-        lambda spec: spec.etcd != "machine",
+        lambda spec: chosen_etcd(spec.etcd) != "machine",
     ),
 )
 

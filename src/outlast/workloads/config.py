@@ -29,7 +29,8 @@ class WorkerConfig:
     (0: until SIGTERM).
 
     connect_timeout_s: for each host. query_timeout_s: after it an op is unknown and its connection dropped.
-    tcp_user_timeout_s: for data the peer does not acknowledge. retry_min_s, retry_max_s: the pause after all
+    tcp_user_timeout_s: for data the peer does not acknowledge. For clients of libpq, 0 in any of these three
+    means no timeout. retry_min_s, retry_max_s: the pause after all
     hosts were tried in vain, doubling, with jitter. late_max_s: a due op not sent by then is recorded as not
     sent. drain_s: how long open ops may take to finish after the stop. prepared: False behind a pooler that
     does not carry prepared statements (PgBouncer before 1.21); still one round trip an op.

@@ -136,7 +136,7 @@ class SqlClient:
         endpoint = self._endpoints.hosts[self._turn % len(self._endpoints.hosts)]
         self.state = ClientState.CONNECTING
         self.refused = False
-        self.deadline_ns = now_ns + int(self._config.connect_timeout_s * NS_PER_S)
+        self.deadline_ns = now_ns + (int(self._config.connect_timeout_s * NS_PER_S) or NEVER)
         try:
             self.pgconn = pq.PGconn.connect_start(endpoint.conninfo)
             self._watch(select.EPOLLOUT)

@@ -59,7 +59,7 @@ class SqlWorker:
         self._statement = workload.statement.encode()
         self._paced = workload if isinstance(workload, Paced) else None
         self._pause_ns = int(config.pause_s * NS_PER_S)
-        self._timeout_ns = int(config.query_timeout_s * NS_PER_S)
+        self._timeout_ns = int(config.query_timeout_s * NS_PER_S) or NEVER
         self._sockets = Sockets()
         self._recorder = Recorder(
             Path(config.ops_folder) / config.name,

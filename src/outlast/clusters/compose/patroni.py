@@ -19,8 +19,9 @@ from outlast.clusters.compose.parts import (
     script,
     server,
 )
-from outlast.clusters.exports import configurations
+from outlast.clusters.exports import ETCD_FILE, configurations
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast.config.etcd import etcd_options
 from outlast.routes.haproxy import HaproxyService
 from outlast.systems.etcd.member import CLIENT_PORT, PEER_PORT
 from outlast.systems.postgres.settings import POSTGRES_PORT
@@ -62,7 +63,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         files={
             "config/create-database.sh": script("create-database.sh"),
             "config/server.sql": roles_sql(roles, (), spec),
-            **{f"config/{name}": text for name, text in configs.items()},
+            **{f"config/{name}": text for name, text in configs.items() if name != ETCD_FILE},
         },
         passwords=passwords,
         packages=(
@@ -86,6 +87,7 @@ def _dcs(spec: ClusterSpec, member: NodeSpec) -> Container:
         "listen-peer-urls": own_peer,
         "initial-advertise-peer-urls": own_peer,
         "initial-cluster": peers,
+        **etcd_options(spec.etcd),
     }
     command = ["etcd", *(f"--{option}={value}" for option, value in options.items())]
     return {

@@ -29,7 +29,7 @@ KEY_TIMEOUT_S: Final = 8.0
 
 def outage_model(spec: ClusterSpec) -> OutageModel:
     """Return the outage that the timing allows: a follower waits one to two election time-outs, then they vote."""
-    election_s = member.timing(len(spec.nodes), spec.profile).election_ms / 1000
+    election_s = member.timing_of(spec, len(spec.nodes)).election_ms / 1000
     return OutageModel(
         2 * election_s + MARGIN_S,
         f"election time-out {election_s:g} s, up to twice + {MARGIN_S:g} s",
@@ -66,9 +66,8 @@ class EtcdCluster(ConsensusCluster):
         await member.start_member(
             self.lab.hosts[node.name],
             spec.nodes,
-            member.timing(len(spec.nodes), spec.profile),
+            member.member_options(spec, len(spec.nodes)),
             program=member.etcd_of(spec),
-            more=() if spec.fsync else ("--unsafe-no-fsync",),
         )
 
     async def transfer(self, leader: NodeSpec, target: NodeSpec) -> None:

@@ -10,6 +10,7 @@ import base64
 import contextlib
 import os
 import shutil
+import subprocess
 import sysconfig
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -18,9 +19,11 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.config.etcd import ELECTION, HEARTBEAT, chosen_etcd, etcd_options, stated_timing_ms
 from outlast.errors import UnavailableError
 from outlast.hosts import certificates
 from outlast.hosts.base import Host, Lab, Program
+from outlast.pace import scaled
 from outlast.systems import programs
 from outlast.systems.builds import own_program
 from outlast.systems.http import Answer, Secured, request
@@ -29,6 +32,7 @@ CLIENT_PORT: Final = 2379
 PEER_PORT: Final = 2380
 PROCESS: Final = "etcd"
 LOG: Final = "log/etcd.log"
+ANSWER_TIMEOUT_S: Final = 10.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +63,45 @@ def timing(members: int, profile: str) -> EtcdTiming:
     return FAST_TIMING if profile == "fast" else DEFAULT_TIMING
 
 
+def timing_of(spec: ClusterSpec, members: int) -> EtcdTiming:
+    """Return the timing of a cluster's etcd with that many members: the stated one, else the profile's."""
+    stated = stated_timing_ms(spec.etcd)
+    return EtcdTiming(*stated) if stated else timing(members, spec.profile)
+
+
+def member_options(spec: ClusterSpec, members: int) -> dict[str, str]:
+    """Return the options of a cluster's etcd with that many members, apart from names, addresses and files."""
+    pace = timing_of(spec, members)
+    return {
+        HEARTBEAT: str(pace.heartbeat_ms),
+        ELECTION: str(pace.election_ms),
+        "logger": "zap",
+        "log-level": "warn",
+        **({"unsafe-no-fsync": "true"} if spec.system == "etcd" and not spec.fsync else {}),
+        **etcd_options(spec.etcd),
+    }
+
+
+def refused_options(spec: ClusterSpec) -> str | None:
+    """Return what the cluster's etcd says against its stated options; None if it takes them or cannot be asked."""
+    stated = etcd_options(spec.etcd)
+    if not stated or spec.image:
+        return None
+    try:
+        argv = [etcd_of(spec), *_flags(stated), "--version"]
+        done = subprocess.run(
+            argv, capture_output=True, text=True, timeout=scaled(ANSWER_TIMEOUT_S), check=False
+        )
+    except (UnavailableError, OSError, subprocess.TimeoutExpired):
+        return None
+    reason = done.stderr.partition("\n")[0]
+    return f"etcd refuses the options in etcd: {reason}" if done.returncode else None
+
+
+def _flags(options: Mapping[str, str]) -> list[str]:
+    return [f"--{name}={value}" for name, value in options.items()]
+
+
 def etcd_program(which: str = "any", image: str | None = None) -> str:
     """Return the etcd program. which: ``embedded`` for the wheel's, ``machine`` for the one on PATH, ``any`` for the
     first of these. image: whose PATH is meant, None for this machine's. Raises UnavailableError.
@@ -82,7 +125,7 @@ def etcd_program(which: str = "any", image: str | None = None) -> str:
 
 def etcd_of(spec: ClusterSpec) -> str:
     """Return the etcd program of a cluster. Raises UnavailableError."""
-    return str(own_program(spec, "etcd") or etcd_program(spec.etcd, spec.image))
+    return str(own_program(spec, "etcd") or etcd_program(chosen_etcd(spec.etcd), spec.image))
 
 
 def _machine_path() -> str:
@@ -95,15 +138,14 @@ def _machine_path() -> str:
 async def start_member(
     host: Host,
     members: Sequence[NodeSpec],
-    pace: EtcdTiming,
+    options: Mapping[str, str],
     *,
     program: str | None = None,
-    more: Sequence[str] = (),
     env: Mapping[str, str] | None = None,
 ) -> None:
     """Start etcd on a host, as the member of that host's name. It joins or, with its data there, rejoins.
 
-    program: etcd_program() by default. more: further arguments. env: added to its environment.
+    options: see member_options. program: etcd_program() by default. env: added to its environment.
     """
     here = next(member for member in members if member.name == host.name)
     tls = _tls_arguments(host.folder)
@@ -123,12 +165,8 @@ async def start_member(
                 f"--initial-advertise-peer-urls={scheme}://{here.address}:{PEER_PORT}",
                 f"--initial-cluster={peers}",
                 "--initial-cluster-state=new",  # ignored once there is data
-                f"--heartbeat-interval={pace.heartbeat_ms}",
-                f"--election-timeout={pace.election_ms}",
-                "--logger=zap",
-                "--log-level=warn",
                 *tls,
-                *more,
+                *_flags(options),
             ],
             LOG,
             env,

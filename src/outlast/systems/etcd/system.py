@@ -25,7 +25,7 @@ class EtcdSystem:
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
-        return no_tls(spec) or no_watchdog(spec)
+        return no_tls(spec) or no_watchdog(spec) or member.refused_options(spec)
 
     def available(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""

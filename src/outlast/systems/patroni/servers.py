@@ -141,9 +141,9 @@ class PatroniServers(OperableServers):
     async def start_etcd(self, node: str) -> None:
         """Start etcd on a member's host."""
         members = site_of(self.spec, node).dcs
-        pace = etcd.timing(len(members), self.spec.profile)
+        options = etcd.member_options(self.spec, len(members))
         program = etcd.etcd_of(self.spec)
-        await etcd.start_member(self.lab.hosts[node], members, pace, program=program, env=etcd.SMALL_HEAP)
+        await etcd.start_member(self.lab.hosts[node], members, options, program=program, env=etcd.SMALL_HEAP)
 
     async def start_patroni(self, node: str) -> None:
         """Start Patroni on a node, as a fork of its host's init, which has imported it already."""

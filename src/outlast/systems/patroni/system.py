@@ -86,6 +86,7 @@ class PatroniSystem:
             or settings.illegal_tags(spec)
             or illegal_sites(spec)
             or illegal_hostnames(spec)
+            or etcd.refused_options(spec)
             or refused_parameters(settings.as_run_on(spec, spec.primary()))
         )
 

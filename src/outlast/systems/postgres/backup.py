@@ -19,10 +19,11 @@ from pathlib import Path
 from typing import Any, Final, Literal
 
 from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
-from outlast.errors import ClusterError, UnavailableError
+from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Completed, Host, Lab, Program
 from outlast.systems.base import Cluster, HasPrimary
 from outlast.systems.builds import postgres_of, postgres_origin
+from outlast.systems.postgres.backup_options import global_section, refused_backup
 from outlast.systems.postgres.install import find, installed
 from outlast.systems.postgres.seed import POSTGRES_UID, SUPERUSER
 from outlast.systems.postgres.server import PostgresServer, quote
@@ -34,9 +35,6 @@ STANZA: Final = "main"
 FOLDER: Final = "backups"
 ARCHIVE_TIMEOUT: Final = "60s"
 """An idle cluster's last writes are in the archive after this long."""
-
-ARCHIVED_TIMEOUT_S: Final = 10
-"""How long a backup waits for its WAL to be in the archive."""
 
 STANZA_TIMEOUT_S: Final = 60.0
 PREPARE_TIMEOUT_S: Final = 60.0
@@ -93,7 +91,7 @@ def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
     """Return a cluster whose servers archive to the repository of the lab in folder, a person's own parameters last.
 
     Without a version it gets the newest that pgBackRest here can read. Raises UnavailableError where backups cannot be
-    made. Nothing is changed without backup=on.
+    made, ConfigError for settings that prevent them. Nothing is changed without backup=on.
     """
     if not spec.backup:
         return spec
@@ -107,6 +105,8 @@ def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
             f"pgBackRest {'.'.join(map(str, _version(image)))} cannot read PostgreSQL {install.major}",
             hint=f"leave version out, or choose one of {', '.join(map(str, _majors(image)))}",
         )
+    if reason := refused_backup(spec):
+        raise ConfigError(reason)
     told = {
         "archive_mode": "on",
         "archive_command": archive_command(folder, image),
@@ -131,26 +131,12 @@ def config(folder: Path) -> Path:
     return folder / FOLDER / "pgbackrest.conf"
 
 
-def write_config(folder: Path) -> None:
+def write_config(spec: ClusterSpec, folder: Path) -> None:
     """Write pgBackRest's configuration of a lab, and make the place for its repository."""
     path = config(folder)
-    (path.parent / "repository").mkdir(parents=True, exist_ok=True, mode=0o700)
-    path.write_text(
-        "[global]\n"
-        f"repo1-path={path.parent / 'repository'}\n"
-        "repo1-bundle=y\n"  # many small files of one database cost one file, not one each
-        "repo1-retention-full=100\n"  # a lab is short; what a person made stays
-        "compress-type=lz4\n"
-        "start-fast=y\n"
-        f"archive-timeout={ARCHIVED_TIMEOUT_S}\n"
-        "log-level-console=off\n"
-        "log-level-file=off\n"
-        "log-level-stderr=warn\n"
-        "lock-path=/tmp/pgbackrest\n"
-        "spool-path=/tmp/pgbackrest\n"
-        f"[{STANZA}]\n"
-        f"pg1-user={SUPERUSER}\n"
-    )
+    repository = path.parent / "repository"
+    repository.mkdir(parents=True, exist_ok=True, mode=0o700)
+    path.write_text(f"{global_section(spec, repository)}[{STANZA}]\npg1-user={SUPERUSER}\n")
 
 
 class Repository:
@@ -247,7 +233,7 @@ async def prepare_archive(cluster: Cluster) -> None:
             return error.message
         return ""
 
-    write_config(cluster.lab.folder)
+    write_config(cluster.spec, cluster.lab.folder)
     await wait_for(unmet, PREPARE_TIMEOUT_S, "the archive to be made")
 
 

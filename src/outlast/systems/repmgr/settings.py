@@ -5,9 +5,13 @@ Source: repmgr documentation, "repmgr configuration" and "repmgrd setup and conf
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from ipaddress import IPv4Address, IPv4Network
 from typing import Final
+
+from psycopg import ProgrammingError
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.config.document import did_you_mean
@@ -35,6 +39,19 @@ FENCED: Final = "fenced"
 """The file that marks a former primary which is stopped until it can rejoin."""
 
 CONNECT_TIMEOUT_S: Final = 2
+"""What repmgr itself uses where conninfo has no connect_timeout."""
+CONNECTION_OPTIONS: Final = (
+    f"connect_timeout={CONNECT_TIMEOUT_S} keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=4000"
+)
+"""Without these, a repmgrd that is in a query when its primary vanishes waits until the kernel gives up."""
+_CONNECTION_MAXIMA: Final = {
+    "connect_timeout": 86_400,
+    "keepalives": 1,
+    "keepalives_idle": 32_767,
+    "keepalives_interval": 32_767,
+    "keepalives_count": 127,
+    "tcp_user_timeout": 86_400_000,
+}
 ELECTION_S: Final = 15.0
 """For the election, the promotion and the standbys' following; each step first tries the lost primary once more."""
 
@@ -63,6 +80,7 @@ _DEFAULTS: Final[Mapping[str, int | bool | str]] = {
     "monitoring_history": False,
     "witness_sync_interval": 15,
     "log_level": "INFO",
+    "conninfo": "",
     "rejoin_delay": 0,
 }
 """What a cluster file may set. The values are repmgr's defaults, except that failover is automatic. ``rejoin_delay``
@@ -113,6 +131,23 @@ def illegal(spec: ClusterSpec) -> str | None:
             return f"repmgr.{name} must be one of {', '.join(choices)}, got {value}"
         if type(default) is int and not (type(value) is int and value >= min(default, 1)):
             return f"repmgr.{name} must be a whole number from {min(default, 1)}, got {value}"
+    return _illegal_conninfo(spec)
+
+
+def _illegal_conninfo(spec: ClusterSpec) -> str | None:
+    try:
+        options = connection_options(spec)
+    except ProgrammingError:  # its message may quote a password
+        return 'repmgr.conninfo must be options of libpq, such as "connect_timeout=2 keepalives_idle=5"'
+    for name, value in options.items():
+        if name not in _CONNECTION_MAXIMA:
+            return (
+                f"repmgr.conninfo cannot have {name}: Outlast sets each node's address, login and TLS; "
+                f"it may have {', '.join(_CONNECTION_MAXIMA)}"
+            )
+        least, most = int(name.startswith("keepalives_")), _CONNECTION_MAXIMA[name]
+        if not (re.fullmatch("[0-9]{1,9}", value) and least <= int(value) <= most):
+            return f"repmgr.conninfo: {name} must be a whole number from {least} to {most}, got {value}"
     return None
 
 
@@ -138,15 +173,20 @@ def priority(node: NodeSpec) -> int:
     return 100 if node.priority is None else node.priority
 
 
-def conninfo(address: str) -> str:
-    """Return how repmgr connects to a server.
+def connection_options(spec: ClusterSpec) -> dict[str, str]:
+    """Return the options in every node's conninfo. ``repmgr.conninfo`` replaces all of Outlast's."""
+    given = conninfo_to_dict(str(spec.repmgr.get("conninfo", CONNECTION_OPTIONS)))
+    return {name: str(value) for name, value in given.items()}
 
-    Without the time-outs, a repmgrd that is in a query when its primary vanishes waits until the kernel gives up.
-    """
-    return (
-        f"host={address} user={USER} dbname={DATABASE} connect_timeout={CONNECT_TIMEOUT_S} "
-        "keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=4000"
-    )
+
+def connect_timeout_s(spec: ClusterSpec) -> int:
+    """Return how long one attempt of repmgrd to connect is expected to take; repmgr's own 2 s if it has no limit."""
+    return int(connection_options(spec).get("connect_timeout", 0)) or CONNECT_TIMEOUT_S
+
+
+def conninfo(address: str, options: str = CONNECTION_OPTIONS) -> str:
+    """Return how repmgr connects to a server."""
+    return f"host={address} user={USER} dbname={DATABASE} {options}".strip()
 
 
 def rejoin_delay_s(spec: ClusterSpec) -> int:
@@ -161,7 +201,11 @@ def _chosen(spec: ClusterSpec) -> dict[str, str]:
             f"{find(spec.version, postgres_origin(spec)).program('pg_ctl')} "
             f"stop -D {HOME}/data -m immediate && touch {HOME}/{FENCED}"
         )
-    return {name: servers.text(value) for name, value in values.items() if name != "rejoin_delay"}
+    return {
+        name: servers.text(value)
+        for name, value in values.items()
+        if name not in ("rejoin_delay", "conninfo")
+    }
 
 
 def timing(spec: ClusterSpec) -> dict[str, int]:
@@ -176,10 +220,11 @@ def timing(spec: ClusterSpec) -> dict[str, int]:
 def outage_model(spec: ClusterSpec) -> OutageModel:
     """Return the longest outage that repmgrd's settings allow after the loss of a primary."""
     look_s, attempts, pause_s = timing(spec).values()
+    connect_s = connect_timeout_s(spec)
     return OutageModel(
-        look_s + attempts * (pause_s + CONNECT_TIMEOUT_S) + ELECTION_S,
+        look_s + attempts * (pause_s + connect_s) + ELECTION_S,
         f"monitor_interval_secs {look_s} + reconnect_attempts {attempts} × (reconnect_interval {pause_s} "
-        f"+ connect_timeout {CONNECT_TIMEOUT_S}) + {ELECTION_S:g} s",
+        f"+ connect_timeout {connect_s}) + {ELECTION_S:g} s",
     )
 
 
@@ -200,7 +245,7 @@ def _repmgr_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
     return {
         "node_id": str(node_id(spec, member)),
         "node_name": member.name,
-        "conninfo": conninfo(member.address),
+        "conninfo": conninfo(member.address, make_conninfo("", **connection_options(spec))),
         "location": str(placed.tags.get("location", "default")),
         "priority": str(priority(member) if isinstance(member, NodeSpec) else 0),
         "data_directory": f"{HOME}/data",

@@ -1,0 +1,38 @@
+"""The settings ``bin`` and ``image`` of a cluster: where its programs come from."""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import Annotated
+
+from pydantic import AfterValidator, PlainValidator
+
+from outlast.config.fields import Line
+
+BUILDABLE = ("postgres", "patroni", "pg_autoctl", "pgpool", "repmgr", "etcd")
+
+
+def _buildable(value: object) -> str:
+    if value not in BUILDABLE:
+        raise ValueError(f"must be one of {', '.join(BUILDABLE)}")
+    return str(value)
+
+
+def _absolute(path: str) -> str:
+    return os.path.abspath(os.path.expanduser(path))  # noqa: PTH100, PTH111 - Path raises for an unknown ~user
+
+
+def _image(value: object) -> str:
+    if (
+        not isinstance(value, str)
+        or not re.fullmatch(r"[a-z0-9][\w.:/@-]*", value, re.ASCII)
+        or ".." in value
+    ):
+        raise ValueError("must be the name of a Docker image, such as postgres:17")
+    return value
+
+
+Buildable = Annotated[str, PlainValidator(_buildable)]
+BuildPath = Annotated[Line, AfterValidator(_absolute)]
+ImageName = Annotated[str, PlainValidator(_image)]

@@ -1,0 +1,75 @@
+"""The section ``pgbackrest`` of a cluster: options of pgbackrest.conf. Source: pgBackRest's configuration reference."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Annotated, Final
+
+from pydantic import AfterValidator
+
+from outlast.config.document import did_you_mean
+from outlast.config.fields import Parameter, problem
+
+OPTIONS: Final[Mapping[str, str]] = {
+    "archive-async": "n",
+    "archive-check": "y",
+    "archive-copy": "n",
+    "archive-get-queue-max": "128MiB",
+    "archive-header-check": "y",
+    "archive-missing-retry": "y",
+    "archive-mode-check": "y",
+    "archive-push-queue-max": "",
+    "archive-timeout": "60",
+    "buffer-size": "1MiB",
+    "checksum-page": "",
+    "compress-level": "",
+    "compress-type": "gz",
+    "db-timeout": "1800",
+    "delta": "n",
+    "expire-auto": "y",
+    "io-timeout": "60",
+    "process-max": "1",
+    "protocol-timeout": "1830",
+    "repo1-block": "n",
+    "repo1-bundle": "n",
+    "repo1-retention-archive": "",
+    "repo1-retention-archive-type": "full",
+    "repo1-retention-diff": "",
+    "repo1-retention-full": "",
+    "repo1-retention-full-type": "count",
+    "resume": "y",
+    "start-fast": "n",
+}
+"""What a cluster may set, with pgBackRest's defaults; "" where an option is unset by default."""
+
+_RESERVED: Final[Mapping[str, str]] = {
+    r"repo\d*-cipher.*": "its passphrase would be stored with every run",
+    r"repo\d*-(path|type|host.*|s3.*|gcs.*|azure.*|sftp.*|storage.*)|repo([2-9]|\d\d+)-.*": (
+        "a lab has one repository, in its own directory"
+    ),
+    r"pg\d*-.*|stanza|backup-standby": "Outlast runs pgBackRest on the primary's host and tells it the server",
+    r"(lock|spool)-path|config.*|cmd.*": "Outlast decides where pgBackRest's files are",
+    r"log-.*": "Outlast reads pgBackRest's output",
+    r"type|set|target.*|archive-mode|recovery-option": "the backup or restore itself chooses it",
+}
+_WORDS: Final = {"True": "y", "on": "y", "yes": "y", "False": "n", "off": "n", "no": "n"}
+
+
+def pgbackrest_options(section: Mapping[str, Parameter]) -> dict[str, str]:
+    """Return a section's options as pgbackrest.conf takes them."""
+    return {name: _WORDS.get(str(value), str(value)) for name, value in section.items()}
+
+
+def _section(section: Mapping[str, Parameter]) -> Mapping[str, Parameter]:
+    for name in section:
+        if name in OPTIONS:
+            continue
+        for pattern, reason in _RESERVED.items():
+            if re.fullmatch(pattern, name):
+                raise problem(f"cannot be set: {reason}", name)
+        raise problem("is not a pgBackRest option that can be set", name, hint=did_you_mean(name, OPTIONS))
+    return section
+
+
+PgbackrestSetting = Annotated[Mapping[str, Parameter], AfterValidator(_section)]

@@ -1,0 +1,127 @@
+"""Options of etcd, pgBackRest and repmgr's connections reach the program, or are refused before there is a lab."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from outlast.clusters.compose.project import compose_project
+from outlast.clusters.exports import configurations
+from outlast.clusters.system_registry import system
+from outlast.config import load_cluster, stored_cluster, to_document
+from outlast.config.etcd import OPTIONS, chosen_etcd, etcd_options
+from outlast.errors import ConfigError
+from outlast.systems.etcd import cluster as etcd_cluster
+from outlast.systems.etcd.member import member_options
+from outlast.systems.postgres.backup import config, with_archive, write_config
+from outlast.systems.repmgr import settings as repmgr
+
+QUOTA = "etcd.quota-backend-bytes=65536"
+ALWAYS = "postgresql.parameters.archive_mode=always"
+
+
+@pytest.mark.parametrize(
+    ("preset", "sets", "message"),
+    [
+        ("patroni", ["etcd.listen-client-urls=x"], "Outlast names and connects the members"),
+        ("patroni", ["etcd.peer-cert-file=x"], "use tls=on"),
+        ("patroni", ["etcd.quota-bytes=1"], "not an etcd option"),
+        ("patroni", ["etcd.quota-backend-bytes=2GB"], "whole number of bytes"),
+        ("patroni", ["etcd.heartbeat-interval=500"], "got 1000 ms with a heartbeat of 500 ms"),
+        ("patroni", ["etcd.election-timeout=60000"], "to 50000 ms"),
+        ("patroni", ["etcd.program=newest"], "any, embedded, machine"),
+        ("patroni", ["etcd=[]"], "any, embedded, machine"),
+        ("repmgr", [QUOTA], "has no etcd"),
+        ("patroni", ["pgbackrest.archive-async=on"], "only with backup=on"),
+        ("patroni", ["backup=on", "pgbackrest.repo1-path=/x"], "one repository"),
+        ("patroni", ["backup=on", "pgbackrest.repo1-cipher-pass=x"], "passphrase"),
+        ("patroni", ["backup=on", "pgbackrest.proces-max=2"], "not a pgBackRest option"),
+    ],
+)
+def test_an_option_that_cannot_take_effect_is_refused(preset: str, sets: list[str], message: str) -> None:
+    with pytest.raises(ConfigError, match=message):
+        load_cluster(preset, sets)
+
+
+@pytest.mark.parametrize("sets", [["etcd=machine", QUOTA], [QUOTA, "etcd=machine"]])
+def test_the_choice_of_etcd_and_its_options_keep_each_other(sets: list[str]) -> None:
+    spec = load_cluster("patroni", sets)
+    assert (chosen_etcd(spec.etcd), etcd_options(spec.etcd)) == ("machine", {"quota-backend-bytes": "65536"})
+    assert stored_cluster(to_document(spec), "run.json") == spec
+
+
+def test_a_stated_timing_replaces_the_profiles_and_moves_the_allowed_outage() -> None:
+    spec = load_cluster("etcd", ["profile=fast", "etcd.election-timeout=5000"])
+    options = member_options(spec, 3)
+    assert (options["heartbeat-interval"], options["election-timeout"]) == ("100", "5000")
+    assert etcd_cluster.outage_model(spec).outage_s == 15
+
+
+def test_etcd_takes_every_option_that_can_be_set() -> None:
+    sets = [f"etcd.{name}={default or '1s'}" for name, (default, _) in OPTIONS.items()]
+    assert system("etcd").illegal(load_cluster("etcd", sets)) is None
+
+
+def test_an_option_that_the_chosen_etcd_lacks_is_refused(tmp_path: Path) -> None:
+    etcd = tmp_path / "etcd"
+    etcd.write_text('#!/bin/sh\necho "flag provided but not defined: $1" >&2\nexit 2\n')
+    etcd.chmod(0o755)
+    spec = load_cluster("etcd", [QUOTA, f"bin.etcd={etcd}"])
+    assert "not defined: --quota-backend-bytes" in str(system("etcd").illegal(spec))
+
+
+def test_exports_carry_etcds_options() -> None:
+    spec = load_cluster("patroni", [QUOTA])
+    assert "--quota-backend-bytes=65536" in compose_project(spec)["docker-compose.yml"]
+    assert "ETCD_QUOTA_BACKEND_BYTES=65536\n" in configurations(spec)["etcd.env"]
+
+
+@pytest.mark.parametrize(
+    ("setting", "message"),
+    [
+        (ALWAYS, "set pgbackrest.archive-mode-check=off"),
+        ("postgresql.parameters.archive_mode=off", "no backup with"),
+        ("pgbackrest.compress-type=zip", "'zip' is not allowed"),
+        ("pgbackrest.archive-push-queue-max=much", "'much' is not valid"),
+        ("pgbackrest.archive-async=perhaps", "archive-async"),
+    ],
+)
+def test_settings_with_which_no_backup_is_made_are_refused(
+    setting: str, message: str, tmp_path: Path
+) -> None:
+    with pytest.raises(ConfigError, match=message):
+        with_archive(load_cluster("patroni", ["backup=on", setting]), tmp_path)
+
+
+def test_stated_options_replace_outlasts_in_pgbackrests_file(tmp_path: Path) -> None:
+    sets = ["backup=on", ALWAYS, "pgbackrest={archive-mode-check: off, start-fast: false}"]
+    write_config(with_archive(load_cluster("patroni", sets), tmp_path), tmp_path)
+    lines = config(tmp_path).read_text().splitlines()
+    assert {"archive-mode-check=n", "start-fast=n"} <= set(lines)
+    assert "start-fast=y" not in lines
+
+
+def test_a_stated_conninfo_replaces_all_of_outlasts_options() -> None:
+    spec = load_cluster("repmgr", ["repmgr.conninfo=connect_timeout=7"])
+    conf = repmgr.files(spec, spec.primary())[repmgr.CONF].decode().splitlines()
+    assert [line for line in conf if "conninfo" in line] == [
+        f"conninfo = 'host={spec.primary().address} user=repmgr dbname=repmgr connect_timeout=7'"
+    ]
+    assert repmgr.outage_model(spec).outage_s - repmgr.outage_model(load_cluster("repmgr")).outage_s == 6 * 5
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ("host=db1 connect_timeout=2", "cannot have host"),
+        ("password=hunter2", "cannot have password"),
+        ("password hunter2", "must be options of libpq"),
+        ("keepalives_idle=0", "from 1"),
+        ("connect_timeout=soon", "whole number"),
+    ],
+)
+def test_a_conninfo_that_would_break_the_lab_is_refused(options: str, message: str) -> None:
+    refusal = str(repmgr.illegal(load_cluster("repmgr", [f"repmgr.conninfo={options}"])))
+    assert message in refusal
+    assert "hunter2" not in refusal
