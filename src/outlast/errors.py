@@ -5,7 +5,8 @@
     ├── UnavailableError        this machine, kernel, user or system cannot do that     (exit 64)
     ├── HistoryError            a stored history cannot be read                         (exit 64)
     ├── ClusterError            a cluster did not do what it must (start, elect, stop)  (exit 1)
-    ├── FaultError              a fault did not bite, or could not be healed            (exit 2)
+    │   └── StalledError        it began to, and did not finish                         (exit 1)
+    ├── FaultError              a fault had no effect, or could not be healed           (exit 2)
     ├── AbortedError            a run passed a safety limit and was stopped             (exit 2)
     ├── HostError               the lab or one of its hosts failed us                   (exit 70)
     └── HarnessError            our own fault                                           (exit 70)
@@ -86,14 +87,18 @@ class ClusterError(OutlastError):
     exit_code = 1
 
 
+class StalledError(ClusterError):
+    """A cluster began an operation and did not finish it, as opposed to refusing it."""
+
+
 class TooBusyError(ClusterError):
-    """The same while this machine was too busy to tell whose fault it was."""
+    """A cluster did not do what it must while this machine was too busy to tell whose fault it was."""
 
     exit_code = 2
 
 
 class FaultError(OutlastError):
-    """A fault did not bite, so that what follows proves nothing, or could not be healed."""
+    """A fault did not take effect, so that what follows proves nothing, or could not be healed."""
 
     exit_code = 2
 

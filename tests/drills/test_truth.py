@@ -147,7 +147,7 @@ async def test_a_fault_whose_injection_does_nothing_makes_the_run_invalid(run: A
 
     outcome = await run(injector=lambda name: Stubbed(fault(name)))
     assert outcome.verdict is Verdict.INVALID
-    assert "did not bite" in finding(outcome, "fault_effects")["summary"]
+    assert "did not take effect" in finding(outcome, "fault_effects")["summary"]
     assert "still run" in outcome.history.faults[0].evidence
 
 

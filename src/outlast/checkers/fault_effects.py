@@ -1,20 +1,22 @@
-"""Did the experiment happen? A fault that did not bite, or could not be healed, proves nothing."""
+"""Did the experiment happen? A fault that had no effect, did not last or could not be healed proves nothing."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.history.history import FaultRecord, History
+from outlast.history.history import Ending, FaultRecord, History
 from outlast.units import NS_PER_S
 
 
 @dataclass(frozen=True, slots=True)
 class FaultEffects:
-    """``invalid`` when a planned fault did not bite, never came to its time or could not be healed.
+    """``invalid`` when a planned fault had no effect, leaked, was never injected or could not be healed.
 
-    What a cluster lacks then is our doing; where it is the cluster's that it does not come back, ``recovery`` and
-    ``rejoin`` say so. planned: how many injections the plan holds.
+    What a cluster lacks then is Outlast's doing; where it is the cluster's that it does not come back, ``recovery`` and
+    ``rejoin`` report it. ``fail`` when the manager accepted an operation and did not finish it. planned: how many
+    injections the plan holds.
     """
 
     planned: int = 0
@@ -23,39 +25,70 @@ class FaultEffects:
     def check(self, history: History, deadline: int) -> Finding:
         """Judge the records of the faults. O(faults)."""
         faults = history.faults
+        hung = [fault for fault in faults if fault.ending == Ending.HUNG]
         unhealed = [fault for fault in faults if fault.healed_ns is None]
-        toothless = [fault for fault in faults if fault.effective is False]
+        ineffective = [fault for fault in faults if fault.effective is False]
+        leaked = [fault for fault in faults if fault.ending == Ending.LEAKED]
         unseen = [fault for fault in faults if fault.effective is None]
-        evidence = tuple(
-            Evidence(
-                f"{fault.fault} on {', '.join(fault.targets)}: {fault.evidence}", (), _details(fault, history)
-            )
-            for fault in (*unhealed, *toothless, *unseen)
-        )
+        evidence = _evidence((*hung, *unhealed, *ineffective, *leaked, *unseen), history)
         count = len(faults)
-        if unhealed:
-            summary = f"{len(unhealed)} of {count} faults not healed: the run proves nothing"
-            return Finding(self.name, Verdict.INVALID, summary, evidence=evidence)
-        if toothless:
-            summary = f"{len(toothless)} of {count} faults did not bite: the run proves nothing"
-            return Finding(self.name, Verdict.INVALID, summary, evidence=evidence)
+        if hung:
+            summary = f"the manager accepted the {hung[0].fault} and did not finish it in time"
+            return Finding(self.name, Verdict.FAIL, summary, evidence=evidence)
+        for spoiled, what in (
+            (unhealed, "not healed"),
+            (ineffective, "did not take effect"),
+            (leaked, "did not last until healed"),
+        ):
+            if spoiled:
+                summary = f"{len(spoiled)} of {count} faults {what}: the run proves nothing"
+                return Finding(self.name, Verdict.INVALID, summary, evidence=evidence)
         if count < self.planned:
-            summary = f"only {count} of {self.planned} planned faults came to their time"
+            summary = f"only {count} of {self.planned} planned faults were injected before the run ended"
             return Finding(self.name, Verdict.INVALID, summary)
         if unseen:
-            summary = f"whether {len(unseen)} of {count} faults bit could not be seen"
+            summary = f"whether {len(unseen)} of {count} faults took effect could not be seen"
             return Finding(self.name, Verdict.UNKNOWN, summary, evidence=evidence)
-        summary = {0: "no fault was planned", 1: "the fault bit and was healed"}.get(
-            count, f"all {count} faults bit and were healed"
+        summary = {0: "no fault was planned", 1: "the fault took effect and was healed"}.get(
+            count, f"all {count} faults took effect and were healed"
         )
-        return Finding(self.name, Verdict.PASS, summary, value=count)
+        return Finding(self.name, Verdict.PASS, summary + _shortened(faults), value=count)
+
+
+def _shortened(faults: Sequence[FaultRecord]) -> str:
+    """Return a clause on the faults that the cluster or another step ended before they were healed."""
+    short = [fault for fault in faults if fault.ending in (Ending.RECOVERED, Ending.INTERRUPTED)]
+    if len(short) == 1:
+        return f"; {short[0].fault} {_how_it_ended(short[0])}"
+    return f"; {len(short)} ended before they were healed" if short else ""
+
+
+def _how_it_ended(fault: FaultRecord) -> str:
+    if fault.ended_ns is None or fault.ending == Ending.HUNG:
+        return fault.ending_evidence
+    return f"held for {(fault.ended_ns - fault.started_ns) / NS_PER_S:.1f} s ({fault.ending_evidence})"
+
+
+def _evidence(faults: Sequence[FaultRecord], history: History) -> tuple[Evidence, ...]:
+    evidence = []
+    for fault in faults:
+        is_ending = fault.ending in (Ending.HUNG, Ending.LEAKED) and fault.healed_ns is not None
+        message = _how_it_ended(fault) if is_ending else fault.evidence
+        evidence.append(
+            Evidence(f"{fault.fault} on {', '.join(fault.targets)}: {message}", (), _details(fault, history))
+        )
+    return tuple(evidence)
 
 
 def _details(fault: FaultRecord, history: History) -> dict[str, float | str | None]:
-    return {
-        "fault": fault.fault,
-        "at_s": round((fault.at_ns - history.start_ns) / NS_PER_S, 3),
-        "healed_s": None
-        if fault.healed_ns is None
-        else round((fault.healed_ns - history.start_ns) / NS_PER_S, 3),
+    times = {
+        "at_s": fault.at_ns,
+        "healed_s": fault.healed_ns,
+        "start_s": fault.started_ns,
+        "end_s": fault.end_ns,
     }
+    seconds = {
+        name: None if at_ns is None else round((at_ns - history.start_ns) / NS_PER_S, 3)
+        for name, at_ns in times.items()
+    }
+    return {"fault": fault.fault, **seconds}

@@ -29,7 +29,7 @@ TAKING: Final[Mapping[str, Mapping[str, JSON]]] = {
 
 
 def windows_without_majority(history: History) -> list[tuple[int, int]]:
-    """Return the (start, end) times, ns, in which faults that bit had taken half of the nodes or more.
+    """Return the (start, end) times, ns, in which effective faults had taken half of the nodes or more.
 
     From when the last of them had been injected until the first of them began to be healed. Nodes: all that were
     observed, or that the final read compared.
@@ -38,7 +38,7 @@ def windows_without_majority(history: History) -> list[tuple[int, int]]:
     if history.final is not None:
         nodes |= {content.node for content in history.final.contents} | {*history.final.missing}
     taken = [
-        (fault.at_ns, fault.healing_ns or fault.healed_ns or history.end_ns, target)
+        (fault.at_ns, fault.ended_ns or fault.healing_ns or fault.healed_ns or history.end_ns, target)
         for fault in history.faults
         if fault.effective
         and fault.fault in TAKING

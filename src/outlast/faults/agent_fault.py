@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.errors import HostError
-from outlast.faults.base import Fault, Injection, Mechanism
+from outlast.faults.base import End, Fault, Injection, Mechanism
 from outlast.faults.host_state import bring_back
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Host, Program
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
@@ -39,6 +39,13 @@ class AgentFault(Fault):
             await cluster.lab.hosts[target].spawn(
                 Program(str(injection.details["agent"]), argv, LOG, module=True, host_time=False)
             )
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """It holds for as long as its agent runs."""
+        host = cluster.lab.hosts[injection.targets[0]]
+        if host.is_on and await agents(host, str(injection.details["agent"])):
+            return None
+        return End(Ending.LEAKED, f"the program that keeps it up on {host.name} has ended")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """End the agents, which undo what they do, and start what does not run."""

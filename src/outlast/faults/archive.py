@@ -12,9 +12,9 @@ from typing import Final, get_args
 
 from outlast.clusters import backups
 from outlast.errors import ClusterError, ConfigError, HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param
 from outlast.faults.sql_fault import SqlFault, one_row, rows
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
 from outlast.systems.postgres.backup import Kind, Repository
 
@@ -71,6 +71,7 @@ class ArchiveSilent(SqlFault):
     """It bit when the server archives with a command that keeps nothing."""
 
     name = "archive_silent"
+    probe_s = 1.0
     about = "archive_command says that it has archived, and keeps nothing"
     mechanism = Mechanism.SQL
 
@@ -97,6 +98,14 @@ class ArchiveSilent(SqlFault):
             if command != SILENT:
                 return Effect(False, f"{target} archives with {command.split(' ', 1)[0]}")
         return Effect(True, f"{', '.join(injection.targets)} archive with {SILENT}")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """A former primary loses the setting when it is rewound or cloned."""
+        (target,) = injection.targets
+        end = await super().ended(cluster, injection)
+        if end is not None and (await one_row(cluster, target, "SELECT pg_is_in_recovery()"))[0]:
+            return End(Ending.RECOVERED, f"{target} rejoined with the new primary's archive_command")
+        return end
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Take it back; what it has swallowed stays lost."""

@@ -1,7 +1,8 @@
 """What a fault is.
 
 A fault is one mechanism, in stages: ``prepare`` looks and decides, and returns an Injection, plain data; ``act`` does
-it; ``effective`` looks at the world and says whether it bit; ``heal`` undoes it. Between the first two the injection is
+it; ``effective`` looks at the world and says whether it took effect; ``ended`` is probed for as long as it should hold;
+``heal`` undoes it. Between the first two the injection is
 written down (``journal.py``), so that a tool that is cancelled or killed in the middle of ``act`` leaves nothing that
 another process can't heal.
 """
@@ -16,7 +17,7 @@ from enum import StrEnum
 from typing import Any
 
 from outlast.errors import ConfigError
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
 
 
@@ -52,10 +53,23 @@ class Injection:
 
 @dataclass(frozen=True, slots=True)
 class Effect:
-    """Whether a fault bit, and what showed it. bit: None when it can't be told."""
+    """Whether a fault took effect, and what showed it.
+
+    bit: None when that is unknown. measured: added to the injection's details, for ``Fault.ended`` to compare with.
+    """
 
     bit: bool | None
     words: str
+    measured: Mapping[str, JSON] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class End:
+    """Why a fault no longer holds, and what showed it. at_ns: when it ended, if the probe can tell."""
+
+    ending: Ending
+    evidence: str
+    at_ns: int | None = None
 
 
 class Mechanism(StrEnum):
@@ -84,7 +98,8 @@ class Fault(ABC):
 
     name: says the mechanism (``process_kill``); about: one sentence; params: with units and defaults. on: the target
     it makes most sense on. lasts: whether it goes on until it is healed (a pause), or has happened once ``act``
-    returns and the system gets over it by itself (a kill). Healing is called for in either case.
+    returns and the system gets over it by itself (a kill). Healing is called for in either case. probe_s: the
+    shortest time between two calls of ``ended``.
     """
 
     name: str
@@ -93,6 +108,7 @@ class Fault(ABC):
     params: tuple[Param, ...] = ()
     on: str = "primary"
     lasts: bool = True
+    probe_s: float = 0.2
 
     def available(self, cluster: Cluster) -> str | None:
         """Return why it can't be injected here, None when it can."""
@@ -114,7 +130,19 @@ class Fault(ABC):
 
     @abstractmethod
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Look at the world, never at what act did, and say whether the fault bit."""
+        """Look at the world, never at what act did, and say whether the fault took effect."""
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Return how the fault has ended on the injection's one target, or None while it holds.
+
+        It is called for each target in turn, about once a second, so it must be cheap and must not disturb the cluster.
+        Override it where ``effective`` is neither, or where the cluster may end the fault by itself. Raises HostError
+        when it cannot tell.
+        """
+        if not self.lasts:
+            return End(Ending.COMPLETED, "")
+        effect = await self.effective(cluster, injection)
+        return End(Ending.LEAKED, effect.words) if effect.bit is False else None
 
     @abstractmethod
     async def heal(self, cluster: Cluster, injection: Injection) -> None:

@@ -16,9 +16,9 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, flag
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, flag
 from outlast.files import write_atomic
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Host, Lab
 from outlast.hosts.certificates import AUTHORITY_PEM, HOST_PEM, POSTGRES_PEM, TRUSTED, Authority
 from outlast.pace import scaled
@@ -74,6 +74,12 @@ class CertificateFault(Fault):
             if refusal is None or refusal.verify_code not in self.verify_codes:
                 return Effect(False, seen[-1])
         return Effect(True, "; ".join(seen))
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Compare the files. Refused handshakes of Outlast's own would fill the server's log."""
+        host = cluster.lab.hosts[injection.targets[0]]
+        is_back = await host.get(POSTGRES_PEM) == await host.get(HOST_PEM)
+        return End(Ending.LEAKED, f"{host.name} has its own certificate again") if is_back else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Give each server its host's certificate back."""

@@ -16,8 +16,8 @@ from typing import Final
 
 from outlast.errors import ConfigError, HostError, UnavailableError
 from outlast.faults import sql_fault
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, number, of_target
-from outlast.history.history import JSON
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target
+from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Clock
 from outlast.systems.base import Cluster, HasServers
 
@@ -73,6 +73,12 @@ class WallClock(Fault):
         self.checked(params)
         offsets: dict[str, JSON] = {target: the_clock(cluster, target).offset_s for target in targets}
         return Injection(self.name, targets, params, {"offset_s": offsets})
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The clock must not be back where it was."""
+        (target,) = injection.targets
+        is_back = abs(the_clock(cluster, target).offset_s - was_s(injection, target)) < LEAST_S / 100
+        return End(Ending.LEAKED, f"the clock of {target} has been set back") if is_back else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Set them to what they were."""

@@ -10,15 +10,18 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, number, pids_of
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, pids_of
 from outlast.faults.disk_fault import DiskFault, disk_of
 from outlast.faults.host_state import bring_back
 from outlast.faults.sql_fault import SqlFault, one_row, rows
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
 from outlast.systems.postgres.wal_disk import volume_name
 
 BALLAST: Final = ".ballast"
+ROOM_BYTES: Final = 32 * 2**20
+"""With room for two WAL segments a disk is no longer full."""
+
 SEGMENTS_MAX: Final = 64
 """More than a server keeps ready to be used again (min_wal_size is 5)."""
 
@@ -63,6 +66,18 @@ class DiskFull(DiskFault):
             if free > left + 1024 * 1024:
                 return Effect(False, evidence[-1])
         return Effect(True, "; ".join(evidence))
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The file that takes the room is gone, or the server has made room on a disk that had none."""
+        (target,) = injection.targets
+        folder = _folder(cluster, injection, target)
+        if disk_of(cluster, target).is_stopped:
+            return None
+        if not (folder / BALLAST).exists():
+            return End(Ending.LEAKED, f"the file that filled the disk of {target} is gone")
+        if not injection.params["left_bytes"] and (free := free_bytes(folder)) > ROOM_BYTES:
+            return End(Ending.RECOVERED, f"{target} deleted files and has {free / 2**20:.0f} MiB free")
+        return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Give the room back, so that a loss of power right after does not take it again; start what gave up."""

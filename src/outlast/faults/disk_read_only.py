@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.faults.base import Effect, Fault, Injection
+from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.faults.disk_fault import DiskFault, disk_of, mount_again
+from outlast.history.history import Ending
 from outlast.systems.base import Cluster
 
 
@@ -36,6 +37,15 @@ class DiskReadOnly(DiskFault):
             if not read:
                 return Effect(False, f"{target}: its disk reads as empty")
         return Effect(True, f"{', '.join(injection.targets)}: the disk can be read and not written")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The disk must not have been mounted again."""
+        (target,) = injection.targets
+        return (
+            None
+            if disk_of(cluster, target).is_stopped
+            else End(Ending.LEAKED, f"the disk of {target} takes writes again")
+        )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Switch the host off, mount its disk again, switch it on: what an operator does."""

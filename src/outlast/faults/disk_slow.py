@@ -14,9 +14,9 @@ from dataclasses import asdict
 from typing import Final
 
 from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, number, of_target
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target
 from outlast.faults.disk_fault import DiskFault, disk_of
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Ability, DiskPace, Program
 from outlast.systems.base import Cluster
 
@@ -91,6 +91,15 @@ class DiskSlow(DiskFault):
                 if ms < SHOWN_SHARE * expected_ms(pace, what):
                     return Effect(False, evidence[-1])
         return Effect(True, "; ".join(evidence))
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The limit must still be set. Timing the disk again would use up its operations."""
+        (target,) = injection.targets
+        return (
+            End(Ending.LEAKED, f"the disk of {target} is no longer limited")
+            if disk_of(cluster, target).pace is None
+            else None
+        )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Let the disks do what they can."""

@@ -93,6 +93,27 @@ def _end(_number: int, _frame: FrameType | None) -> None:
     raise SystemExit(0)
 
 
+def guard_replay() -> int:
+    """argv: pid of a standby's startup process, which the fault stops. Lets it continue when the server needs it.
+
+    A paused replay does not hold up a promotion or a shutdown, so a stopped one must not either. The postmaster asks
+    for both with a signal, which stays pending while the process is stopped.
+    """
+    pid = int(sys.argv[1])
+    needed = sum(1 << (number - 1) for number in (signal.SIGTERM, signal.SIGQUIT, signal.SIGUSR2))
+    signal.signal(signal.SIGTERM, _end)
+    try:
+        with contextlib.suppress(OSError):  # the process has gone
+            while True:
+                status = Path(f"/proc/{pid}/status").read_text()
+                if int(status.partition("ShdPnd:")[2].split()[0], 16) & needed:
+                    break
+                time.sleep(0.05)
+    finally:
+        _send(pid, signal.SIGCONT)
+    return 0
+
+
 def limit_memory() -> int:
     """argv: bytes that each program may map beyond what it has mapped. Lifts the limits when it is ended."""
     headroom = int(sys.argv[1])

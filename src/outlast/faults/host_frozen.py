@@ -12,9 +12,9 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, pids_of
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, pids_of
 from outlast.faults.host_state import answers, bring_back
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Host, ProcessInfo
 from outlast.systems.base import Cluster
 
@@ -64,6 +64,15 @@ class HostFrozen(Fault):
                 return Effect(False, f"{target} {how}")
             count += len(programs)
         return Effect(True, f"{count} processes are stopped and no packet is answered")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The host answers, or nothing on it is stopped any more."""
+        (target,) = injection.targets
+        if how := await answers(cluster, target):
+            return End(Ending.LEAKED, f"{target} {how}")
+        if not any(map(_is_stopped, await _programs(cluster.lab.hosts[target]))):
+            return End(Ending.LEAKED, f"no process on {target} is stopped")
+        return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Let go on what this fault stopped, then plug the cables in."""

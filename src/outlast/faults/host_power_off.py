@@ -7,8 +7,9 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, number
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number
 from outlast.faults.host_state import answers, power_back, switch_off
+from outlast.faults.probes import power_ended
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster
 
@@ -36,6 +37,10 @@ class HostPowerOff(Fault):
             if how := await answers(cluster, target):
                 return Effect(False, f"{target} {how}")
         return Effect(True, f"{', '.join(injection.targets)}: no answer to any packet")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The host must stay off."""
+        return power_ended(cluster.lab.hosts[injection.targets[0]])
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Switch the hosts on and start what belongs on them."""

@@ -7,9 +7,10 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, number, of_target
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target
 from outlast.faults.host_state import booted, power_back, switch_off
-from outlast.history.history import JSON
+from outlast.faults.probes import booted_ns
+from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster, HasPrimary
 from outlast.systems.wait import wait_until_ready
 
@@ -49,6 +50,10 @@ class HostRestart(Fault):
             if now is None or now == of_target(injection, "booted", target):
                 return Effect(False, f"{target} {'is off' if now is None else 'was not booted again'}")
         return Effect(True, f"{', '.join(injection.targets)}: booted again")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """It ended when the power came back; starting the programs is part of the recovery."""
+        return End(Ending.COMPLETED, "", await booted_ns(cluster.lab.hosts[injection.targets[0]]))
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """See to it that all hosts are on and all that belongs on them runs."""

@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 import json
 import random
-from collections.abc import Mapping
+from collections import deque
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
@@ -22,9 +23,13 @@ from outlast.faults.registry import fault
 from outlast.files import write_atomic
 from outlast.history.history import JSON
 from outlast.hosts.base import Lab
+from outlast.pace import scaled_deadline_ns
 from outlast.systems.base import Cluster
 
 FOLDER: Final = "injections"
+SERVER_TIMEOUT_S: Final = 60.0
+"""How long a healing waits for the server that it needs."""
+RETRY_S: Final = 0.5
 
 
 class NotHealedError(HostError):
@@ -68,15 +73,21 @@ def entries(lab: Lab) -> tuple[Entry, ...]:
 
 
 async def inject(
-    kind: Fault, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    kind: Fault,
+    cluster: Cluster,
+    targets: tuple[str, ...],
+    params: Mapping[str, JSON],
+    rng: random.Random,
+    begins: Callable[[Entry], None] = lambda _entry: None,
 ) -> Entry:
-    """Inject a fault, written down before it is made.
+    """Inject a fault, written down before it is made. begins: called just before the fault acts.
 
     One that fails half-way, or is cancelled, is healed at once. Its entry stays when that fails too, which
     NotHealedError says, or is cancelled as well. Otherwise raises what the fault raises.
     """
     kind = adapted(kind, cluster)
     entry = note(cluster.lab, await kind.prepare(cluster, targets, params, rng))
+    begins(entry)
     try:
         await kind.act(cluster, entry.injection)
     except (OutlastError, OSError, asyncio.CancelledError) as error:
@@ -98,17 +109,36 @@ async def heal(kind: Fault, cluster: Cluster, injection: Injection) -> None:
     await adapted(kind, cluster).heal(cluster, replace(injection, targets=left))
 
 
+def is_server_away(error: Exception) -> bool:
+    """Whether a healing failed only because its server is down, starting, shutting down or not answering."""
+    from outlast.faults.sql_fault import SqlError  # imports psycopg, which most commands do not need
+
+    return isinstance(error, SqlError) and (
+        error.sqlstate is None or error.sqlstate.startswith(("08", "53", "57"))
+    )
+
+
 async def heal_all(cluster: Cluster) -> tuple[list[Injection], list[str]]:
-    """Heal every open injection of a lab, the newest first.
+    """Heal every open injection of a lab, the newest first; one that needs a server waits until that is back.
 
     Returns what was healed and, in words, what could not be; those entries stay.
     """
     healed: list[Injection] = []
     failed: list[str] = []
-    for entry in entries(cluster.lab):
+    queue = deque(entries(cluster.lab))
+    deadlines: dict[Path, int] = {}
+    while queue:
+        entry = queue.popleft()
         try:
             await heal(fault(entry.injection.fault), cluster, entry.injection)
         except (OutlastError, OSError, TimeoutError) as error:
+            # Healing another fault may bring the server back.
+            if is_server_away(error) and now_ns() < deadlines.setdefault(
+                entry.path, scaled_deadline_ns(SERVER_TIMEOUT_S)
+            ):
+                queue.append(entry)
+                await asyncio.sleep(RETRY_S)
+                continue
             failed.append(f"{entry.injection.fault} on {', '.join(entry.injection.targets)}: {error}")
             continue
         entry.remove()

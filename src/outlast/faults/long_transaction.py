@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection
+from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.faults.sql_fault import SqlFault, rows
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Program
 from outlast.systems.base import Cluster
 from outlast.systems.builds import postgres_of
@@ -25,6 +25,7 @@ class LongTransaction(SqlFault):
     """psql on the server's own host, in a transaction with an id and a snapshot."""
 
     name = "long_transaction"
+    probe_s = 1.0
     about = "a transaction with a snapshot stays open, and vacuum can clean nothing that died since"
     hold = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT txid_current(); SELECT pg_sleep(86400)"
 
@@ -62,8 +63,13 @@ class LongTransaction(SqlFault):
         for target in injection.targets:
             holders = await rows(cluster, target, _HOLDER, (str(injection.details["application"]),))
             if not any(holds for _pid, holds in holders):
-                return Effect(False, f"{target}: no transaction of ours is open")
+                return Effect(False, f"{target}: the transaction is not open")
         return Effect(True, f"a transaction is open on {', '.join(injection.targets)}")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The server may end the transaction: by a timeout, a recovery conflict or a restart."""
+        effect = await self.effective(cluster, injection)
+        return End(Ending.RECOVERED, effect.words) if effect.bit is False else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """End it; a server that is down has ended it already."""

@@ -13,8 +13,8 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final, TypeVar
 
 from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection
-from outlast.history.history import JSON
+from outlast.faults.base import Effect, End, Fault, Injection
+from outlast.history.history import JSON, Ending
 from outlast.net.base import CUT, Conditions, Link, Rule
 from outlast.systems.base import Cluster
 
@@ -88,6 +88,11 @@ class NetFault(Fault):
                 return Effect(None, f"{link}: {error.message}")
 
         return joined(await together(spread(links_of(mine), LINKS_MAX), look))
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """It holds while all of its rules are in force. Measuring again would add traffic to the links under test."""
+        gone = len(planned_rules(injection)) - len(await self.in_force(cluster, injection))
+        return End(Ending.LEAKED, f"{gone} of its network rules are no longer in force") if gone else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Remove the rules, and make sure that none is left."""

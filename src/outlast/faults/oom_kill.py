@@ -13,11 +13,11 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, number, pids_of
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, pids_of
 from outlast.faults.host_state import bring_back
 from outlast.faults.process_signal import find
 from outlast.faults.sql_fault import rows
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Ability
 from outlast.systems.base import Cluster, HasServers, Killable
 
@@ -108,6 +108,14 @@ class OomKill(Fault):
             if not gone:
                 return Effect(False, evidence[-1])
         return Effect(True, "; ".join(evidence))
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """A server that the manager has started again is outside the limit."""
+        (target,) = injection.targets
+        now = set(await self.limited(cluster, target))
+        if now and now.isdisjoint(pids_of(injection, "pids", target)):
+            return End(Ending.RECOVERED, f"PostgreSQL on {target} was restarted")
+        return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Lift the limits, and start what gave up."""

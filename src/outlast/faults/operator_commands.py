@@ -6,18 +6,31 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ClusterError, HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, of_target
-from outlast.history.history import JSON
+from outlast.errors import ClusterError, HostError, StalledError
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, of_target
+from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster, HasPrimary, Restartable, Switchable
 
 
-class MovePrimary(Fault):
-    """The manager is asked to move the primary; it goes to the manager's choice unless ``to`` names a node."""
+class Operation(Fault):
+    """A request to the manager. ``act`` raises StalledError when the manager accepted it and did not finish it."""
 
     mechanism = Mechanism.MANAGER
-    params = (Param("to", None, "", "the node to lead; the manager's choice by default"),)
     lasts = False
+    probe_s = 1.0
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """It is over once its result shows, which for one that hung may be long after ``act``."""
+        return End(Ending.COMPLETED, "") if (await self.effective(cluster, injection)).bit else None
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Nothing is broken."""
+
+
+class MovePrimary(Operation):
+    """The manager is asked to move the primary; it goes to the manager's choice unless ``to`` names a node."""
+
+    params = (Param("to", None, "", "the node to lead; the manager's choice by default"),)
 
     def __init__(self, name: str, about: str) -> None:
         self.name = name
@@ -43,25 +56,20 @@ class MovePrimary(Fault):
         try:
             await move(None if to is None else str(to))
         except ClusterError as error:
-            raise HostError(error.message) from error
+            raise _failure(error) from error
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Another node takes writes."""
         old, primary = injection.details.get("old"), await _primary(cluster)
         return Effect(primary not in (None, old), f"the primary was {old} and is {primary}")
 
-    async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Nothing is broken."""
 
-
-class Restart(Fault):
+class Restart(Operation):
     """The manager restarts the servers of its targets in order."""
 
     name = "restart"
     about = "the manager restarts a node's server in order"
-    mechanism = Mechanism.MANAGER
     on = "one-standby"
-    lasts = False
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs a manager that restarts servers."""
@@ -83,7 +91,7 @@ class Restart(Fault):
             try:
                 await cluster.restart(target)
             except ClusterError as error:
-                raise HostError(error.message) from error
+                raise _failure(error) from error
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """The servers started later than they had before."""
@@ -91,10 +99,15 @@ class Restart(Fault):
             now = await _started_at(cluster, target)
             if now is None or now == of_target(injection, "since", target):
                 return Effect(False, f"{target} has run since {now}")
-        return Effect(True, f"{', '.join(injection.targets)} started anew")
+        return Effect(True, f"{', '.join(injection.targets)} started again")
 
-    async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """Nothing is broken."""
+
+def _failure(error: ClusterError) -> StalledError | HostError:
+    """Return the error to raise: an operation that stalled counts against the cluster, and a refusal does not."""
+    cause: BaseException | None = error
+    while isinstance(cause, ClusterError) and not isinstance(cause, StalledError):
+        cause = cause.__cause__
+    return StalledError(error.message) if isinstance(cause, StalledError) else HostError(error.message)
 
 
 async def _primary(cluster: Cluster) -> str | None:

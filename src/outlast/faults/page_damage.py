@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, of_target
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, of_target
 from outlast.faults.sql_fault import SqlFault, one_row, rows
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
 
 PAGE_BYTES: Final = 8192
@@ -90,6 +90,15 @@ class PageDamage(SqlFault):
             if _read(page) != bytes.fromhex(page["after"]):
                 return Effect(False, f"{damaged[-1]} is not damaged")
         return Effect(True, f"damaged on disk: {'; '.join(damaged)}")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The server may write the page again."""
+        effect = await self.effective(cluster, injection)
+        return (
+            End(Ending.RECOVERED, f"{injection.targets[0]} has overwritten the page")
+            if effect.bit is False
+            else None
+        )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Put back what was there, unless the server has written the page since or the file has gone."""

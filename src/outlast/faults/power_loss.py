@@ -10,9 +10,10 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from outlast.faults.base import Effect, Fault, Injection
+from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.faults.disk_fault import DiskFault, disks_of, mount_again
 from outlast.faults.host_state import answers
+from outlast.faults.probes import power_ended
 from outlast.history.history import POWER_LOSS
 from outlast.systems.base import Cluster
 
@@ -41,6 +42,10 @@ class PowerLoss(DiskFault):
             if not all(disk.is_stopped for disk in disks_of(cluster, target)):
                 return Effect(False, f"{target}: its disk still takes writes")
         return Effect(True, f"{', '.join(injection.targets)}: silent, and nothing reaches their disks")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The host must stay off."""
+        return power_ended(cluster.lab.hosts[injection.targets[0]])
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Mount, boot, start."""

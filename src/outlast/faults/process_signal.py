@@ -13,9 +13,10 @@ from typing import Final
 
 from outlast.clusters.service_registry import process_ids, process_names
 from outlast.errors import ConfigError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, pids_of
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, pids_of
 from outlast.faults.host_state import bring_back, end_in_order
-from outlast.history.history import JSON
+from outlast.faults.probes import pause_ended
+from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster, Killable
 
 MANAGER: Final = "manager"
@@ -78,6 +79,18 @@ class ProcessSignal(Fault):
             count += len(pids)
         ended = "stopped" if self.number is signal.SIGSTOP else "gone"
         return Effect(True, f"{count} processes of {injection.params['process']} are {ended}")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """A paused process runs again or is gone; a killed one has been started again."""
+        (target,) = injection.targets
+        process, before = str(injection.params["process"]), pids_of(injection, "pids", target)
+        host = cluster.lab.hosts[target]
+        if self.number is signal.SIGSTOP:
+            return await pause_ended(host, before, process)
+        if host.is_on and set(await find(cluster, target, process)).difference(before):
+            ending = Ending.LEAKED if self.lasts else Ending.RECOVERED
+            return End(ending, f"{process} on {target} was restarted")
+        return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Let stopped processes go on; start what belongs on the nodes and does not run, or is about to end."""

@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection, of_target
+from outlast.faults.base import Effect, End, Fault, Injection, of_target
 from outlast.faults.host_state import bring_back
 from outlast.faults.sql_fault import SqlError, SqlFault, one_row, rows
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
 
 
@@ -21,6 +21,7 @@ class PromoteBehindManager(SqlFault):
     about = "a standby is promoted by hand: its manager is not asked"
     on = "one-standby"
     lasts = False
+    probe_s = 1.0
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -53,6 +54,12 @@ class PromoteBehindManager(SqlFault):
                 return Effect(False, f"{target} was not promoted")
             evidence.append(f"{target} began timeline {int(new[-1][:8], 16)}")
         return Effect(True, "; ".join(evidence))
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The manager has made the node a standby again."""
+        (target,) = injection.targets
+        (standby,) = await one_row(cluster, target, "SELECT pg_is_in_recovery()")
+        return End(Ending.RECOVERED, f"{target} is a standby again") if standby else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """It is the manager's to bring the node back into line; see to it that it runs."""

@@ -1,33 +1,38 @@
 """A standby that receives WAL and does not replay it: what it shows grows old.
 
-Patroni lets a paused replay go on in its next loop. So a session on the standby pauses it again every 50 ms for as long
-as the fault lasts; it outlives the tool, and ends with its server. What arrives in those 50 ms is replayed.
+Patroni resumes a paused replay in its next loop, and a few milliseconds are enough for the standby to catch up. So the
+fault pauses replay and then stops the startup process, which holds no lock while it is paused. A session keeps asking
+for the pause, so that the server goes on reporting it. An agent lets the process continue for a promotion or a
+shutdown, which end a real pause too. Both outlive the tool.
 """
 
 from __future__ import annotations
 
-import asyncio
 import random
-from collections import Counter
+import signal
 from collections.abc import Mapping
+from functools import partial
 from typing import Final
 
 import psycopg
 
 from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection
+from outlast.faults.agent_fault import LOG, agents, end_agent
+from outlast.faults.base import Effect, End, Fault, Injection, of_target, pids_of
 from outlast.faults.sql_fault import SqlError, SqlFault, one_row, rows
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
+from outlast.hosts.base import Host, Program
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.wait import wait_for
 
 AGAIN_S: Final = 0.05
 END_TIMEOUT_S: Final = 5.0
-LOOKS: Final = 24
-LOOK_EVERY_S: Final = 0.05
-"""So the looks take longer than the shortest loop of Patroni's, a second."""
+PAUSE_TIMEOUT_S: Final = 10.0
 
-PAUSED_SHARE: Final = 0.8
+_REPLAY: Final = """
+SELECT pg_last_wal_replay_lsn()::text, (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup')
+"""
+"""The position, and the startup process: NULL on a primary."""
 _STATE: Final = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() ELSE 'primary' END"
 _PREPARE: Final = (
     "SELECT set_config('application_name', %s, false), set_config('statement_timeout', '0', false)"
@@ -39,48 +44,72 @@ _END: Final = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE appl
 
 
 class ReplayPause(SqlFault):
-    """It bit when the standby says it is paused, in nearly every look of a second and more."""
+    """It holds for as long as the standby's replay position stays where it was."""
 
     name = "replay_pause"
-    about = "a standby goes on receiving WAL but replays none of it, whoever lets it go on"
+    about = "a standby keeps receiving WAL but replays none of it, even if its manager resumes replay"
     on = "one-standby"
+    probe_s = 1.0
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Only a standby replays. Name the session."""
+        """Only a standby replays. Find its startup process, and name the session and the agent."""
+        startup: dict[str, JSON] = {}
         for target in targets:
             (state,) = await one_row(cluster, target, _STATE)
             if state != "not paused":
                 raise HostError(f"{target}: replay cannot be paused, it is {state}")
-        return Injection(self.name, targets, params, {"session": f"fault:pause{rng.getrandbits(16):04x}"})
+            startup[target] = [(await one_row(cluster, target, _REPLAY))[1]]
+        details: dict[str, JSON] = {"session": f"fault:pause{rng.getrandbits(16):04x}", "startup": startup}
+        return Injection(self.name, targets, params, details)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Start the sessions."""
+        """Pause replay, and stop the startup process while it is paused."""
+        name = str(injection.details["session"])
         for target in injection.targets:
-            await _hold(cluster, target, str(injection.details["session"]))
+            pids = pids_of(injection, "startup", target)
+            await _hold(cluster, target, name)
+            argv = ["outlast.faults.host_agents:guard_replay", *map(str, pids)]
+            await cluster.lab.hosts[target].spawn(Program(name, argv, LOG, module=True, host_time=False))
+            await wait_for(
+                partial(_stop_if_paused, cluster, target, pids),
+                PAUSE_TIMEOUT_S,
+                f"replay on {target} to pause",
+            )
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Ask the standbys, again and again."""
-        evidence = []
+        """The startup process is stopped. Note the replay position, which must not move from now on."""
+        positions: dict[str, JSON] = {}
         for target in injection.targets:
-            states = await _states(cluster, target)
-            paused = states["paused"]
-            others = ", ".join(sorted(states.keys() - {"paused"}))
-            evidence.append(
-                f"{target}: replay was paused in {paused} of {LOOKS} looks"
-                + (f", else {others}" * bool(others))
-            )
-            if paused < PAUSED_SHARE * LOOKS:
-                return Effect(False, evidence[-1])
-        return Effect(True, "; ".join(evidence))
+            positions[target], pid = await one_row(cluster, target, _REPLAY)
+            if not await _is_stopped(cluster.lab.hosts[target], pid):
+                return Effect(False, f"{target} is replaying")
+        evidence = "; ".join(f"{target}: replay stands at {lsn}" for target, lsn in positions.items())
+        return Effect(True, evidence, {"replayed": positions})
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Compare the replay position with the one at the start."""
+        (target,) = injection.targets
+        position, pid = await one_row(cluster, target, _REPLAY)
+        if pid not in pids_of(injection, "startup", target):
+            return End(Ending.RECOVERED, f"{target} was {'promoted' if pid is None else 'restarted'}")
+        before = of_target(injection, "replayed", target)
+        if position == before:
+            return None
+        if not await agents(cluster.lab.hosts[target], str(injection.details["session"])):
+            return End(Ending.RECOVERED, f"{target} resumed replay for a promotion or a shutdown")
+        return End(Ending.LEAKED, f"{target} replayed from {before} to {position}")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
-        """End the sessions and let it replay, unless it has been promoted, started again or switched off since."""
+        """Let the process continue, end the session and resume replay, unless the server is down or promoted."""
         session = str(injection.details["session"])
         for target in injection.targets:
-            if not cluster.lab.hosts[target].is_on:
+            host = cluster.lab.hosts[target]
+            if not host.is_on:
                 continue
+            await end_agent(host, session)
+            await host.signal(signal.SIGCONT, pids=pids_of(injection, "startup", target))
 
             async def left(target: str = target) -> str:
                 return ", ".join(str(row) for row in await rows(cluster, target, _END, (session,)))
@@ -89,6 +118,8 @@ class ReplayPause(SqlFault):
                 await wait_for(left, END_TIMEOUT_S, f"the session {session} on {target} to end")
                 (state,) = await one_row(cluster, target, _STATE)
             except HostError:
+                if await _is_running(host, pids_of(injection, "startup", target)):
+                    raise  # it does not answer, and is still paused
                 continue  # it is down, and comes up replaying
             if state.startswith("pause"):
                 await rows(cluster, target, "SELECT pg_wal_replay_resume()")
@@ -111,22 +142,28 @@ async def _hold(cluster: Cluster, node: str, session: str) -> None:
         raise SqlError(node, error) from error
 
 
-async def _states(cluster: Cluster, node: str) -> Counter[str]:
-    """Look at a node's replay for a while, on one connection. Raises HostError."""
-    assert isinstance(cluster, HasServers)
-    states: Counter[str] = Counter()
-    try:
-        connection = await cluster.connect(node)
-        try:
-            for _look in range(LOOKS):
-                row = await (await connection.execute(_STATE)).fetchone()
-                states[str(row and row[0])] += 1
-                await asyncio.sleep(LOOK_EVERY_S)
-        finally:
-            await connection.close()
-    except (psycopg.Error, OSError, TimeoutError) as error:
-        raise SqlError(node, error) from error
-    return states
+async def _stop_if_paused(cluster: Cluster, node: str, pids: list[int]) -> str:
+    """Stop the startup process if it is paused, and return ""; otherwise return the state of replay."""
+    host = cluster.lab.hosts[node]
+    (state,) = await one_row(cluster, node, _STATE)
+    if state == "paused":
+        await host.signal(signal.SIGSTOP, pids=pids)
+        (state,) = await one_row(cluster, node, _STATE)
+        if state == "paused":
+            return ""
+        await host.signal(signal.SIGCONT, pids=pids)  # it was resumed just then, and may hold a lock
+    return str(state)
+
+
+async def _is_stopped(host: Host, pid: int | None) -> bool:
+    return any(process.pid == pid and process.state in "Tt" for process in await host.processes())
+
+
+async def _is_running(host: Host, pids: list[int]) -> bool:
+    return any(
+        process.pid in pids and process.name == "postgres" and process.state != "Z"
+        for process in await host.processes()
+    )
 
 
 FAULTS: Final[tuple[Fault, ...]] = (ReplayPause(),)

@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.clusters.service_registry import process_ids, process_names
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, flag, number, pids_of
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, flag, number, pids_of
 from outlast.faults.host_state import bring_back, end_in_order
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster, Killable
 from outlast.systems.wait import wait_for
 
@@ -62,6 +62,12 @@ class StopAll(Fault):
                 return Effect(False, f"{name}: {len(left)} processes run")
             count += len(pids_of(injection, "pids", name))
         return Effect(count > 0, f"{count} processes on {', '.join(injection.targets)} have ended")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Nothing may start before the fault is healed."""
+        (target,) = injection.targets
+        left = await _all_pids(cluster, target)
+        return End(Ending.LEAKED, f"{len(left)} processes run on {target}") if left else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """See the stop through where it got only half-way; start the DCS, then all nodes."""

@@ -9,11 +9,13 @@ from __future__ import annotations
 import random
 import signal
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, number, of_target, pids_of
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target, pids_of
+from outlast.faults.probes import pause_ended
 from outlast.faults.sql_fault import SqlFault, rows
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster, HasLogs, Role
@@ -57,6 +59,13 @@ class WalReceiverBlock(SqlFault):
                 if states.get(pid) not in ("T", "t"):
                     return Effect(False, f"{target}: its WAL receiver is in state {states.get(pid)}")
         return Effect(True, f"the WAL receivers of {', '.join(_blocked(injection))} are stopped")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The receiver runs again, or its server has ended it."""
+        (target,) = injection.targets
+        return await pause_ended(
+            cluster.lab.hosts[target], pids_of(injection, "receivers", target), "WAL receiver"
+        )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Let them go on; one that has ended since was started again by its server."""
@@ -129,6 +138,14 @@ class StatementCancelInSyncWait(WalReceiverBlock):
                 return Effect(False, f"{target}: its log tells of no cancelled wait")
             count += cancelled
         return Effect(True, f"{count} commits were reported without their standby")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The standbys' receivers stay paused until the fault is healed."""
+        ends = [
+            await WalReceiverBlock.ended(self, cluster, replace(injection, targets=(standby,)))
+            for standby in _blocked(injection)
+        ]
+        return next(iter(ends), None) if all(ends) else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """End the receivers; their servers start others.

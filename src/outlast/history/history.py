@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:  # numpy: most commands look at no op
@@ -22,14 +23,30 @@ POWER_LOSS: Final = "power_loss"
 """The fault that takes with it what was not synced to a disk."""
 
 
+class Ending(StrEnum):
+    """Why a fault did not last until it was healed."""
+
+    COMPLETED = "completed"
+    """A one-off action was over, such as a reboot or a switchover."""
+    RECOVERED = "recovered"
+    """The cluster got rid of the fault by itself, for example by restarting a killed process."""
+    INTERRUPTED = "interrupted"
+    """Another step of the timeline ended it, for example by powering off its host."""
+    LEAKED = "leaked"
+    """It should have lasted and did not, so the run did not test what it was meant to."""
+    HUNG = "hung"
+    """The manager accepted an operation and did not finish it in time."""
+
+
 @dataclass(frozen=True, slots=True)
 class FaultRecord:
     """One injection of a fault.
 
-    targets: nodes or hosts it was applied to. planned_ns: when the plan wanted it; at_ns: when its
-    injection had returned; healing_ns, healed_ns: when its healing began and had returned, None if never.
-    effective: whether ``evidence`` shows that it bit; None when that could not be told. details: what the
-    injection decided.
+    targets: nodes or hosts it was applied to. planned_ns: when the plan wanted it; started_ns, at_ns: when its
+    injection began and had returned; healing_ns, healed_ns: when its healing began and had returned, None if never.
+    effective: whether ``evidence`` shows that it took effect; None when that is unknown. details: what the
+    injection decided. ended_ns: when its effect ended, if that was before its healing. ending: why, an ``Ending``,
+    or "" for a fault that held until it was healed; ending_evidence: what showed that.
     """
 
     fault: str
@@ -43,6 +60,14 @@ class FaultRecord:
     params: Mapping[str, JSON] = field(default_factory=dict)
     healing_ns: int | None = None
     details: Mapping[str, JSON] = field(default_factory=dict)
+    ended_ns: int | None = None
+    ending: str = ""
+    ending_evidence: str = ""
+
+    @property
+    def end_ns(self) -> int | None:
+        """When the fault really ended, by itself or by its healing; None if it never did."""
+        return self.healed_ns if self.ended_ns is None else self.ended_ns
 
     @property
     def means(self) -> tuple[str, ...]:

@@ -1,25 +1,28 @@
-"""Faults as they are injected: aimed, recorded, proven, healed.
+"""Faults as they are injected: aimed, recorded, proven, probed while they last, healed.
 
 Every injection is written into the lab's folder before it is made and recorded before its effect is known; what could
-not be injected or healed is a record too. Whoever decides when (a plan, a person's test) is elsewhere.
+not be injected or healed is a record too. Whoever decides when (a plan, a user's test) is elsewhere.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import random
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Any, Final
 
+from outlast.checkers.rejoin import WIRES
 from outlast.clock import now_ns, seconds_between, seconds_until
-from outlast.errors import ClusterError, OutlastError
+from outlast.errors import ClusterError, OutlastError, StalledError
 from outlast.faults import journal
 from outlast.faults.attached import adapted
-from outlast.faults.base import Fault, Injection
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism
 from outlast.faults.targets import aimed_params, resolve
-from outlast.history.history import JSON, FaultRecord
+from outlast.history.history import JSON, POWER_LOSS, Ending, FaultRecord
 from outlast.pace import scaled, scaled_deadline_ns
+from outlast.run.fault_watch import ends, interruption, was_reset
 from outlast.systems.base import Cluster
 
 POLL_S: Final = 0.1
@@ -27,9 +30,19 @@ HEAL_TIMEOUT_S: Final = 60.0
 EFFECT_TIMEOUT_S: Final = 2.0
 """How long a fault may take to show: a process that got SIGKILL is still listed until the kernel gets to it."""
 PROOF_GRACE_S: Final = 4.0
-"""How long the end of a run waits for a look at an effect: one look logs in to every server."""
+"""How long the end of a run waits for the probe of an effect: one probe logs in to every server."""
+OPERATION_GRACE_S: Final = 30.0
+"""How long the end of a run waits for an operation that the manager is still working on."""
 
-NOT_LOOKED_FOR: Final = "the run ended before its effect was looked for"
+NOT_LOOKED_FOR: Final = "the run ended before its effect was probed"
+INJECTING: Final = "the run ended before its injection was complete"
+
+_POWERS_ON: Final = frozenset(
+    {Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.POWER, Mechanism.CABLE, Mechanism.DISK, Mechanism.CGROUP}
+)
+"""Healing these starts what belongs on the target, and powers it on first."""
+_LOST_IN_A_RESET: Final = frozenset({Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.CABLE, Mechanism.SQL})
+OPERATIONS: Final = frozenset({"switchover", "failover", "restart"})
 
 
 @dataclass(slots=True)
@@ -40,6 +53,9 @@ class OpenInjection:
     entry: journal.Entry
     place: int
     healing: asyncio.Task[None] | None = None
+    watch: asyncio.Task[None] | None = None
+    is_due: bool = False
+    """Its healing has been asked for."""
 
     @property
     def injection(self) -> Injection:
@@ -55,6 +71,8 @@ class Injections:
         self._say = say
         self._open: list[OpenInjection] = []
         self._proofs: set[asyncio.Task[None]] = set()
+        self._operations: set[asyncio.Future[None]] = set()
+        self._is_out_of_patience = False
         self.start_ns = start_ns
         self.records: list[FaultRecord] = []
         self.late_s = 0.0
@@ -78,39 +96,40 @@ class Injections:
         planned_ns: int,
         deadline: int,
     ) -> OpenInjection:
-        """Inject a fault at planned_ns into whatever ``on`` means then, and return once its effect was looked for.
+        """Inject a fault at planned_ns into whatever ``on`` means then, and return once its effect was probed.
 
-        deadline: monotonic ns until which a target is waited for. What came of it, and whether it bit, is its
+        deadline: monotonic ns until which a target is waited for. What came of it, and whether it took effect, is its
         record. Raises what the fault or its target raises; that is a record as well.
         """
         kind, started = adapted(kind, self._cluster), now_ns()
         record = FaultRecord(kind.name, (on,), planned_ns, started, started, None, False, "", params)
+        opened: OpenInjection | None = None
+
+        def begins(entry: journal.Entry) -> None:
+            nonlocal opened
+            opened = self._begin_record(kind, entry, record)
+
         try:
             record = replace(record, params=aimed_params(on, params, self._cluster))
             targets, had_to_wait = await self._targets(on, rng, deadline)
             await asyncio.sleep(seconds_until(planned_ns))
-            started = now_ns()
             if not had_to_wait:
-                self.late_s = max(self.late_s, seconds_between(planned_ns, started))
-            entry = await journal.inject(kind, self._cluster, targets, record.params, rng)
-        except journal.NotHealedError as error:
-            self.records.append(replace(record, effective=None, evidence=f"NOT HEALED: {error.message}"))
-            self._say(f"{kind.name} on {on}: {error.message}")
-            raise
+                self.late_s = max(self.late_s, seconds_between(planned_ns, now_ns()))
+            with self._awaited_at_the_end(kind):
+                await journal.inject(kind, self._cluster, targets, record.params, rng, begins)
         except OutlastError as error:
-            # Nothing of it stays: there is nothing to heal.
-            evidence = f"not injected: {error.message}"
-            self.records.append(replace(record, healed_ns=now_ns(), evidence=evidence))
+            self._record_failure(opened, record, error)
             self._say(f"{kind.name} on {on}: {error.message}")
             raise
-        opened = OpenInjection(kind, entry, len(self.records))
+        except asyncio.CancelledError:
+            if opened is not None:
+                self._record_cut_off(opened)
+            raise
+        assert opened is not None
         self._open.append(opened)
-        targets = entry.injection.targets
-        details = entry.injection.details
-        in_force = replace(record, targets=targets, started_ns=started, at_ns=now_ns(), details=details)
-        # Until its effect was looked for, nobody knows: a look that the end of the run cuts short proves nothing.
-        self.records.append(replace(in_force, effective=None, evidence=NOT_LOOKED_FOR))
-        self._say(f"{kind.name} on {', '.join(targets)}")
+        # Until its effect was probed, nobody knows: a probe that the end of the run cuts short proves nothing.
+        self._update(opened, at_ns=now_ns(), evidence=NOT_LOOKED_FOR)
+        self._say(f"{kind.name} on {', '.join(opened.injection.targets)}")
         proof = asyncio.create_task(self._prove(opened))
         self._proofs.add(proof)
         proof.add_done_callback(self._proofs.discard)
@@ -118,20 +137,112 @@ class Injections:
         return opened
 
     async def finish_proofs(self) -> None:
-        """Wait a little for the looks at faults' effects that are under way: cut short, they would spoil the run."""
+        """Wait for the operations and the probes of effects that are under way: cut short, they would spoil the run."""
+        if self._operations:
+            await asyncio.wait(self._operations, timeout=scaled(OPERATION_GRACE_S))
+            self._is_out_of_patience = True
         if self._proofs:
             await asyncio.wait(self._proofs, timeout=scaled(PROOF_GRACE_S))
 
+    async def try_heal(self, opened: OpenInjection) -> bool:
+        """Heal it and return True, or return False if that must wait for its server or its host to be back.
+
+        A host that another fault keeps powered off stays off; the other targets are healed now.
+        """
+        opened.is_due = True
+        off = self._kept_off(opened) if opened.healing is None else set()
+        if not off:
+            return await self._attempt(opened, may_wait=True)
+        if others := tuple(target for target in opened.injection.targets if target not in off):
+            self._stop_watching(opened)
+            with contextlib.suppress(
+                OutlastError, OSError
+            ):  # the healing of all targets repeats it, and reports
+                await journal.heal(opened.fault, self._cluster, replace(opened.injection, targets=others))
+        return False
+
     async def heal(self, opened: OpenInjection) -> None:
-        """Heal once, however often it is asked for, to the end even when whoever asks is cancelled."""
-        if opened.healing is None:
-            opened.healing = asyncio.create_task(self._heal_now(opened))
-        await asyncio.shield(opened.healing)
+        """Heal once, however often it is asked for; wait for a server that the healing needs."""
+        opened.is_due = True
+        deadline = scaled_deadline_ns(journal.SERVER_TIMEOUT_S)
+        while True:
+            if await self._attempt(opened, may_wait=now_ns() < deadline):
+                return
+            await asyncio.sleep(journal.RETRY_S)
 
     async def heal_all(self) -> None:
-        """Heal every open injection, the newest first."""
-        for opened in reversed(list(self._open)):
-            await self.heal(opened)
+        """Heal every open injection, the newest first; last those that need a server which was away."""
+        due = list(reversed(self._open))
+        for opened in due:
+            opened.is_due = True
+            self._stop_watching(opened)
+        waiting = [opened for opened in due if not await self._attempt(opened, may_wait=True)]
+        await asyncio.gather(*map(self.heal, waiting))
+
+    def _update(self, opened: OpenInjection, **changes: Any) -> FaultRecord:
+        record = self.records[opened.place] = replace(self.records[opened.place], **changes)
+        return record
+
+    def _begin_record(self, kind: Fault, entry: journal.Entry, planned: FaultRecord) -> OpenInjection:
+        """Record a fault as it begins to act, which may take long: a reboot, a switchover."""
+        now, injection = now_ns(), entry.injection
+        record = replace(
+            planned, targets=injection.targets, started_ns=now, at_ns=now, details=injection.details
+        )
+        self.records.append(replace(record, effective=None, evidence=INJECTING))
+        return OpenInjection(kind, entry, len(self.records) - 1)
+
+    @contextlib.contextmanager
+    def _awaited_at_the_end(self, kind: Fault) -> Iterator[None]:
+        done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        if _is_operation(kind):
+            self._operations.add(done)
+        try:
+            yield
+        finally:
+            self._operations.discard(done)
+            done.set_result(None)
+
+    def _record_failure(
+        self, opened: OpenInjection | None, planned: FaultRecord, error: OutlastError
+    ) -> None:
+        """Record an injection that raised. opened: None if it had not begun to act."""
+        # Nothing of it stays, unless it could not be healed.
+        changes: dict[str, Any] = {
+            "effective": False,
+            "healed_ns": now_ns(),
+            "evidence": f"not injected: {error.message}",
+        }
+        if isinstance(error, journal.NotHealedError):
+            changes = {"effective": None, "evidence": f"NOT HEALED: {error.message}"}
+        if opened is None:
+            self.records.append(replace(planned, **changes))
+        elif not (isinstance(error, StalledError) and self._record_hang(opened, error.message)):
+            self._update(opened, **changes)
+
+    def _record_cut_off(self, opened: OpenInjection) -> None:
+        """Record an injection that the end of the run cancelled. The journal has healed it if its entry is gone."""
+        if not (self._is_out_of_patience and self._record_hang(opened, "the run ended first")):
+            self._update(opened, effective=False, healed_ns=None if opened.entry.path.exists() else now_ns())
+
+    def _record_hang(self, opened: OpenInjection, reason: str) -> bool:
+        """Record that the manager did not finish an operation; False for other faults, and if a later step hit it."""
+        record = self.records[opened.place]
+        later = [other for other in self.records if other.started_ns >= record.started_ns]
+        if not _is_operation(opened.fault) or interruption(record, record.targets, later):
+            return False
+        evidence = f"not finished after {seconds_between(record.started_ns, now_ns()):.1f} s: {reason}"
+        self._update(
+            opened,
+            at_ns=now_ns(),
+            effective=True,
+            evidence="the manager accepted it",
+            ending=Ending.HUNG,
+            ending_evidence=evidence,
+        )
+        self._open.append(opened)
+        opened.watch = asyncio.create_task(self._watch(opened, opened.injection))
+        return True
 
     async def _targets(self, on: str, rng: random.Random, deadline: int) -> tuple[tuple[str, ...], bool]:
         """Return the targets, once there are any (during a failover there is no primary for a while), and whether they
@@ -151,30 +262,114 @@ class Injections:
         while True:
             try:
                 effect = await opened.fault.effective(self._cluster, opened.injection)
-                bit, evidence = effect.bit, effect.words
             except OutlastError as error:
-                bit, evidence = None, f"its effect could not be seen: {error.message}"
-            # After each look, since the run may end before the fault has shown.
-            self.records[opened.place] = replace(self.records[opened.place], effective=bit, evidence=evidence)
-            if bit or now_ns() > deadline:
+                effect = Effect(None, f"its effect could not be seen: {error.message}")
+            # After each probe, since the run may end before the fault has shown.
+            details = {**opened.injection.details, **effect.measured}
+            record = self._update(opened, effective=effect.bit, evidence=effect.words, details=details)
+            if effect.bit or now_ns() > deadline:
                 break
             await asyncio.sleep(POLL_S / 10)
-        if bit is False:
-            self._say(f"{opened.injection.fault} did not bite: {evidence}")
+        if effect.bit is False:
+            self._say(f"{opened.injection.fault} did not take effect: {effect.words}")
+        elif effect.bit and _is_operation(opened.fault):
+            self._update(opened, ended_ns=record.at_ns, ending=Ending.COMPLETED)
+        elif effect.bit and not opened.is_due:
+            opened.watch = asyncio.create_task(
+                self._watch(opened, replace(opened.injection, details=details))
+            )
 
-    async def _heal_now(self, opened: OpenInjection) -> None:
-        self.records[opened.place] = replace(self.records[opened.place], healing_ns=now_ns())
+    async def _watch(self, opened: OpenInjection, injection: Injection) -> None:
+        """Record when the fault has ended on all of its targets, or has leaked on one."""
+        seen: list[End] = []
+        async with contextlib.aclosing(ends(opened.fault, self._cluster, injection)) as ending:
+            async for target, end in ending:
+                seen.append(await self._explained(opened, target, end))
+                if self.records[opened.place].ending != Ending.HUNG:
+                    evidence = dict.fromkeys(end.evidence for end in seen if end.evidence)
+                    self._update(opened, ending_evidence="; ".join(evidence))
+                if seen[-1].ending is Ending.LEAKED:
+                    seen = seen[-1:]
+                    break
+        if not seen:
+            return
+        last = max(seen, key=lambda end: end.at_ns or 0)
+        record = self._update(
+            opened, ended_ns=last.at_ns, ending=self.records[opened.place].ending or last.ending
+        )
+        if last.ending is not Ending.COMPLETED:
+            held_s = seconds_between(record.started_ns, last.at_ns or now_ns())
+            self._say(f"{record.fault} held for only {held_s:.1f} s: {record.ending_evidence}")
+
+    async def _explained(self, opened: OpenInjection, target: str, end: End) -> End:
+        """Return an end with its time and its real cause: what another step or a watchdog did is not a leak."""
+        record = self.records[opened.place]
+        if end.ending is Ending.COMPLETED and record.ending != Ending.HUNG:
+            is_plausible = end.at_ns is not None and record.started_ns <= end.at_ns <= record.at_ns
+            return end if is_plausible else replace(end, at_ns=record.at_ns)
+        end = replace(end, at_ns=end.at_ns or now_ns())
+        if end.ending is Ending.COMPLETED:
+            return end
+        # Network rules neither end another fault nor are ended by one.
+        others = [other for other in self.records if not other.fault.startswith(WIRES)]
+        if not record.fault.startswith(WIRES) and (step := interruption(record, (target,), others)):
+            return replace(end, ending=Ending.INTERRUPTED, evidence=f"{end.evidence} after {step}")
+        is_lab_host = not hasattr(self._cluster, "attached") and opened.fault.mechanism in _LOST_IN_A_RESET
+        if (
+            end.ending is Ending.LEAKED
+            and is_lab_host
+            and await was_reset(self._cluster, target, record.at_ns)
+        ):
+            return replace(end, ending=Ending.RECOVERED, evidence=f"{target} was reset")
+        return end
+
+    def _stop_watching(self, opened: OpenInjection) -> None:
+        if opened.watch is not None:
+            opened.watch.cancel()
+
+    def _kept_off(self, opened: OpenInjection) -> set[str]:
+        """Return the targets that this healing would power on although another fault is to keep them off."""
+        if opened.fault.mechanism not in _POWERS_ON:
+            return set()
+        return {
+            target
+            for other in self._open
+            if not other.is_due
+            and other.fault.lasts
+            and (other.fault.mechanism is Mechanism.POWER or other.fault.name == POWER_LOSS)
+            for target in other.injection.targets
+            if target in opened.injection.targets
+        }
+
+    async def _attempt(self, opened: OpenInjection, *, may_wait: bool) -> bool:
+        """Heal it, to the end even if the caller is cancelled. Return False if it has to wait for its server."""
+        if opened.healing is None:
+            opened.healing = asyncio.create_task(self._heal_now(opened, may_wait=may_wait))
+        await asyncio.shield(opened.healing)
+        return opened.healing is not None
+
+    async def _heal_now(self, opened: OpenInjection, *, may_wait: bool) -> None:
+        self._stop_watching(opened)
+        self._update(opened, healing_ns=now_ns())
         try:
             async with asyncio.timeout(scaled(HEAL_TIMEOUT_S)):
                 await journal.heal(opened.fault, self._cluster, opened.injection)
         except (OutlastError, OSError, TimeoutError) as error:
-            record = self.records[opened.place]
-            self.records[opened.place] = replace(record, evidence=f"{record.evidence}; NOT HEALED: {error}")
+            if may_wait and journal.is_server_away(error):
+                opened.healing = None
+                return
+            self._update(opened, evidence=f"{self.records[opened.place].evidence}; NOT HEALED: {error}")
             self._say(f"{opened.injection.fault} could not be healed: {error}")
             return
         healed = now_ns()
-        self.records[opened.place] = replace(self.records[opened.place], healed_ns=healed)
+        record = self._update(opened, healed_ns=healed)
         opened.entry.remove()
         self._open.remove(opened)
-        at_s = seconds_between(self.start_ns, healed)
-        self._say(f"{opened.injection.fault} on {', '.join(opened.injection.targets)} healed at {at_s:.1f} s")
+        if record.ending not in (Ending.COMPLETED, Ending.HUNG):
+            at_s = seconds_between(self.start_ns, healed)
+            self._say(f"{record.fault} on {', '.join(record.targets)} healed at {at_s:.1f} s")
+
+
+def _is_operation(kind: Fault) -> bool:
+    """Whether it is a request to the manager, which may accept it and then hang."""
+    return kind.name in OPERATIONS

@@ -1,4 +1,4 @@
-"""Injects a plan's faults at their times, proves that they bit, and heals every one of them.
+"""Injects a plan's faults at their times, proves that they took effect, and heals every one of them.
 
 Each step lives in a task of its own, so a slow fault delays no other. What becomes of an injection is in
 ``injections``: it is recorded, never a lost exception.
@@ -13,6 +13,7 @@ from typing import Final
 from outlast.clock import now_ns, seconds_until
 from outlast.errors import OutlastError
 from outlast.faults.base import Fault
+from outlast.faults.journal import RETRY_S
 from outlast.faults.registry import fault
 from outlast.run.injections import Injections
 from outlast.run.plan import PlannedInjection, step_rng
@@ -103,8 +104,10 @@ class Nemesis(Injections):
             await self._failovers[-1]
         else:
             await asyncio.sleep(seconds_until(done + int(float(step.heal) * NS_PER_S)))
-        if now_ns() < end_ns:  # later, run() heals it
-            await self.heal(opened)
+        while now_ns() < end_ns:  # later, run() heals it
+            if await self.try_heal(opened):
+                return
+            await asyncio.sleep(RETRY_S)
 
     def _patience_ns(self) -> int:
         return int((self._cluster.model.outage_s + FAILOVER_GRACE_S) * NS_PER_S)

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 
 from outlast.clock import deadline_ns, now_ns, seconds_between
-from outlast.errors import ClusterError
+from outlast.errors import ClusterError, StalledError
 from outlast.pace import scaled
 from outlast.systems.base import Cluster, HasLogs
 from outlast.systems.postgres.server import last_lines
@@ -30,7 +30,7 @@ async def wait_for(unmet: Unmet, timeout_s: float, what: str) -> float:
     deadline = deadline_ns(bound_s)
     while last := await unmet():
         if now_ns() > deadline:
-            raise ClusterError(f"waited {bound_s:g} s for {what}; last seen: {last}")
+            raise StalledError(f"waited {bound_s:g} s for {what}; last seen: {last}")
         await asyncio.sleep(max(POLL_S, POLL_SHARE * seconds_between(start, now_ns())))
     return seconds_between(start, now_ns())
 

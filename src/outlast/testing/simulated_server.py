@@ -138,6 +138,7 @@ ANSWERS: Final[tuple[tuple[str, Answer], ...]] = (
     ("SELECT count(*) FROM", lambda server, _: [(server.rows,)]),
     ("DELETE FROM", lambda server, _: server.delete_rows()),
     ("pg_get_wal_replay_pause_state", lambda server, _: [("paused" if server.is_paused else "not paused",)]),
+    ("pg_last_wal_replay_lsn", lambda server, _: [("0/3000060", server.host.pids_of("postgres")[0])]),
     ("pg_wal_replay_resume", lambda server, _: server.resume()),
     ("pg_is_in_recovery()", lambda server, _: [(server.in_recovery,)]),
     (".history", lambda server, _: [(name,) for name in server.histories]),

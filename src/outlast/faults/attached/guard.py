@@ -12,8 +12,8 @@ from outlast.faults.attached.hooks import ContainerPowerOff, HookFault, is_conta
 from outlast.faults.attached.network import CarriedCut
 from outlast.faults.attached.processes import CarriedSignal
 from outlast.faults.attached.steps import SteppedFault
-from outlast.faults.base import Effect, Fault, Injection
-from outlast.history.history import JSON
+from outlast.faults.base import Effect, End, Fault, Injection
+from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
 
 
@@ -27,6 +27,7 @@ class GuardedFault(Fault):
         self._cluster = cluster
         self._inner = _made_there(kind, cluster)
         self._breaks = isinstance(self._inner, SteppedFault)
+        self.probe_s = 0.5 if isinstance(self._inner, CarriedSignal) else 2.0
 
     def available(self, cluster: Cluster) -> str | None:
         """Return why it is not offered, not allowed or not possible here."""
@@ -57,8 +58,14 @@ class GuardedFault(Fault):
         await self._inner.act(cluster, injection)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """Say whether it bit."""
+        """Return whether it took effect."""
         return await self._inner.effective(cluster, injection)
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Return how it has ended. A hook cannot tell a leak from a recovery, so the kind of fault decides."""
+        end = await self._inner.ended(cluster, injection)
+        is_recovery = end is not None and end.ending is Ending.LEAKED and not self.lasts
+        return End(Ending.RECOVERED, end.evidence) if end is not None and is_recovery else end
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Undo it."""

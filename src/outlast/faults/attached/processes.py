@@ -6,8 +6,9 @@ from typing import Final
 
 from outlast.errors import ConfigError, HostError
 from outlast.faults.attached.steps import MachineAction, SteppedFault, actions_of
-from outlast.faults.base import Effect, Injection
+from outlast.faults.base import Effect, End, Injection
 from outlast.faults.process_signal import MANAGER, SERVER
+from outlast.history.history import Ending
 from outlast.hosts.attached.transport import DOCKER
 from outlast.net.ruleset import silence_table
 from outlast.systems.base import Cluster
@@ -100,3 +101,19 @@ class CarriedSignal(SteppedFault):
                     return Effect(False, f"{action.machine} still answers {peer}")
         silent = " and no packet is answered" if self._whole_host else ""
         return Effect(True, f"{count} processes are {'gone' if self._kills else 'stopped'}{silent}")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """A killed process has been restarted, by systemd for example; a paused one runs again or is gone."""
+        (target,) = injection.targets
+        action = next(action for action in actions_of(injection) if action.machine == target)
+        agent = await self.machines.agent(target)
+        if self._whole_host and self._kills:
+            return None  # the packet filter hides whatever is restarted; the healing reports a lost agent
+        for which, before in action.before.items():
+            states = {pid: state for pid, state, _ in await agent.ask("processes", which=which)}
+            what = f"{'PostgreSQL' if which.startswith('/') else which} on {target}"
+            if not self._kills and any(states.get(pid) in ("R", "S") for pid in before):
+                return End(Ending.LEAKED, f"{what} is running again")
+            if states and states.keys().isdisjoint(before) and not self._whole_host:
+                return End(Ending.RECOVERED, f"{what} was restarted")
+        return None

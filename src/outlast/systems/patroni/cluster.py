@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.config.cluster import NodeSpec, without_node
-from outlast.errors import ClusterError
+from outlast.errors import ClusterError, StalledError
 from outlast.hosts.base import Host
 from outlast.pace import scaled
 from outlast.systems.base import Role
@@ -26,6 +26,11 @@ from outlast.systems.patroni.servers import MEMBER_FILE, PatroniServers
 from outlast.systems.patroni.sites import Site, site_of, sites
 from outlast.systems.postgres.views import slot_names
 from outlast.systems.wait import wait_for, wait_for_with_logs
+
+_ACCEPTED: Final = ("over status unknown", "over failed")
+"""How Patroni's reply ends when it wrote the request to the DCS and saw no new leader (poll_failover_result)."""
+_RESTART_BEGUN: Final = ("restart failed", "postgres is still starting")
+"""How its reply starts when it stopped the server, which did not come back (ha.py, restart)."""
 
 MOVE_TIMEOUT_S: Final = 90.0
 SYNC_TIMEOUT_S: Final = 10.0
@@ -132,9 +137,16 @@ class PatroniCluster(PatroniServers):
 
     async def restart(self, node: str) -> None:
         """Have Patroni restart a node's server. Raises ClusterError when it refuses."""
-        answer = await self.rest(node, "POST", "/restart", {}, timeout_s=MOVE_TIMEOUT_S)
+        try:
+            answer = await self.rest(node, "POST", "/restart", {}, timeout_s=MOVE_TIMEOUT_S)
+        except OSError as error:
+            # A Patroni that is alive answers only once the restart has finished.
+            is_stuck = isinstance(error, TimeoutError) and await self.manager(node) is not None
+            kind = StalledError if is_stuck else ClusterError
+            raise kind(f"Patroni on {node} did not answer the request to restart: {error!r}") from error
         if answer.status != 200:
-            raise ClusterError(f"Patroni did not restart {node}: {answer.status} {answer.body}")
+            kind = StalledError if str(answer.body).startswith(_RESTART_BEGUN) else ClusterError
+            raise kind(f"Patroni did not restart {node}: {answer.status} {answer.body}")
 
     async def started_at(self, node: str) -> str | None:
         """Return when a node's server started; None when its manager or it does not answer."""
@@ -297,6 +309,8 @@ class PatroniCluster(PatroniServers):
             answer = await self.rest(asked, "POST", path, wanted, timeout_s=MOVE_TIMEOUT_S)
         except OSError as error:
             raise ClusterError(f"Patroni on {asked} did not answer: {error}") from error
+        if answer.status == 503 and str(answer.body).strip().endswith(_ACCEPTED):
+            raise StalledError(f"Patroni accepted the {path[1:]} and then reported: {answer.body}")
         if answer.status != 200:
             raise ClusterError(
                 f"Patroni refused the {path[1:]}: {answer.status} {answer.body}",

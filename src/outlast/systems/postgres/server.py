@@ -17,7 +17,7 @@ from typing import Final
 
 from psycopg.conninfo import make_conninfo
 
-from outlast.errors import ClusterError
+from outlast.errors import ClusterError, StalledError
 from outlast.hosts.agent import exit_watch
 from outlast.hosts.base import Completed, Host, Program
 from outlast.pace import scaled
@@ -104,7 +104,7 @@ class PostgresServer:
         done = await self._run("pg_ctl", "stop", "-D", str(self.data), "-m", mode, "-w", "-t",
                                str(max(1, int(scaled(timeout_s)))), timeout_s=timeout_s + 5)  # fmt: skip
         if done.code != 0 and await self.pids():
-            raise ClusterError(
+            raise StalledError(
                 f"PostgreSQL did not stop on {self.host.name} in {scaled(timeout_s):g} s: {done.stderr.strip()}"
             )
 
@@ -113,7 +113,7 @@ class PostgresServer:
         done = await self._run("pg_ctl", "promote", "-D", str(self.data), "-w", "-t",
                                str(max(1, int(scaled(timeout_s)))), timeout_s=timeout_s + 5)  # fmt: skip
         if done.code != 0:
-            raise ClusterError(f"promotion failed on {self.host.name}: {done.stderr.strip()}")
+            raise StalledError(f"promotion failed on {self.host.name}: {done.stderr.strip()}")
 
     async def reload(self) -> None:
         """Have a running server read its files again. Raises ClusterError when none runs."""

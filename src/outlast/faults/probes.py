@@ -1,0 +1,39 @@
+"""Cheap probes that several faults use to tell whether they still hold."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Collection
+
+from outlast.clock import now_ns
+from outlast.faults.base import End
+from outlast.faults.host_state import booted
+from outlast.history.history import Ending
+from outlast.hosts.base import Host
+from outlast.units import NS_PER_S
+
+
+async def booted_ns(host: Host) -> int | None:
+    """Return when a host was last powered on, in monotonic ns; None when it is off."""
+    ticks = await booted(host)
+    if ticks is None:
+        return None
+    uptime_ns = time.clock_gettime_ns(time.CLOCK_BOOTTIME) - ticks * NS_PER_S // os.sysconf("SC_CLK_TCK")
+    return now_ns() - uptime_ns
+
+
+async def pause_ended(host: Host, pids: Collection[int], what: str) -> End | None:
+    """Return how a SIGSTOP to these processes has ended: they run again, or were killed. None while it holds."""
+    running = await host.processes() if host.is_on else ()
+    states = [process.state for process in running if process.pid in pids and process.state not in "ZX"]
+    if not states:
+        return End(Ending.RECOVERED, f"the paused {what} on {host.name} was killed")
+    if any(state in "RS" for state in states):
+        return End(Ending.LEAKED, f"{what} on {host.name} is running again")
+    return None
+
+
+def power_ended(host: Host) -> End | None:
+    """Return a leak for a host that should be off and is on."""
+    return End(Ending.LEAKED, f"{host.name} is on again") if host.is_on else None

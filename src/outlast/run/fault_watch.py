@@ -1,0 +1,73 @@
+"""Probes a fault for as long as it should hold, to find out when and why it really ended."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast.clock import now_ns, seconds_between
+from outlast.errors import OutlastError
+from outlast.faults.base import End, Fault, Injection
+from outlast.faults.probes import booted_ns
+from outlast.history.history import Ending, FaultRecord
+from outlast.pace import scaled
+from outlast.systems.base import Cluster
+
+PROBE_MAX_S: Final = 1.0
+PROBE_SHARE: Final = 0.1
+"""Probes are this share of the fault's age apart: a restart by a supervisor comes early, or not at all."""
+PROBE_TIMEOUT_S: Final = 5.0
+
+
+async def ends(fault: Fault, cluster: Cluster, injection: Injection) -> AsyncGenerator[tuple[str, End], None]:
+    """Yield each target with the end of the fault on it, once that is seen. A leak must be seen twice in a row."""
+    began_ns = now_ns()
+    left = list(injection.targets)
+    suspected: dict[str, End] = {}
+    while left:
+        for target in list(left):
+            end = await _probe(fault, cluster, replace(injection, targets=(target,)))
+            first = suspected.pop(target, None)
+            if end is None:
+                continue
+            if end.ending is Ending.LEAKED and first is None:
+                suspected[target] = replace(end, at_ns=now_ns())
+                continue
+            left.remove(target)
+            yield target, end if first is None else replace(end, at_ns=first.at_ns)
+        if left:
+            pause_s = min(PROBE_MAX_S, PROBE_SHARE * seconds_between(began_ns, now_ns()))
+            await asyncio.sleep(max(fault.probe_s, 0.0 if suspected else pause_s))
+
+
+async def _probe(fault: Fault, cluster: Cluster, injection: Injection) -> End | None:
+    if injection.targets[0] not in cluster.lab.hosts:
+        return End(Ending.INTERRUPTED, f"{injection.targets[0]} was removed")
+    try:
+        async with asyncio.timeout(scaled(PROBE_TIMEOUT_S)):
+            return await fault.ended(cluster, injection)
+    except (OutlastError, OSError):
+        return None  # a target that cannot be asked shows no end
+
+
+def interruption(record: FaultRecord, targets: Sequence[str], records: Sequence[FaultRecord]) -> str:
+    """Name the latest other step that hit one of the targets, or was healed there, since a fault began; "" if none."""
+    steps = [
+        (at_ns, what)
+        for other in records
+        if other is not record and other.effective is not False and not set(targets).isdisjoint(other.targets)
+        for at_ns, what in (
+            (other.started_ns, other.fault),
+            (None if other.ending else other.healing_ns, f"the healing of {other.fault}"),
+        )
+        if at_ns is not None and at_ns > record.started_ns
+    ]
+    return max(steps)[1] if steps else ""
+
+
+async def was_reset(cluster: Cluster, target: str, since_ns: int) -> bool:
+    """Whether a host was powered off or rebooted since then, as a watchdog or fencing does."""
+    host = cluster.lab.hosts[target]
+    return not host.is_on or (await booted_ns(host) or 0) > since_ns
