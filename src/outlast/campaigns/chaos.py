@@ -26,6 +26,7 @@ from outlast.errors import ConfigError, UnavailableError
 from outlast.faults.attached import adapted
 from outlast.faults.registry import fault
 from outlast.history.history import JSON
+from outlast.run.stated_limits import judgeable
 from outlast.systems.base import Cluster, HasServers
 
 FIRST_S: Final = 3.0
@@ -255,20 +256,15 @@ def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -
     load = WorkloadSpec(
         name=workload, clients=ClientsSpec(follow=scenario.clients), rate_per_s=scenario.rate_per_s
     )
+    # How long the cluster is out depends on what was drawn; what it must never do does not.
+    limits = {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": True, "outage_s": duration_s}
     return DrillSpec(
         name=f"chaos-{name}",
         title=f"Chaos: {scenario.about}",
         workload={workload: load},
         timeline=tuple(timeline),
         duration_s=duration_s,
-        # How long the cluster is out depends on what was drawn; what it must never do does not.
-        checks={
-            "acked_lost": 0,
-            "two_writers_s": 0,
-            "replicas_equal": True,
-            "outage_s": duration_s,
-            **scenario.checks,
-        },
+        checks={**judgeable(limits, workload), **scenario.checks},
     )
 
 

@@ -20,6 +20,7 @@ from outlast.campaigns.outcome import signature
 from outlast.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
 from outlast.config.writing import written_drill
 from outlast.faults.registry import fault
+from outlast.run.stated_limits import judgeable
 from outlast.systems.base import Cluster, HasServers
 
 Schedule = tuple[TimelineEntry, ...]
@@ -91,6 +92,8 @@ class FaultSpace:
     def drill(self, schedule: Schedule) -> DrillSpec:
         """Return the drill of a schedule. How long the cluster is out is up to the faults, as long as it comes back."""
         duration_s = round(max(entry.at_s + float(entry.heal or 0) for entry in schedule) + TAIL_S, 1)
+        outage_s = duration_s + 2 * self.failover_s
+        limits = {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": True, "outage_s": outage_s}
         return DrillSpec(
             name="search",
             title=describe(schedule)[:200],
@@ -98,12 +101,7 @@ class FaultSpace:
             timeline=schedule,
             duration_s=duration_s,
             recovery_s=self.recovery_s,
-            checks={
-                "acked_lost": 0,
-                "two_writers_s": 0,
-                "replicas_equal": True,
-                "outage_s": duration_s + 2 * self.failover_s,
-            },
+            checks=judgeable(limits, self.workload.name),
         )
 
 

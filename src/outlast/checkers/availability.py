@@ -1,4 +1,4 @@
-"""Availability: the share of operations that were acknowledged."""
+"""Availability: the share of the application's operations that succeeded and survived."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from outlast.history.history import History
 
 @dataclass(frozen=True, slots=True)
 class Availability:
-    """Holds the share of a workload's ops that were acknowledged to a lower limit, from 0 to 1."""
+    """Holds the share of a workload's ops that succeeded and survived to a lower limit, from 0 to 1."""
 
     workload: str
     limit: float
@@ -26,5 +26,5 @@ class Availability:
             return nothing_acknowledged(self.name, self.limit)
         share = availability(history, self.workload)
         verdict = Verdict.PASS if share >= self.limit else Verdict.FAIL
-        summary = f"{share:.3%} of ops acknowledged, at least {self.limit:.3%} wanted"
+        summary = f"{share:.3%} of operations succeeded and survived, at least {self.limit:.3%} wanted"
         return Finding(self.name, verdict, summary, value=round(share, 6), limit=self.limit, at_least=True)

@@ -13,7 +13,9 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.base import Checker, Evidence, Finding, Verdict
+from outlast.checkers.combined import Combined
+from outlast.checkers.requests import OnRequests, Requests
 from outlast.checkers.writes import (
     final_values,
     found_in,
@@ -148,19 +150,21 @@ def _occurrences(ordered: I64, wanted: I64) -> I64:
     return np.searchsorted(ordered, wanted, side="right") - np.searchsorted(ordered, wanted)
 
 
-def _judged(troubles: Mapping[str, Sequence[str]], good: str) -> tuple[Verdict, str]:
+def _judged(troubles: Mapping[str, Sequence[str]], good: str, named: Sequence[str]) -> tuple[Verdict, str]:
     """Return the verdict and summary for the troubles of each set-up. good: what those without any did."""
-    named = {setup: f"{setup} ({', '.join(found)})" for setup, found in troubles.items() if found}
-    failed = [words for setup, words in named.items() if must_survive(setup)]
+    troubled = {setup: f"{setup} ({', '.join(found)})" for setup, found in troubles.items() if found}
+    failed = [words for setup, words in troubled.items() if must_survive(setup, named)]
     if failed:
         return Verdict.FAIL, ", ".join(failed)
-    others = f"; not hardened, and in trouble: {', '.join(named.values())}" if named else ""
-    return Verdict.PASS, f"{len(troubles) - len(named)} of {len(troubles)} set-ups {good}{others}"
+    others = f"; not hardened, and in trouble: {', '.join(troubled.values())}" if troubled else ""
+    return Verdict.PASS, f"{len(troubles) - len(troubled)} of {len(troubles)} set-ups {good}{others}"
 
 
 @dataclass(frozen=True, slots=True)
 class ExactlyOnce:
-    """Fails when a set-up that must survive lost, doubled or half wrote an order."""
+    """Fails when a set-up that must survive lost, doubled or half wrote an order. named: see must_survive."""
+
+    named: tuple[str, ...] = ()
 
     name: ClassVar[str] = "exactly_once"
 
@@ -172,7 +176,67 @@ class ExactlyOnce:
         if not found or not all(score.acked for score in found):
             return nothing_acknowledged(self.name)
         troubles = {score.setup: score.wrong_writes() for score in found}
-        return Finding(self.name, *_judged(troubles, "stored every acknowledged order exactly once"))
+        return Finding(
+            self.name, *_judged(troubles, "stored every acknowledged order exactly once", self.named)
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class LostOrders:
+    """Holds the acknowledged orders that are missing, of the set-ups that must survive, to a limit."""
+
+    limit: int
+    named: tuple[str, ...] = ()
+
+    name: ClassVar[str] = "lost_writes"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return their number as value. UNKNOWN without a final read, INVALID when none was acknowledged."""
+        found = scores(history)
+        if found is None:
+            return no_final_read(self.name, self.limit)
+        held = [score for score in found if must_survive(score.setup, self.named)]
+        acked, lost = sum(score.acked for score in held), sum(score.lost for score in held)
+        if not acked:
+            return nothing_acknowledged(self.name, self.limit)
+        return Finding(
+            self.name,
+            Verdict.FAIL if lost > self.limit else Verdict.PASS,
+            f"{lost} of {acked} acknowledged orders are lost",
+            lost,
+            self.limit,
+            {"lost": lost} if lost else {},
+            tuple(Evidence(f"{score.setup} lost {score.lost} orders") for score in held if score.lost),
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class EachSetup:
+    """Runs a checker for each set-up that must survive and that ran, so that one's success hides no other's outage.
+
+    checker: made for the workload REQUESTS.
+    """
+
+    checker: Checker
+    named: tuple[str, ...] = ()
+    add_up: bool = False
+
+    @property
+    def name(self) -> str:
+        """The inner checker's name."""
+        return self.checker.name
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return the combined finding; INVALID when no such set-up ran."""
+        ran = sorted(f.removeprefix(PREFIX) for f in history.ops.f_names if f.startswith(PREFIX))
+        parts = {
+            setup: OnRequests(self.checker, Requests((PREFIX + setup,)))
+            for setup in ran
+            if must_survive(setup, self.named)
+        }
+        if not parts:
+            return nothing_acknowledged(self.name)
+        return Combined(parts, self.add_up).check(history, deadline)
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,10 +244,12 @@ class Reconnect:
     """Fails when a set-up that must survive could not write for over limit_s while other clients could.
 
     wanted: the set-ups that the drill asked for; those that did not run are reported as skipped.
+    named: see must_survive.
     """
 
     limit_s: float
     wanted: tuple[str, ...] = ()
+    named: tuple[str, ...] = ()
 
     name: ClassVar[str] = "reconnect"
 
@@ -195,8 +261,8 @@ class Reconnect:
         if not found:
             return nothing_acknowledged(self.name, self.limit_s)
         troubles = {score.setup: score.delays(self.limit_s) for score in found}
-        verdict, summary = _judged(troubles, "stayed within the limit")
-        held = [score for score in found if must_survive(score.setup)]
+        verdict, summary = _judged(troubles, "stayed within the limit", self.named)
+        held = [score for score in found if must_survive(score.setup, self.named)]
         if verdict is Verdict.PASS and (silent := [score.setup for score in held if not score.recovered]):
             verdict = Verdict.UNKNOWN
             summary = f"the load ended before {', '.join(silent)} wrote again; try a longer duration"
@@ -209,7 +275,9 @@ class Reconnect:
                 f"{score.setup}: no write for {score.outage_s:.1f} s, {score.delay_s:.1f} s of it while others wrote",
                 details={"score": asdict(score), **window},
             )
-            for score in sorted(found, key=lambda score: (not must_survive(score.setup), -score.delay_s))
+            for score in sorted(
+                found, key=lambda score: (not must_survive(score.setup, self.named), -score.delay_s)
+            )
         )
         longest_s = max((score.delay_s for score in held), default=None)
         return Finding(self.name, verdict, summary, longest_s, self.limit_s, evidence=evidence)

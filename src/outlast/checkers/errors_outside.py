@@ -11,6 +11,7 @@ from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.values import any_of
 from outlast.checkers.windows import fault_windows, outside
 from outlast.checkers.writes import EVIDENCE_MAX, nothing_acknowledged, seconds_in
+from outlast.history.access import without_probes
 from outlast.history.history import History
 from outlast.history.op import Outcome
 from outlast.units import NS_PER_S
@@ -35,7 +36,7 @@ class ErrorsOutside:
     def check(self, history: History, deadline: int) -> Finding:
         """Return the number of such ops as value; INVALID when none at all was acknowledged. O(ops · faults)."""
         ops = history.ops
-        mine = any_of(ops, self.functions)
+        mine = without_probes(ops, any_of(ops, self.functions))
         ok = mine & ops.outcome_is(Outcome.OK)
         if not ok.any():
             return nothing_acknowledged(self.name, self.limit)

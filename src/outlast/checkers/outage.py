@@ -11,10 +11,11 @@ import numpy as np
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.writes import (
     acks_of,
+    durable_acks_of,
     final_values,
-    found_in,
     no_final_read,
     nothing_acknowledged,
+    requests_of,
     seconds_in,
     writes_of,
 )
@@ -51,14 +52,16 @@ class Gap:
         return (self.end_ns - self.start_ns) / NS_PER_S
 
 
-def availability(history: History, workload: str = "append") -> float:
-    """Return the share of a workload's ops that were acknowledged; one due and not sent counts as an op.
+def availability(history: History, workload: str = "append", *, lasting: bool = True) -> float:
+    """Return the share of the application's ops that succeeded and, with lasting, survived.
 
-    What was due before the load began, while clients still connected, does not count.
+    An op that was due and not sent counts as failed. Outlast's own probes do not count, nor do ops that were due
+    before the load began, while clients were still connecting.
     """
     begun = history.ops.invoke_ns >= history.start_ns
-    writes = int((writes_of(history, workload) & begun).sum())
-    return int((acks_of(history, workload) & begun).sum()) / writes if writes else 0.0
+    writes = int((requests_of(history, workload) & begun).sum())
+    served = durable_acks_of(history, workload, lasting=lasting) & begun
+    return int(served.sum()) / writes if writes else 0.0
 
 
 def longest_gap(history: History, workload: str = "append", *, lasting: bool = True) -> Gap:
@@ -68,18 +71,15 @@ def longest_gap(history: History, workload: str = "append", *, lasting: bool = T
     it ends with the next ack. Nothing before the load's start or the first fault's counts. One that the load's end
     cuts off is at least that long: ``ended`` is False then. An ack that the final read misses ends no gap; without a
     final read, or with lasting off, every ack counts; with lasting off, every time counts as one in which was asked.
-    A log of several partitions is out while any of them is. O(n log n).
+    A log of several partitions is out while any of them is. Acks to Outlast's own probes end no gap. O(n log n).
     """
-    return max(*_gaps(history, workload, lasting), key=lambda gap: gap.seconds)
+    return max(*_gaps(history, workload, lasting, not lasting), key=lambda gap: gap.seconds)
 
 
-def _gaps(history: History, workload: str, lasting: bool) -> tuple[Gap, Gap]:
+def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -> tuple[Gap, Gap]:
     """Return the longest gap that ended, and the one that the load's end cut off; of no length where there is none."""
     ops = history.ops
-    writes, survived = writes_of(history, workload), acks_of(history, workload)
-    values = final_values(history, workload) if lasting else None
-    if values is not None:
-        survived &= found_in(values, ops.value)
+    writes, survived = requests_of(history, workload), durable_acks_of(history, workload, lasting=lasting)
     acks = np.sort(ops.complete_ns[survived])
     begin_ns = history.start_ns or (int(acks[0]) if len(acks) else 0)
     begin_ns = max(begin_ns, min((fault.started_ns for fault in history.faults), default=begin_ns))
@@ -89,8 +89,8 @@ def _gaps(history: History, workload: str, lasting: bool) -> tuple[Gap, Gap]:
     inside = inside[: int(np.searchsorted(inside, end_ns)) + 1]
     moments = np.concatenate([[begin_ns], inside])
     # A program of somebody's tells of an op when it is done: it may be asking at any time, at its own pace.
-    starts = _first_asked(history, writes, moments) if lasting else moments
-    pause_ns = 0 if lasting or len(acks) < 2 else 2 * int(np.median(np.diff(acks)))
+    starts = moments if always_asking else _first_asked(history, writes, moments)
+    pause_ns = 2 * int(np.median(np.diff(acks))) if always_asking and len(acks) > 1 else 0
     lengths = inside - np.minimum(starts[:-1], inside)
     place = int(np.argmax(lengths)) if len(lengths) else -1
     over = (int(inside[place] - lengths[place]), int(inside[place])) if place >= 0 else (begin_ns, begin_ns)
@@ -109,7 +109,7 @@ def _gaps(history: History, workload: str, lasting: bool) -> tuple[Gap, Gap]:
         )
         for ended in (True, False)
     )
-    return _split(next(longest), history), _split(next(longest), history)
+    return _split(next(longest), history, survived), _split(next(longest), history, survived)
 
 
 def _partition_gaps(
@@ -165,13 +165,13 @@ def _first_asked(history: History, writes: Mask, moments: I64) -> I64:
     return np.where(is_open, moments, following)
 
 
-def _split(gap: Gap, history: History) -> Gap:
+def _split(gap: Gap, history: History, survived: Mask) -> Gap:
     """Return the gap with the fault that began nearest to it, and its parts as far as a new primary was observed.
 
     detect: until the manager or DCS no longer shows the old primary as leader, or anyone is primary in its
-    place; promote: until a node other than the old primary, or on a newer timeline, says itself that it is
-    primary; route: until the first ack that survived. Observations are samples, so a moment that was sampled
-    later than what must follow it is moved back to that.
+    place; promote: until a node other than the old primary says itself that it is primary; route: until the first
+    ack that survived. Observations are samples, so a moment that was sampled later than what must follow it is
+    moved back to that. There are no parts when the same node came back, even on a new timeline.
     """
     begun = [fault for fault in history.faults if fault.started_ns < gap.end_ns]
     fault = min(begun, key=lambda fault: abs(fault.started_ns - gap.start_ns), default=None)
@@ -185,14 +185,16 @@ def _split(gap: Gap, history: History) -> Gap:
     later = [seen for seen in ordered if gap.start_ns < seen.at_ns]
 
     def replaces(seen: NodeObservation) -> bool:
-        return seen.role == "primary" and (seen.node != old or 0 < timeline < seen.timeline)
+        return seen.role == "primary" and seen.node != old
 
     def shows_loss(seen: NodeObservation) -> bool:
         return replaces(seen) or (seen.source in _MANAGERS and seen.node == old and seen.role != "primary")
 
     promoted_ns = next((seen.at_ns for seen in later if seen.source == "node" and replaces(seen)), None)
     detected_ns = next((seen.at_ns for seen in later if shows_loss(seen)), None)
-    if not old or promoted_ns is None or detected_ns is None or not gap.ended:
+    ending = np.flatnonzero(survived & (history.ops.complete_ns == gap.end_ns))
+    came_back = len(ending) > 0 and history.ops.node_name(int(ending[0])) == old
+    if not old or promoted_ns is None or detected_ns is None or not gap.ended or came_back:
         return replace(gap, fault=fault)
     promoted_ns = min(promoted_ns, gap.end_ns)
     detected_ns = min(detected_ns, promoted_ns)
@@ -210,30 +212,37 @@ class Outage:
     """Holds ``outage_s`` to a limit in seconds; without one it only measures.
 
     lasting: whether only acks that the final read finds count; False for loads whose values nobody can read back, or
-    were deleted on purpose.
+    were deleted on purpose. always_asking: the clients are programs that may be waiting at any time, without an op on
+    record; implied where lasting is False. required: the user stated the limit, so a program must report its ops.
     """
 
     workload: str = "append"
     limit: float | None = None
     lasting: bool = True
+    always_asking: bool = False
+    required: bool = False
 
     name: ClassVar[str] = "outage"
 
     def check(self, history: History, deadline: int) -> Finding:
         """Return the outage in seconds as value; its evidence has the parts and the availability. O(n log n).
 
-        INVALID when nothing was acknowledged, UNKNOWN without a final read (an ack that is lost ends no outage) and
-        for an outage within the limit that was not over when the load ended: it is a lower bound.
+        INVALID when nothing was acknowledged, UNKNOWN where an outage within the limit is only a lower bound: without
+        a final read (an ack that is lost ends no outage), and when it was not over at the end of the load.
         """
         if not self.lasting and not writes_of(history, self.workload).any():
-            return Finding(self.name, Verdict.PASS, "the program told of no operations", limit=self.limit)
+            summary = "the program reported no operations, so no outage can be measured"
+            return Finding(
+                self.name, Verdict.UNKNOWN if self.required else Verdict.PASS, summary, limit=self.limit
+            )
         if not acks_of(history, self.workload).any():
             return nothing_acknowledged(self.name, self.limit)
-        if self.lasting and final_values(history, self.workload) is None:
-            return no_final_read(self.name, self.limit)
-        over, cut_off = _gaps(history, self.workload, self.lasting)
+        over, cut_off = _gaps(history, self.workload, self.lasting, self.always_asking or not self.lasting)
         gap = max(over, cut_off, key=lambda gap: gap.seconds)
-        share = availability(history, self.workload)
+        is_too_long = self.limit is not None and gap.seconds > self.limit
+        if self.lasting and final_values(history, self.workload) is None and not is_too_long:
+            return no_final_read(self.name, self.limit)
+        share = availability(history, self.workload, lasting=self.lasting)
         cause = f" after {gap.fault.fault} on {', '.join(gap.fault.targets)}" if gap.fault is not None else ""
         cause = cause if gap.partition is None else f" in partition {gap.partition}{cause}"
         lasted = "" if gap.ended else ", not over when the load ended"
@@ -256,8 +265,8 @@ class Outage:
             },
         )
         verdict = Verdict.PASS
-        summary = f"out for {gap.seconds:.3f} s{cause}{lasted}; {share:.3%} of ops acknowledged"
-        if self.limit is not None and gap.seconds > self.limit:
+        summary = f"out for {gap.seconds:.3f} s{cause}{lasted}"
+        if is_too_long:
             verdict = Verdict.FAIL
         elif not cut_off.ended:
             verdict = Verdict.UNKNOWN

@@ -26,13 +26,12 @@ class ReplayLag:
     def check(self, history: History, deadline: int) -> Finding:
         """Return the longest lag in seconds as value; UNKNOWN when none was observed. O(faults · observations)."""
         windows = recovery_windows(history, self.limit)
-        looks = [
+        lags = [
             seen
             for seen in history.observations
-            if seen.source == "replication"
-            and seen.replay_lag_s is not None
-            and not any(start <= seen.at_ns <= end for start, end in windows)
+            if seen.source == "replication" and seen.replay_lag_s is not None
         ]
+        looks = [seen for seen in lags if not any(start <= seen.at_ns <= end for start, end in windows)]
         if not looks:
             return Finding(
                 self.name,
@@ -44,6 +43,9 @@ class ReplayLag:
         longest = looks[0].replay_lag_s or 0.0
         over = [seen for seen in looks if (seen.replay_lag_s or 0.0) > self.limit]
         said = f"at most {longest:.3f} s behind ({looks[0].node}), outside {len(windows)} recovery windows"
+        worst = max(lags, key=lambda seen: seen.replay_lag_s or 0.0)
+        if (worst.replay_lag_s or 0.0) > max(longest, self.limit):
+            said += f"; within them {worst.node} was up to {worst.replay_lag_s:.1f} s behind"
         evidence = tuple(
             Evidence(
                 f"{seen.node} was {seen.replay_lag_s:.3f} s behind at {seconds_in(history, seen.at_ns):.3f} s",

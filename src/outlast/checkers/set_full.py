@@ -9,13 +9,15 @@ Source: Jepsen checker.clj, set-full.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable
-from dataclasses import dataclass, field
+from collections.abc import Collection, Hashable
+from dataclasses import dataclass, field, replace
 
 import numpy as np
 
 from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.stale_reads import ADD, staleness, staleness_evidence
 from outlast.checkers.values import acked, any_of, each_key, list_of, nothing_to_judge, value_of
+from outlast.checkers.writes import final_values
 from outlast.clock import now_ns
 from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Ops, Outcome
@@ -57,6 +59,8 @@ class SetFull:
         none = np.zeros(0, dtype=np.int64)
         wrong: dict[str, list[tuple[Hashable, int]]] = {name: [] for name in _WHY}
         elements = 0
+        final = final_values(history, ADD)
+        kept = frozenset(() if final is None else final.tolist())
         for key, members in each_key(ops, reads):
             one_set = _Set.of(ops, changes.get(key, none))
             for read in members.tolist():
@@ -64,9 +68,18 @@ class SetFull:
                     return Finding(self.name, Verdict.UNKNOWN, f"the deadline passed at read {read}")
                 one_set.see(ops, read)
             elements += len(one_set.codes)
-            for name, cases in one_set.wrong().items():
+            for name, cases in one_set.wrong(kept).items():
                 wrong[name] += cases.items()
-        return self._finding(elements, len(reads), wrong)
+        finding = self._finding(elements, len(reads), wrong)
+        # Only a drill's own history has times that can be trusted, and names its nodes.
+        nodes = staleness(history, deadline) if wrong["stale"] and history.start_ns else None
+        if not nodes or not self.linearizable:
+            return finding
+        return replace(
+            finding,
+            summary="; ".join([finding.summary, *map(str, nodes), "checks.stale_read_s allows an age"]),
+            evidence=(*staleness_evidence(history, nodes), *finding.evidence),
+        )
 
     def _finding(self, elements: int, reads: int, wrong: dict[str, list[tuple[Hashable, int]]]) -> Finding:
         anomalies = {name: len(cases) for name, cases in wrong.items() if cases}
@@ -139,12 +152,16 @@ class _Set:
         self.known[seen] = np.minimum(self.known[seen], end)
         self.present[seen] = end
 
-    def wrong(self) -> dict[str, dict[Hashable, int]]:
-        """Return by anomaly the elements that have it, each with a read that shows it."""
+    def wrong(self, kept: Collection[Hashable] = ()) -> dict[str, dict[Hashable, int]]:
+        """Return by anomaly the elements that have it, each with a read that shows it.
+
+        kept: the elements that a final read found, which are not lost even if the last client to read missed them.
+        """
         names = list(self.codes)
         missed = self.absent >= 0
+        seen_later = (self.present > self.absent) | np.array([name in kept for name in names], dtype=np.bool_)
         lost, stale = (
             {names[code]: int(self.by[code]) for code in np.flatnonzero(mask).tolist()}
-            for mask in (missed & (self.present < self.absent), missed & (self.present > self.absent))
+            for mask in (missed & ~seen_later, missed & seen_later)
         )
         return {"lost": lost, "stale": stale, "unexpected": self.unexpected, "duplicated": self.twice}

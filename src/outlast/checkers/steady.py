@@ -13,7 +13,7 @@ import numpy as np
 
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.windows import Window, fault_windows, outside
-from outlast.checkers.writes import acks_of, nothing_acknowledged, writes_of
+from outlast.checkers.writes import acks_of, durable_acks_of, nothing_acknowledged, requests_of
 from outlast.history.history import History
 from outlast.units import NS_PER_S
 
@@ -35,14 +35,13 @@ class Throughput:
 
     def check(self, history: History, deadline: int) -> Finding:
         """Return the rate as value; UNKNOWN when the faults left too little time. O(ops · faults)."""
-        acks = acks_of(history, self.workload)
-        if not acks.any():
+        if not acks_of(history, self.workload).any():
             return nothing_acknowledged(self.name, self.limit)
         windows = _windows(history, self.workload)
         quiet_s = _quiet_s(history, windows)
         if quiet_s < QUIET_MIN_S:
             return _no_time(self.name, self.limit, quiet_s)
-        moments = history.ops.complete_ns[acks]
+        moments = history.ops.complete_ns[durable_acks_of(history, self.workload)]
         counted = outside(moments, windows) & (moments >= history.start_ns) & (moments <= history.end_ns)
         rate = int(counted.sum()) / quiet_s
         said = f"{rate:.1f} acknowledged a second in {quiet_s:.1f} s between faults, at least {self.limit} wanted"
@@ -61,11 +60,11 @@ class Success:
 
     def check(self, history: History, deadline: int) -> Finding:
         """Return the share as value; ops that were due and could not be sent count against it. O(ops · faults)."""
-        acks, ops = acks_of(history, self.workload), history.ops
-        if not acks.any():
+        acks, ops = durable_acks_of(history, self.workload), history.ops
+        if not acks_of(history, self.workload).any():
             return nothing_acknowledged(self.name, self.limit)
         windows = _windows(history, self.workload)
-        mine = writes_of(history, self.workload) & outside(ops.invoke_ns, windows)
+        mine = requests_of(history, self.workload) & outside(ops.invoke_ns, windows)
         for start, end in windows:  # what was under way when a fault began is the fault's
             mine &= ~((ops.invoke_ns < start) & (ops.complete_ns >= start) & (ops.invoke_ns < end))
         asked = int(mine.sum())
@@ -84,7 +83,7 @@ def _no_time(name: str, limit: float, quiet_s: float) -> Finding:
 
 def _windows(history: History, workload: str) -> tuple[Window, ...]:
     """Return the windows of faults, each until the first acknowledgement after its healing and GRACE_S more."""
-    acked = np.sort(history.ops.complete_ns[acks_of(history, workload)])
+    acked = np.sort(history.ops.complete_ns[durable_acks_of(history, workload, lasting=False)])
     windows = []
     for start, end in fault_windows(history):
         place = int(np.searchsorted(acked, end))

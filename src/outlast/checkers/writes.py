@@ -8,6 +8,7 @@ from typing import Final
 import numpy as np
 
 from outlast.checkers.base import Finding, Verdict
+from outlast.history.access import without_probes
 from outlast.history.history import JSON, History
 from outlast.history.op import I64, NONE, Mask, Outcome
 from outlast.units import NS_PER_S, format_lsn
@@ -24,6 +25,18 @@ def writes_of(history: History, workload: str) -> Mask:
 def acks_of(history: History, workload: str) -> Mask:
     """Return the mask of the workload's acknowledged writes."""
     return writes_of(history, workload) & history.ops.outcome_is(Outcome.OK)
+
+
+def requests_of(history: History, workload: str) -> Mask:
+    """Return the mask of the workload's writes that the application made: Outlast's own probes are left out."""
+    return without_probes(history.ops, writes_of(history, workload))
+
+
+def durable_acks_of(history: History, workload: str, *, lasting: bool = True) -> Mask:
+    """Return the application's acknowledged writes; with lasting, only those that the final read found, if any ran."""
+    acks = requests_of(history, workload) & history.ops.outcome_is(Outcome.OK)
+    values = final_values(history, workload) if lasting else None
+    return acks if values is None else acks & found_in(values, history.ops.value)
 
 
 def final_values(history: History, workload: str) -> I64 | None:

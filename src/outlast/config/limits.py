@@ -52,7 +52,11 @@ LIMITS: Final[Mapping[str, LimitDefinition]] = {
             LimitKind.SECONDS,
             "the longest time without an acknowledgement that lasted; the system's own model by default",
         ),
-        LimitDefinition("availability", LimitKind.SHARE, "share of operations acknowledged, at least"),
+        LimitDefinition(
+            "availability",
+            LimitKind.SHARE,
+            "share of the application's operations that succeeded and survived, at least",
+        ),
         LimitDefinition(
             "success", LimitKind.SHARE, "share of the operations between faults acknowledged, at least"
         ),
@@ -69,6 +73,9 @@ LIMITS: Final[Mapping[str, LimitDefinition]] = {
         ),
         LimitDefinition(
             "replay_lag_s", LimitKind.SECONDS, "a standby's lag, outside the recovery windows of faults"
+        ),
+        LimitDefinition(
+            "stale_read_s", LimitKind.SECONDS, "age of the oldest committed write that a read missed"
         ),
         LimitDefinition(
             "read_errors", LimitKind.COUNT, "reads not acknowledged while no fault was under way", 0

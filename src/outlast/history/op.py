@@ -28,6 +28,8 @@ UNSENT: Final = "not sent: every client is busy"
 ABORTED: Final = "aborted on purpose"
 ABANDONED: Final = "abandoned on purpose"
 """The errors of transactions that were served, and that their client chose not to commit."""
+NO_ROW: Final = "a row that it needs is not there"
+"""The error of a transaction that its client rolled back, such as a transfer from an empty account."""
 
 I64 = npt.NDArray[np.int64]
 F64 = npt.NDArray[np.float64]
@@ -62,7 +64,8 @@ class Ops:
     0 unknown. lsn: 0 unknown. error: index into error_names, −1 none. payload: one structured value an op
     (micro-operations of a transaction, foreign values) as JSON text, or None for the whole column.
     key_names: what the keys stand for when they are codes 0, 1, … of names, None when they are themselves.
-    process_names: what processes are called that are no small integers themselves.
+    process_names: what processes are called that are no small integers themselves. probes: the processes that are
+    Outlast's own probes and not the application.
     """
 
     process: I32
@@ -84,6 +87,7 @@ class Ops:
     payload: Sequence[str | None] | None = field(default=None, repr=False)
     key_names: tuple[str, ...] | None = field(default=None, repr=False)
     process_names: Mapping[int, str] | None = field(default=None, repr=False)
+    probes: tuple[int, ...] = field(default=(), repr=False)
 
     def __len__(self) -> int:
         return len(self.process)

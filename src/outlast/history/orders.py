@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Final
 
 DRIVERS: Final = "drivers"
@@ -14,6 +15,9 @@ OWN: Final = "your-program"
 HARDENED: Final = "hardened"
 
 
-def must_survive(setup: str) -> bool:
-    """Return whether a set-up decides the verdict. The others are there to show what goes wrong."""
-    return setup == OWN or setup.endswith(f"-{HARDENED}")
+def must_survive(setup: str, named: Collection[str] = ()) -> bool:
+    """Return whether a set-up decides the verdict. The others are there to show what goes wrong.
+
+    named: the set-ups that the drill asks for by their full name.
+    """
+    return setup in named or setup == OWN or setup.endswith(f"-{HARDENED}")

@@ -15,7 +15,7 @@ from __future__ import annotations
 import json
 import shutil
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 from zipfile import BadZipFile
@@ -119,7 +119,7 @@ def load_run(folder: Path) -> tuple[History, RunDocument]:
     try:
         final = _final(run["final"], _read_values(folder / _FINAL_FILE)) if run["final"] else None
         history = History(
-            ops=_load_any_ops(folder),
+            ops=replace(_load_any_ops(folder), probes=tuple(run.get("probes", ()))),
             faults=tuple(
                 FaultRecord(**{**fault, "targets": tuple(fault["targets"])}) for fault in run["faults"]
             ),
@@ -169,6 +169,7 @@ def _to_json(history: History, document: RunDocument) -> dict[str, Any]:
         "lateness": None if history.lateness is None else _plain(history.lateness),
         "said": [_plain(entry) for entry in history.said],
         "resources": [list(_plain(sample).values()) for sample in history.resources],
+        "probes": list(history.ops.probes),
         "restored": None if restored is None else _plain(restored) | {"values": sorted(restored.values)},
     }
 

@@ -9,9 +9,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import numpy as np
+
 from outlast.checkers.base import Verdict
 from outlast.checkers.too_busy import figures as lateness_figures
 from outlast.checkers.too_busy import unsent_share
+from outlast.history.access import writes
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
@@ -27,13 +30,18 @@ Number = int | float
 
 @dataclass(frozen=True, slots=True)
 class OpCounts:
-    """How many operations ended how. local: of those of unknown outcome, committed on the primary alone."""
+    """How many operations ended how. local: of those of unknown outcome, committed on the primary alone.
+
+    ok_writes: the writes among those that were acknowledged. probes: Outlast's own among those that were invoked.
+    """
 
     invoked: int
     ok: int
     fail: int
     info: int
     local: int
+    ok_writes: int = 0
+    probes: int = 0
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is printed."""
@@ -43,6 +51,8 @@ class OpCounts:
             "fail": self.fail,
             "info": self.info,
             "local": self.local,
+            "ok_writes": self.ok_writes,
+            "probes": self.probes,
         }
 
 
@@ -169,6 +179,11 @@ class RunReport:
         """How many operations were acknowledged."""
         return self.ops.ok
 
+    @property
+    def acked_writes(self) -> int:
+        """How many writes were acknowledged."""
+        return self.ops.ok_writes
+
     def check(self, name: str) -> CheckResult | None:
         """Return a check's result, None when there was no such check."""
         return next((check for check in self.checks if check.name == name), None)
@@ -190,6 +205,7 @@ class RunReport:
             "duration_s": self.duration_s,
             "ops": self.ops.to_document(),
             "acked": self.acked,
+            "acked_writes": self.acked_writes,
             "acked_lost": self.acked_lost,
             "outage_s": self.outage_s,
             "outage": self.outage.to_document(),
@@ -239,12 +255,14 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
             counts[Outcome.FAIL],
             counts[Outcome.INFO] + counts[Outcome.LOCAL],
             counts[Outcome.LOCAL],
+            int((writes(ops) & ops.outcome_is(Outcome.OK)).sum()),
+            int(np.isin(ops.process, ops.probes).sum()),
         ),
         acked_lost=_number(_value(by_name.get("lost_writes") or by_name.get("restorable"))),
         outage_s=_number(_value(outage)),
         outage=OutagePhases(*(_number(gap.get(name)) for name in ("detect_s", "promote_s", "route_s"))),
         model=ModelOutage(_number(notes.get("model_s")), _text(notes.get("model"))),
-        availability=_number(gap.get("availability")),
+        availability=_number(notes.get("availability", gap.get("availability"))),
         two_writers_s=_number(_value(by_name.get("split_brain"))),
         replicas_equal=equal if isinstance(equal, bool) else None,
         rejoin_s=_number(notes.get("rejoin_s")),

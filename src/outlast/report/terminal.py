@@ -129,7 +129,7 @@ def _figures(run: RunReport) -> Table:
             "acked_lost",
             run.acked_lost,
             _limit(limits.get("lost_writes", limits.get("restorable"))),
-            f"of {run.acked} acknowledged",
+            f"of {run.acked_writes} acknowledged writes",
         ),
         ("outage_s", run.outage_s, _limit(limits.get("outage")), ", ".join(parts)),
         ("two_writers_s", run.two_writers_s, _limit(limits.get("split_brain")), ""),
@@ -138,7 +138,8 @@ def _figures(run: RunReport) -> Table:
             "availability",
             "" if availability is None else f"{availability:.4f}",
             "",
-            f"{run.ops.ok} ok, {run.ops.fail} fail, {run.ops.info} unknown",
+            f"{run.ops.ok} ok, {run.ops.fail} fail, {run.ops.info} unknown"
+            + (f", among them {run.ops.probes} probes that do not count" if run.ops.probes else ""),
         ),
         ("rejoin_s", run.rejoin_s, "", "from the last healing to a whole cluster"),
     ]

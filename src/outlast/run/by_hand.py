@@ -31,7 +31,6 @@ def by_hand_drill(overrides: Sequence[str]) -> DrillSpec:
         "title": "Break something yourself while the load runs",
         "workload": {"append": {"clients": 8, "rate": "100/s"}},
         "duration": "10m",
-        "checks": {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": True},
     }
     drill = stored_drill(document, f"drill {BY_HAND}", overrides)
     if drill.timeline:

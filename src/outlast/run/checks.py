@@ -5,7 +5,7 @@ The limits themselves, and what may be written for each, are in ``config/limits.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Final
@@ -15,9 +15,10 @@ from outlast.checkers.availability import Availability
 from outlast.checkers.bank import Bank
 from outlast.checkers.base import Checker
 from outlast.checkers.change_stream import ChangeStream
+from outlast.checkers.combined import Combined
 from outlast.checkers.command import CommandEnded
 from outlast.checkers.counter import CounterBounds
-from outlast.checkers.drivers import ExactlyOnce, Reconnect
+from outlast.checkers.drivers import ExactlyOnce, LostOrders, Reconnect
 from outlast.checkers.errors_outside import ErrorsOutside
 from outlast.checkers.fault_effects import FaultEffects
 from outlast.checkers.group_reads import GroupReads
@@ -34,75 +35,48 @@ from outlast.checkers.quorum import NoMajority, WritableAgain
 from outlast.checkers.rejoin import Rejoin
 from outlast.checkers.replay_lag import ReplayLag
 from outlast.checkers.replicas_equal import ReplicasEqual
+from outlast.checkers.requests import REQUESTS, Access
 from outlast.checkers.restorable import Restorable
 from outlast.checkers.rows_as_acked import RowsAsAcked
 from outlast.checkers.set_full import SetFull
-from outlast.checkers.split_brain import SplitBrain
+from outlast.checkers.stale_reads import StaleReads
 from outlast.checkers.steady import Success, Throughput
 from outlast.checkers.transactions.check import ListAppend, RwRegister
 from outlast.config import DrillSpec
-from outlast.config.limits import LIMITS, Limit
+from outlast.config.limits import LIMITS
 from outlast.errors import ConfigError
 from outlast.extras import MissingExtraError, missing
-from outlast.history.soak_rows import INSERT, UPDATE
-from outlast.workloads import WORKLOADS
+from outlast.history.history import History
+from outlast.history.op import NEVER
+from outlast.run.request_checks import on_requests, outage, setups_named, split_brain
+from outlast.run.terms import CONSISTENCY, Terms
+from outlast.workloads import WORKLOADS, traits
 from outlast.workloads.bank import TOTAL
+from outlast.workloads.base import ProgramKit, Workload
 from outlast.workloads.drivers.workload import chosen_setups
 
-CONSISTENCY: Final[Mapping[str, str]] = {
-    "read-committed": "read-committed",
-    "repeatable-read": "snapshot-isolation",
-    "serializable": "serializable",
-}
-"""What PostgreSQL promises at each isolation level. Source: its manual, "Transaction Isolation": its repeatable read
-is snapshot isolation, its serializable adds the detection of dangerous structures (Ports, Grittner, VLDB 2012)."""
-
-
-@dataclass(frozen=True, slots=True)
-class Terms:
-    """What the checkers of a drill on one cluster are held to.
-
-    model_outage_s: the outage that the system's own model allows, seconds. planned: injections in the drill's plan.
-    priorities: for promotion, by node. relink_s: see Rejoin. workload: whose ops are judged, "" for the drill's checks.
-    """
-
-    drill: DrillSpec
-    model_outage_s: float
-    planned: int
-    priorities: Mapping[str, int]
-    relink_s: float = 0.0
-    workload: str = ""
-
-    def limit(self, name: str) -> Limit | None:
-        """Return the limit that the drill states, else the default; None where there is neither."""
-        return self.drill.checks.get(name, LIMITS[name].default)
-
-    def number(self, name: str) -> float:
-        """Return a limit that is a number."""
-        limit = self.limit(name)
-        assert limit is not None, f"{name} has no default"
-        return float(limit)
-
-    def count(self, name: str) -> int:
-        """Return a limit that is a whole number."""
-        return int(self.number(name))
-
-    def outage_s(self) -> float:
-        """Return the outage that is allowed, seconds: the drill's limit, else the model's."""
-        return float(self.drill.checks.get("outage_s", self.model_outage_s))
-
-    @property
-    def consistency(self) -> str:
-        """What transactions at the drill's isolation level are promised."""
-        return CONSISTENCY[self.drill.level]
+__all__ = [
+    "CHECKS",
+    "CONSISTENCY",
+    "CheckDefinition",
+    "Per",
+    "Terms",
+    "can_judge",
+    "make_checkers",
+    "measured_availability",
+    "missing_checker_extra",
+    "validate_checks",
+]
 
 
 class Per(Enum):
     """How often, and when, a check is made for a drill."""
 
     DRILL = "once, where its limit has a value"
-    WORKLOAD = "for each workload that lists it among its checkers"
-    WRITES = "for each workload whose writes are judged, where its limit has a value"
+    WORKLOAD = (
+        "for each workload that lists it among its checkers, or that it suits where its limit is stated"
+    )
+    WRITES = "for each workload that it suits, where its limit is stated"
     TRANSACTIONS = "for each workload of transactions"
 
 
@@ -111,8 +85,9 @@ class CheckDefinition:
     """One check. name: as workloads list it. limit: the key of a drill's ``checks`` that it is held to, or "".
 
     own_ops: whether it looks at the ops of its own workload alone, so that another may share the history. judges: of
-    Per.WRITES, the checkers that a workload must list. after_mistake: what takes its place in a drill that deletes rows
-    on purpose, because what is left of them says nothing about the cluster. extra: the optional part it needs.
+    Per.WRITES without suits, the checkers that a workload must list one of. after_mistake: what takes its place in a
+    drill that deletes rows on purpose. suits: whether a stated limit can be judged for a workload that does not list
+    this check. finding: the name of its finding, where that is not its own. extra: the optional part it needs.
     """
 
     name: str
@@ -123,15 +98,52 @@ class CheckDefinition:
     judges: frozenset[str] = frozenset({"lost_writes", "command_ended"})
     after_mistake: str = ""
     extra: str = ""
+    suits: Callable[[Workload], bool] | None = None
+    finding: str = ""
+
+    def can_be_added(self, workload: Workload) -> bool:
+        """Whether stating its limit adds this check for a workload."""
+        if self.suits is not None:
+            return self.suits(workload)
+        return self.per is Per.WRITES and bool(self.judges.intersection(workload.checkers))
 
 
-def _write_errors(terms: Terms) -> Checker:
-    functions = (terms.workload, UPDATE) if terms.workload == INSERT else (terms.workload,)
-    return ErrorsOutside("write_errors", functions, terms.count("write_errors"))
+def _lost_writes(terms: Terms) -> Checker:
+    workload = WORKLOADS[terms.workload]
+    if isinstance(workload, ProgramKit):
+        return LostOrders(terms.count("acked_lost"), setups_named(terms))
+    return LostWrites(traits.write_function(workload), terms.count("acked_lost"))
 
 
 def _reconnect(terms: Terms) -> Checker:
-    return Reconnect(terms.number("reconnect_s"), chosen_setups(terms.drill.workload[terms.workload].params))
+    wanted = chosen_setups(terms.drill.workload[terms.workload].params)
+    return Reconnect(terms.number("reconnect_s"), wanted, setups_named(terms))
+
+
+def _errors(name: str, access: Access, suits: Callable[[Workload], bool]) -> CheckDefinition:
+    def make(terms: Terms) -> Checker:
+        return on_requests(terms, ErrorsOutside(name, (REQUESTS,), terms.count(name)), access, add_up=True)
+
+    return CheckDefinition(name, make, Per.WORKLOAD, name, own_ops=True, suits=suits)
+
+
+def _of_all_requests(name: str, make: Callable[[Terms], Checker]) -> CheckDefinition:
+    return CheckDefinition(
+        name,
+        lambda terms: on_requests(terms, make(terms), Access.ALL),
+        Per.WRITES,
+        name,
+        suits=lambda _: True,
+    )
+
+
+def _of_writes(name: str, limit: str, make: Callable[[str, Terms], Checker]) -> CheckDefinition:
+    def made(terms: Terms) -> Checker:
+        if "lost_writes" in WORKLOADS[terms.workload].checkers:  # its evidence can name the rows
+            return make(terms.workload, terms)
+        return on_requests(terms, make(REQUESTS, terms), Access.WRITES)
+
+    return CheckDefinition(name, made, Per.WRITES, limit, suits=traits.has_writes)
 
 
 def _growth(resource: Resource, limit: str) -> CheckDefinition:
@@ -144,26 +156,29 @@ CHECKS: Final[tuple[CheckDefinition, ...]] = (
     CheckDefinition("acknowledged", lambda _: Acknowledged(), Per.TRANSACTIONS),
     CheckDefinition(
         "lost_writes",
-        lambda terms: LostWrites(terms.workload, terms.count("acked_lost")),
+        _lost_writes,
         Per.WORKLOAD,
         "acked_lost",
         own_ops=True,
         after_mistake="restorable",
+        suits=lambda workload: bool(workload.values_sql),
     ),
     CheckDefinition(
         "outage",
-        lambda terms: Outage(terms.workload, terms.outage_s()),
+        outage,
         Per.WORKLOAD,
         "outage_s",
         own_ops=True,
         after_mistake="command_outage",
+        suits=lambda _: True,
     ),
     CheckDefinition(
         "split_brain",
-        lambda terms: SplitBrain(terms.workload, terms.number("two_writers_s")),
+        split_brain,
         Per.WORKLOAD,
         "two_writers_s",
         own_ops=True,
+        suits=lambda workload: traits.has_writes(workload) and traits.names_timelines(workload),
     ),
     CheckDefinition(
         "rows_as_acked",
@@ -172,22 +187,21 @@ CHECKS: Final[tuple[CheckDefinition, ...]] = (
         "altered_rows",
         own_ops=True,
     ),
-    CheckDefinition(
-        "read_errors",
-        lambda terms: ErrorsOutside("read_errors", (terms.workload,), terms.count("read_errors")),
-        Per.WORKLOAD,
-        "read_errors",
-        own_ops=True,
-    ),
+    _errors("read_errors", Access.READS, lambda workload: bool(traits.read_function(workload))),
     CheckDefinition("command_ended", lambda terms: CommandEnded(terms.workload), Per.WORKLOAD, own_ops=True),
     CheckDefinition(
         "command_outage",
-        lambda terms: Outage(terms.workload, terms.outage_s(), lasting=False),
+        lambda terms: Outage(
+            terms.workload, terms.outage_s(), lasting=False, required="outage_s" in terms.drill.checks
+        ),
         Per.WORKLOAD,
         "outage_s",
         own_ops=True,
+        finding="outage",
     ),
-    CheckDefinition("exactly_once", lambda _: ExactlyOnce(), Per.WORKLOAD, own_ops=True),
+    CheckDefinition(
+        "exactly_once", lambda terms: ExactlyOnce(setups_named(terms)), Per.WORKLOAD, own_ops=True
+    ),
     CheckDefinition("reconnect", _reconnect, Per.WORKLOAD, "reconnect_s", own_ops=True),
     CheckDefinition("change_stream", lambda _: ChangeStream(), Per.WORKLOAD, own_ops=True),
     CheckDefinition("log_order", lambda terms: LogOrder(terms.workload), Per.WORKLOAD),
@@ -203,41 +217,34 @@ CHECKS: Final[tuple[CheckDefinition, ...]] = (
     CheckDefinition("cas_register", lambda _: Linearizable("cas-register"), Per.WORKLOAD),
     CheckDefinition("bank", lambda _: Bank(TOTAL), Per.WORKLOAD),
     CheckDefinition("counter_bounds", lambda _: CounterBounds(), Per.WORKLOAD),
-    CheckDefinition("set_full", lambda _: SetFull(), Per.WORKLOAD),
+    CheckDefinition("set_full", lambda terms: SetFull(terms.limit("stale_read_s") is None), Per.WORKLOAD),
+    CheckDefinition(
+        "stale_reads",
+        lambda terms: StaleReads(terms.number("stale_read_s")),
+        Per.WRITES,
+        "stale_read_s",
+        suits=lambda workload: "set_full" in workload.checkers,
+    ),
     CheckDefinition(
         "restorable",
         lambda terms: Restorable(terms.workload),
         Per.WRITES,
         "restorable",
-        judges=frozenset({"lost_writes"}),
+        suits=lambda workload: "lost_writes" in workload.checkers and bool(workload.values_sql),
     ),
-    CheckDefinition(
-        "availability",
-        lambda terms: Availability(terms.workload, terms.number("availability")),
-        Per.WRITES,
-        "availability",
-    ),
-    CheckDefinition(
-        "success", lambda terms: Success(terms.workload, terms.number("success")), Per.WRITES, "success"
-    ),
-    CheckDefinition(
-        "throughput",
-        lambda terms: Throughput(terms.workload, terms.count("throughput")),
-        Per.WRITES,
-        "throughput",
-    ),
-    CheckDefinition("write_errors", _write_errors, Per.WRITES, "write_errors"),
-    CheckDefinition(
+    _of_all_requests("availability", lambda terms: Availability(REQUESTS, terms.number("availability"))),
+    _of_all_requests("success", lambda terms: Success(REQUESTS, terms.number("success"))),
+    _of_all_requests("throughput", lambda terms: Throughput(REQUESTS, terms.count("throughput"))),
+    _errors("write_errors", Access.WRITES, traits.has_writes),
+    _of_writes(
         "accepted_without_majority",
-        lambda terms: NoMajority(terms.workload, terms.count("accepted_without_majority")),
-        Per.WRITES,
         "accepted_without_majority",
+        lambda name, terms: NoMajority(name, terms.count("accepted_without_majority")),
     ),
-    CheckDefinition(
+    _of_writes(
         "writable_again",
-        lambda terms: WritableAgain(terms.workload, terms.number("writable_again_s")),
-        Per.WRITES,
         "writable_again_s",
+        lambda name, terms: WritableAgain(name, terms.number("writable_again_s")),
     ),
     CheckDefinition(
         "rejoin", lambda terms: Rejoin(terms.number("rejoin_s"), terms.relink_s), Per.DRILL, "rejoin_s"
@@ -268,25 +275,49 @@ CHECKS: Final[tuple[CheckDefinition, ...]] = (
 )
 """All checks; those of a drill are made, and reported, in this order."""
 
+_ADDED_UP: Final = ("acked_lost", "read_errors", "write_errors", "accepted_without_majority")
+"""Limits on a sum over all workloads. Any other must hold for each workload."""
 _BY_NAME: Final = {check.name: check for check in CHECKS}
 
 
+def can_judge(limit: str, workload: Workload) -> bool:
+    """Whether a drill with this workload can be held to a limit."""
+    return any(
+        check.per is Per.DRILL or check.name in workload.checkers or check.can_be_added(workload)
+        for check in CHECKS
+        if check.limit == limit
+    )
+
+
 def validate_checks(drill: DrillSpec) -> None:
-    """Raise ConfigError for a limit that does not exist, and for workloads that one history cannot hold."""
+    """Raise ConfigError for a limit that does not exist or cannot be judged, and for workloads that do not mix."""
+    file = f"drill {drill.name}"
     for name in drill.checks:
         if name not in LIMITS:
-            raise ConfigError(
-                f"there is no check {name}",
-                file=f"drill {drill.name}",
-                key=f"checks.{name}",
-                hint=f"choose from: {', '.join(LIMITS)}",
-            )
+            hint = f"choose from: {', '.join(LIMITS)}"
+            raise ConfigError(f"there is no check {name}", file=file, key=f"checks.{name}", hint=hint)
     if len(drill.workload) > 1 and not all(map(_shares_history, drill.workload)):
         raise ConfigError(
             "transactions have a drill to themselves: their checkers read the whole history",
-            file=f"drill {drill.name}",
+            file=file,
             key="workload",
         )
+    terms = Terms(drill, 0.0, 0, {})
+    judged = {check.limit for check, _ in _chosen(terms)}
+    for name, limit in drill.checks.items():
+        if limit is False or name in judged:
+            continue
+        if name == "acked_lost" and terms.deletes_rows:
+            reason, hint = (
+                "cannot be judged after a mistake has deleted rows",
+                "restorable judges what is lost",
+            )
+        else:
+            reason = f"cannot be judged with {' and '.join(drill.workload) or 'no workload'}"
+            able = ", ".join(other for other, workload in WORKLOADS.items() if can_judge(name, workload))
+            hint = f"use one of these workloads: {able}"
+        hint += "; or remove this limit (--set 'checks={…}' replaces all of a drill's limits)"
+        raise ConfigError(reason, file=file, key=f"checks.{name}", hint=hint)
 
 
 def missing_checker_extra(drill: DrillSpec) -> MissingExtraError | None:
@@ -296,42 +327,54 @@ def missing_checker_extra(drill: DrillSpec) -> MissingExtraError | None:
 
 
 def make_checkers(terms: Terms) -> tuple[Checker, ...]:
-    """Return the checkers of a drill that ``validate_checks`` accepts; every figure of its workloads is judged.
+    """Return the checkers of a drill: one for each limit, however many workloads it applies to.
 
     Limits that the drill does not state are LIMITS' defaults, and for the outage the model's.
     """
+    parts: dict[tuple[str, str], dict[str, Checker]] = {}
+    for check, workload in _chosen(terms):
+        key = (check.limit, "") if check.limit else (check.name, workload)
+        parts.setdefault(key, {})[workload] = check.make(replace(terms, workload=workload))
     made: list[Checker] = [FaultEffects(terms.planned)]
-    for workload in terms.drill.workload:
-        judged = replace(terms, workload=workload)
-        made += [check.make(judged) for check in _of_workload(judged)]
-    made += [check.make(terms) for check in CHECKS if check.per is Per.DRILL and _is_asked_for(check, terms)]
+    for (limit, _), by_workload in parts.items():
+        made += by_workload.values() if len(by_workload) == 1 else [Combined(by_workload, limit in _ADDED_UP)]
     return tuple(made)
 
 
-def _of_workload(terms: Terms) -> Iterator[CheckDefinition]:
-    """Yield the checks of one workload, in order."""
-    workload = WORKLOADS[terms.workload]
-    drill = terms.drill
-    is_mistaken = bool(terms.limit("restorable")) and any(
-        "mistake" in (entry.action, entry.fault) for entry in drill.timeline
-    )
-    if not workload.statement and not _shares_history(terms.workload):
-        yield _BY_NAME["acknowledged"]
-    for name in workload.checkers:
-        check = _BY_NAME[name]
-        yield _BY_NAME[check.after_mistake] if is_mistaken and check.after_mistake else check
+def measured_availability(drill: DrillSpec, history: History) -> float | None:
+    """Return the figure that the limit ``availability`` judges, stated or not; None where there is none."""
+    asked = replace(drill, checks={**drill.checks, "availability": 0})
+    checkers = (each for each in make_checkers(Terms(asked, 0.0, 0, {})) if each.name == Availability.name)
+    shares = (checker.check(history, NEVER).value for checker in checkers)
+    return next((share for share in shares if isinstance(share, float)), None)
+
+
+def _chosen(terms: Terms) -> Iterator[tuple[CheckDefinition, str]]:
+    """Yield the checks of a drill in order, each with its workload; "" for a check of the drill as a whole."""
+    for workload in terms.drill.workload:
+        yield from ((check, workload) for check in _of_workload(terms, WORKLOADS[workload]))
     for check in CHECKS:
-        if check.per is not Per.WRITES or not check.judges.intersection(workload.checkers):
-            continue
-        is_done = is_mistaken and check.name == "restorable"
-        if _is_asked_for(check, terms) and not is_done:
+        limit = terms.limit(check.limit) if check.per is Per.DRILL else None
+        if limit is not None and limit is not False:
+            yield check, ""
+
+
+def _of_workload(terms: Terms, workload: Workload) -> Iterator[CheckDefinition]:
+    """Yield the checks that a workload lists, then those that the drill's stated limits add."""
+    drill = terms.drill
+    if not workload.statement and not _shares_history(workload.name):
+        yield _BY_NAME["acknowledged"]
+    listed = [_BY_NAME[name] for name in workload.checkers]
+    if terms.deletes_rows:
+        listed = [_BY_NAME[check.after_mistake or check.name] for check in listed]
+    yield from listed
+    covered = {check.limit for check in listed} | ({"acked_lost"} if terms.deletes_rows else set())
+    if not traits.has_writes(workload) and any(traits.has_writes(WORKLOADS[name]) for name in drill.workload):
+        covered |= {"outage_s", "throughput"}  # beside writers, these two are about the writers
+    for check in CHECKS:
+        is_stated = drill.checks.get(check.limit, False) is not False
+        if is_stated and check.limit not in covered and check.can_be_added(workload):
             yield check
-
-
-def _is_asked_for(check: CheckDefinition, terms: Terms) -> bool:
-    """Whether a drill's limit for a check has a value; False as a value asks for none."""
-    limit = terms.limit(check.limit)
-    return limit is not None and limit is not False
 
 
 def _shares_history(workload: str) -> bool:

@@ -32,13 +32,14 @@ from outlast.pace import scaled
 from outlast.report.findings import finding_document
 from outlast.report.postgresql_version import UPGRADED_FROM
 from outlast.report.run_report import RunReport, run_report
-from outlast.run.checks import Terms, make_checkers
+from outlast.run.checks import Terms, make_checkers, measured_availability
 from outlast.run.final_read import final_reader
 from outlast.run.node_logs import store_logs
 from outlast.run.prepare import PreparedDrill, prepared_again, priorities
 from outlast.run.request import RunRequest
 from outlast.run.restored_final_read import restored_final_read
 from outlast.run.said import what_was_said
+from outlast.run.stated_limits import unjudged_limits
 from outlast.systems.base import Cluster
 from outlast.workloads.config import WorkerConfig
 
@@ -95,6 +96,7 @@ class RunRecord:
     routed: tuple[WorkerConfig, ...] = ()
     lateness: Lateness | None = None
     resources: tuple[ResourceSample, ...] = ()
+    probes: tuple[int, ...] = ()
 
 
 More = Callable[[History], tuple[list[Finding], dict[str, JSON]]]
@@ -119,7 +121,7 @@ async def conclude(
     said = await asyncio.to_thread(what_was_said, cluster, record.start_ns, record.end_ns)
     say("judging the history")
     history = History(
-        await asyncio.to_thread(read_ops, start.folder / RECORDINGS),
+        replace(await asyncio.to_thread(read_ops, start.folder / RECORDINGS), probes=record.probes),
         record.faults,
         record.observations,
         final,
@@ -149,6 +151,7 @@ async def conclude(
             "sync": cluster.spec.sync,
             "route": prepared.route,
             "duration_s": None,
+            "availability": await asyncio.to_thread(measured_availability, drill, history),
             "rejoin_s": _rejoin_s(history, record),
             "model_s": model.outage_s,
             "model": model.reason,
@@ -180,6 +183,8 @@ async def judge_and_store(
         added, noted = add(history)
         findings += added
         notes |= noted
+    stated = document.drill.get("checks")
+    findings += unjudged_limits(stated if isinstance(stated, dict) else {}, [each.name for each in findings])
     findings = _in_context(findings, history)
     document = replace(
         document,
@@ -210,9 +215,9 @@ def judge_again(history: History, document: RunDocument, drill: DrillSpec) -> Ru
     if drill.checks.get("by_priority", False):
         ranks = priorities(stored_cluster(document.cluster, f"the cluster of {document.name}"))
     terms = Terms(drill, model_s, len(document.plan), ranks, relink_s)
-    findings = _in_context(
-        [run_checker(checker, history, scaled(CHECK_TIMEOUT_S)) for checker in make_checkers(terms)], history
-    )
+    findings = [run_checker(checker, history, scaled(CHECK_TIMEOUT_S)) for checker in make_checkers(terms)]
+    findings += unjudged_limits(drill.checks, [finding.name for finding in findings])
+    findings = _in_context(findings, history)
     # What only the live cluster could tell is kept as it was found.
     made = {finding.name for finding in findings}
     kept = [finding for finding in document.findings if finding["name"] not in made]

@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from outlast.checkers.base import Checker, Finding, Verdict
+from outlast.checkers.combined import innermost
 from outlast.checkers.growth import Growth
 from outlast.checkers.outage import Outage
 from outlast.checkers.rejoin import follows_again
@@ -108,7 +109,8 @@ async def outlast_outage(
     """
     limits = [
         usual_s if checker.limit is None else checker.limit
-        for checker in checkers
+        for outer in checkers
+        for checker in innermost(outer)
         if isinstance(checker, Outage)
     ]
     healed = [fault.healed_ns for fault in faults if fault.healed_ns is not None]
@@ -231,6 +233,7 @@ class _DrillRun:
             tuple(load.routed),
             self._watch.lateness(nemesis.late_s, observer.look_s),
             tuple(self._resources.samples),
+            probes=load.probes,
         )
         self._feed.phase = "judging"
         return await conclude(

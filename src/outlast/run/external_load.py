@@ -23,6 +23,7 @@ from outlast.run.checks import Terms, make_checkers
 from outlast.run.conclude import RunResult, RunStart, judge_and_store
 from outlast.run.external_final_read import ExternalFinalRead
 from outlast.run.request import RunRequest
+from outlast.run.stated_limits import judgeable
 from outlast.systems.postgres.server import last_lines
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import with_defaults
@@ -80,7 +81,7 @@ async def load_external(
         title=f"Load: {load.name} on {endpoint.addresses}, and no fault",
         workload={load.name: load},
         duration_s=duration_s,
-        checks={"acked_lost": 0, "outage_s": duration_s, "replicas_equal": False},
+        checks=judgeable({"acked_lost": 0, "outage_s": duration_s, "replicas_equal": False}, load.name),
     )
     checkers = make_checkers(Terms(drill, duration_s, 0, {}))
     return await judge_and_store(history, _document(endpoint, config, drill, request, start), checkers, start)

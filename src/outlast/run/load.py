@@ -85,6 +85,7 @@ class Load:
         self._seed = seed
         self._workers: list[_Worker] = []
         self._next_process = 0
+        self._probes: list[int] = []
         self._route = "libpq"
         self._host: Host | None = None
         self._cdc: CdcLoad | None = None
@@ -154,8 +155,13 @@ class Load:
         counts = live_counts(self._ops_folder) if following else ()
         return {worker.worker: worker.last_ack_ns for worker in counts if worker.worker in following}
 
+    @property
+    def probes(self) -> tuple[int, ...]:
+        """The processes of the clients that are pinned to a node: Outlast's probes, not the application."""
+        return tuple(self._probes)
+
     def _following(self) -> list[_Worker]:
-        return [worker for worker in self._workers if "-at-" not in worker.config.name]
+        return [worker for worker in self._workers if not _is_probe(worker.config)]
 
     async def usage(self) -> Mapping[str, Usage]:
         """Return what each worker that runs has used, by its name; {} when that cannot be told."""
@@ -290,6 +296,8 @@ class Load:
         numbered = []
         for config in configs:
             numbered.append(replace(config, first_process=self._next_process))
+            if _is_probe(config):
+                self._probes += range(self._next_process, self._next_process + config.processes)
             self._next_process += config.processes
         return numbered
 
@@ -326,6 +334,10 @@ class Load:
                 raise (HarnessError if kit else ClusterError)(
                     f"the load {late.config.name} had no write acknowledged in {scaled(timeout_s):g} s{words}"
                 )
+
+
+def _is_probe(config: WorkerConfig) -> bool:
+    return config.name.startswith(f"{config.workload}-at-")
 
 
 def _kit(name: str) -> ProgramKit | None:

@@ -26,6 +26,7 @@ from outlast.run.plan import PlannedInjection, make_plan
 from outlast.run.restored_final_read import check_restorable
 from outlast.run.routed_load import load_route
 from outlast.run.safety_limits import limited
+from outlast.run.stated_limits import check_limits_on
 from outlast.systems.base import CAPABILITIES, Cluster, HasServers
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import Restricted, Workload, with_defaults
@@ -82,13 +83,14 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
 
 
 def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:
-    """Raise UnavailableError for a workload that cannot run on such a cluster, or be judged here. Needs no lab."""
+    """Raise UnavailableError for a workload or limit that cannot work on such a cluster here. Needs no lab."""
     for name, asked in drill.workload.items():
         workload = WORKLOADS[name]
         if spec.system in WITHOUT_SERVERS and not isinstance(workload, Routed):
             raise _no_servers(name, spec)
         if isinstance(workload, Restricted):
             workload.check_cluster(spec, with_defaults(workload, asked.params))
+    check_limits_on(drill, spec)
     if (error := missing_checker_extra(drill)) is not None:
         raise error
 

@@ -180,6 +180,7 @@ class Director:
             rejoin_s,
             trouble,
             lateness=self._watch.lateness(look_s=self._observer.look_s),
+            probes=self._load.probes,
         )
         return await conclude(
             cluster, prepared, self._request, start, record, lambda history: self._more(history, counted)

@@ -45,6 +45,7 @@ class BankWorkload:
     values_sql: ClassVar[str] = ""
     params: ClassVar[Mapping[str, int]] = {"readers": 0}
     checkers: ClassVar[tuple[str, ...]] = ("bank",)
+    read_function: ClassVar[str] = "read"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield transfers and reads, evenly."""

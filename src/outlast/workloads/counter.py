@@ -32,6 +32,7 @@ class CounterWorkload:
     values_sql: ClassVar[str] = ""
     params: ClassVar[Mapping[str, int]] = {"readers": 0}
     checkers: ClassVar[tuple[str, ...]] = ("counter_bounds",)
+    read_function: ClassVar[str] = "read"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield adds and reads, evenly."""

@@ -59,6 +59,7 @@ class HealthcareWorkload:
 
     params: ClassVar[Mapping[str, int]] = {"reads_percent": 50}
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
+    read_function: ClassVar[str] = READ
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield appointments and reads as the dice fall."""

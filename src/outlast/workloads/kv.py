@@ -28,6 +28,7 @@ class KvWorkload:
     values_sql: ClassVar[str] = ""
     params: ClassVar[Mapping[str, int]] = {"keys": 3, "key_ms": 1000}
     checkers: ClassVar[tuple[str, ...]] = ("cas_register",)
+    read_function: ClassVar[str] = "read"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield reads, writes and compare-and-sets, evenly."""

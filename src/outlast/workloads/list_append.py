@@ -35,6 +35,7 @@ class ListAppendWorkload:
     values_sql: ClassVar[str] = ""
     params: ClassVar[Mapping[str, int]] = PARAMS
     checkers: ClassVar[tuple[str, ...]] = ("list_append",)
+    read_function: ClassVar[str] = "txn"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield transactions of appends and reads over the keys that are live."""

@@ -35,6 +35,7 @@ class LogGroupWorkload:
     values_sql: ClassVar[str] = ""
     params: ClassVar[Mapping[str, int]] = {"members": 5, "partitions": 10, "bytes": 64}
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "group_reads", "outage")
+    read_function: ClassVar[str] = TAKE
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield takes for a member, appends to a partition of rng's choice for others."""

@@ -50,6 +50,7 @@ class LongForkWorkload:
     values_sql: ClassVar[str] = ""
     params: ClassVar[Mapping[str, int]] = {"writers": 4, "slice_ms": 15, "mixed": 0, "readers": 4}
     checkers: ClassVar[tuple[str, ...]] = ("long_fork", "rw_register")
+    read_function: ClassVar[str] = "txn"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield, in each slice, the write of this process's key if it is a writer, then reads of all its keys."""

@@ -64,6 +64,7 @@ class PatientsReadWorkload:
     values_sql: ClassVar[str] = ""
     params: ClassVar[Mapping[str, int]] = {}
     checkers: ClassVar[tuple[str, ...]] = ("outage",)
+    read_function: ClassVar[str] = name
 
     def generator(self, process: int, rng: Random, options: Options = Options()) -> Iterator[Invocation]:  # noqa: B008
         """Yield the same read for ever."""

@@ -43,6 +43,7 @@ class ReadLoadWorkload:
     values_sql: ClassVar[str] = ""
     params: ClassVar[Mapping[str, int]] = {"pause_ms": PAUSE_MS}
     checkers: ClassVar[tuple[str, ...]] = ("read_errors",)
+    read_function: ClassVar[str] = FUNCTION
     pinned_to_read_only: ClassVar[bool] = True
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:

@@ -40,6 +40,7 @@ class RegisterWorkload:
     values_sql: ClassVar[str] = ""
     params: ClassVar[Mapping[str, int]] = {"keys": 3, "key_ms": 200, "readers": 0}
     checkers: ClassVar[tuple[str, ...]] = ("cas_register",)
+    read_function: ClassVar[str] = "read"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield reads, writes and compare-and-sets, evenly."""

@@ -37,6 +37,7 @@ class RwRegisterWorkload:
     values_sql: ClassVar[str] = ""
     params: ClassVar[Mapping[str, int]] = PARAMS
     checkers: ClassVar[tuple[str, ...]] = ("rw_register",)
+    read_function: ClassVar[str] = "txn"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield transactions of writes and reads over the keys that are live."""

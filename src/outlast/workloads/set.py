@@ -38,9 +38,11 @@ class SetWorkload:
         "CREATE TABLE outlast_set (element bigint PRIMARY KEY)",
     )
     statement: ClassVar[str] = ""
-    values_sql: ClassVar[str] = ""
+    values_sql: ClassVar[str] = "SELECT element FROM outlast_set ORDER BY 1"
     params: ClassVar[Mapping[str, int]] = {"readers": 0}
     checkers: ClassVar[tuple[str, ...]] = ("set_full",)
+    read_function: ClassVar[str] = "read"
+    write_function: ClassVar[str] = "add"
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield adds, and a read now and then."""

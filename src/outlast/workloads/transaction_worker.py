@@ -19,7 +19,7 @@ from typing import Final
 
 from psycopg import OperationalError, pq
 
-from outlast.history.op import Outcome
+from outlast.history.op import NO_ROW, Outcome
 from outlast.units import parse_lsn
 from outlast.workloads.base import Invocation, Txn, TxnStep
 from outlast.workloads.config import WorkerConfig
@@ -30,7 +30,6 @@ from outlast.workloads.sql_worker import SqlWorker
 CONFLICTS: Final = ("40001", "40P01")
 """Serialization failure and deadlock: the database keeping its promise, not trouble, so nobody pauses for it."""
 
-NO_ROW: Final = "a row that it needs is not there"
 
 _BEGIN_AT: Final = -1
 _OK: Final = (int(pq.ExecStatus.COMMAND_OK), int(pq.ExecStatus.TUPLES_OK))

@@ -43,6 +43,7 @@ class VectorsWorkload:
     values_sql: ClassVar[str] = "SELECT id FROM outlast_vectors ORDER BY id"
     params: ClassVar[Mapping[str, int]] = {"reads_percent": 50}
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
+    read_function: ClassVar[str] = READ
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield inserts and questions as the dice fall; every vector comes from rng."""

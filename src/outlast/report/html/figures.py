@@ -61,7 +61,8 @@ def figures(run: RunReport) -> list[Figure]:
         "two_writers_s": run.two_writers_s,
     }
     shown = [
-        _limited(name, measured[name], holders.get(check), run.acked) for name, check in FIGURE_CHECKS.items()
+        _limited(name, measured[name], holders.get(check), run.acked_writes)
+        for name, check in FIGURE_CHECKS.items()
     ]
     shown += _anomalies(run.checks)
     shown.sort(key=lambda figure: figure.value is None)  # what this workload does not measure comes last

@@ -86,6 +86,11 @@ def chosen_setups(given: Mapping[str, object]) -> tuple[str, ...]:
     return tuple(chosen)
 
 
+def named_setups(given: Mapping[str, object]) -> tuple[str, ...]:
+    """Return the set-ups that a drill's ``only`` lists by their full name. Raises ConfigError."""
+    return tuple(name for name in _strings(given, "only") if name in SETUPS)
+
+
 def _strings(given: Mapping[str, object], key: str) -> tuple[str, ...]:
     value = given.get(key, ())
     if key == "only" and isinstance(value, str):
