@@ -13,6 +13,7 @@ from outlast.checkers.values import acked, attempted, each_key, nothing_to_judge
 from outlast.errors import HistoryError
 from outlast.history.history import JSON, History
 from outlast.history.op import I64, Ops, Outcome
+from outlast.history.values import written
 
 _ADDS = ("add", "increment", "inc", "decrement", "dec")
 
@@ -51,7 +52,7 @@ class CounterBounds:
             )
         evidence = tuple(
             Evidence(
-                f"op {read} read {value}; between {low} and {high} was possible",
+                f"op {read} read {written(value)}; between {low} and {high} was possible",
                 ops=(read,),
                 details={"value": value, "low": low, "high": high},
             )

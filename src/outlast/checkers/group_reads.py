@@ -19,6 +19,7 @@ from outlast.checkers.values import nothing_to_judge, value_of
 from outlast.checkers.writes import EVIDENCE_MAX
 from outlast.history.history import History
 from outlast.history.op import Ops, Outcome
+from outlast.history.values import written
 
 _TAKE: Final = "take"
 
@@ -85,7 +86,11 @@ def _violations(
         for value in take.values:
             other = first.setdefault(value, take)
             if other is not take:
-                yield "twice", f"{value} was read by ops {other.op} and {take.op}", (other.op, take.op)
+                yield (
+                    "twice",
+                    f"{written(value)} was read by ops {other.op} and {take.op}",
+                    (other.op, take.op),
+                )
                 break
         owner = owners.setdefault((take.partition, take.generation), take)
         if owner.process != take.process:

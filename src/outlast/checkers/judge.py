@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final
 
 from outlast.checkers.bank import Bank
@@ -21,11 +22,12 @@ from outlast.checkers.total_queue import TotalQueue
 from outlast.checkers.transactions.check import ListAppend, RwRegister
 from outlast.checkers.transactions.consistency import LEVELS
 from outlast.checkers.unique_ids import UniqueIds
-from outlast.checkers.values import any_of
+from outlast.checkers.unjudgeable import unjudgeable
 from outlast.checkers.visible_in_order import Comments, Sequential
 from outlast.checkers.writes import nothing_acknowledged
 from outlast.clock import deadline_ns, seconds_until
 from outlast.errors import ConfigError, HistoryError
+from outlast.history.dropped import dropped_from
 from outlast.history.history import JSON, History
 from outlast.history.op import Outcome
 from outlast.history.values import freeze
@@ -81,19 +83,6 @@ MODELS: Final = tuple(
     )
 )
 """What ``--model`` takes."""
-_JUDGED: Final[dict[str, frozenset[str]]] = {
-    "queue": frozenset({"enqueue", "dequeue", "drain"}) | KAFKA_FUNCTIONS,
-    "counter": LINEARIZABLE_MODELS["counter"].functions,
-    "set": LINEARIZABLE_MODELS["set"].functions,
-    "bank": frozenset({"read", "transfer"}),
-    "log": frozenset({"append", "read"}),
-    "sessions": frozenset({"read", "write"}),
-    "unique-ids": frozenset({"generate"}),
-    "kafka": KAFKA_FUNCTIONS | {"txn"},
-    "comments": frozenset({"read", "write"}),
-    "sequential": frozenset({"read", "write"}),
-}
-"""What the checkers that pass over the functions of others know. The rest refuse what they do not know."""
 INITIALS: Final = ("register", "cas-register", "kv", "counter", "semaphore", "bank", "rw-register")
 """The models that take an initial value."""
 
@@ -159,29 +148,25 @@ def judge(
     together; None gives them DEFAULT_TIMEOUT_S. Each checker has an equal share of what is left, so that none
     uses up the time of another. initial: what registers and counters hold before the history begins, None for
     nil, "" or 0. A checker that crashes or runs out of time or memory gives ``unknown``. A history in which
-    nothing was acknowledged passes nothing: it is ``invalid``. Raises ConfigError for an unknown name,
+    nothing was acknowledged passes nothing: it is ``invalid``, as is one whose events were all dropped. An op that
+    the model does not know gives ``unknown``. Raises ConfigError for an unknown name,
     HistoryError for values that the model cannot take.
     """
     deadline = deadline_ns(DEFAULT_TIMEOUT_S) if deadline is None else deadline
     checkers = checkers_for(history, model, consistency, initial)
+    ops = history.ops
+    if (objection := unjudgeable(ops, model)) is not None:
+        return tuple(Finding(checker.name, *objection) for checker in checkers)
     findings: list[Finding] = []
     for place, checker in enumerate(checkers):
         share_s = seconds_until(deadline) / (len(checkers) - place)
         if any(finding.verdict is Verdict.FAIL for finding in findings):
             share_s = min(share_s, _AFTER_FAILURE_S)
         findings.append(run_checker(checker, history, share_s, passing=(HistoryError,)))
-    if not len(history.ops):
-        return tuple(findings)
-    acked = history.ops.outcome_is(Outcome.OK)
-    known = _JUDGED.get(model)
-    if not acked.any():
+    if len(ops) and not ops.outcome_is(Outcome.OK).any():
         findings = [
             nothing_acknowledged(each.name) if each.verdict is Verdict.PASS else each for each in findings
         ]
-    elif known is not None and not (acked & any_of(history.ops, tuple(known))).any():
-        said = f"no op to judge: {model} is about {', '.join(sorted(known))}; --model chooses another"
-        findings = [
-            Finding(each.name, Verdict.UNKNOWN, said) if each.verdict is Verdict.PASS else each
-            for each in findings
-        ]
+    if (dropped := dropped_from(ops)) is not None:
+        findings = [replace(each, summary=f"{each.summary}; {dropped}") for each in findings]
     return tuple(findings)

@@ -22,7 +22,7 @@ from outlast.errors import HistoryError
 from outlast.history.formats.jepsen_events import REBALANCED
 from outlast.history.history import History
 from outlast.history.op import Ops, Outcome
-from outlast.history.values import freeze
+from outlast.history.values import freeze, map_key, written
 
 FUNCTIONS: Final = frozenset({"send", "poll"})
 _OF_TRANSACTIONS: Final = frozenset({"send", "poll", "txn"})
@@ -166,13 +166,21 @@ def _offsets(
             for value in values:
                 places[value].append(offset)
             if len(values) > 1:
-                shown = " and ".join(str(value) for value in values)
+                shown = " and ".join(written(value) for value in values)
                 involved = [writer[key, value].op for value in values if (key, value) in writer]
-                yield "inconsistent-offsets", f"offset {offset} of {key} holds {shown}", tuple(involved)
+                yield (
+                    "inconsistent-offsets",
+                    f"offset {offset} of {written(key)} holds {shown}",
+                    tuple(involved),
+                )
         for value, offsets in places.items():
             if len(offsets) > max(1, tries[key, value]):
                 involved = [writer[key, value].op] if (key, value) in writer else []
-                yield "duplicate", f"{value} stands at offsets {offsets} of {key}", tuple(involved)
+                yield (
+                    "duplicate",
+                    f"{written(value)} stands at offsets {offsets} of {written(key)}",
+                    tuple(involved),
+                )
 
 
 def _reads(
@@ -181,11 +189,19 @@ def _reads(
     for (key, value), each in readers.items():
         act = writer.get((key, value))
         if act is None:
-            yield "garbage-read", f"{value} of {key} was polled and never sent", (each[0],)
+            yield "garbage-read", f"{written(value)} of {written(key)} was polled and never sent", (each[0],)
         elif int(ops.outcome[act.op]) == int(Outcome.FAIL):
-            yield "G1a", f"{value} of {key} was polled, and its send failed", (act.op, each[0])
+            yield (
+                "G1a",
+                f"{written(value)} of {written(key)} was polled, and its send failed",
+                (act.op, each[0]),
+            )
         elif act.op in each:
-            yield "precommitted-read", f"op {act.op} polled {value} of {key}, which it sent itself", (act.op,)
+            yield (
+                "precommitted-read",
+                f"op {act.op} polled {written(value)} of {written(key)}, which it sent itself",
+                (act.op,),
+            )
 
 
 def _losses(
@@ -209,11 +225,15 @@ def _losses(
         if logs[key].last.get(value, place + 1) <= place:
             yield (
                 "lost-write",
-                f"{value} of {key} was sent and never polled, and later ones were",
+                f"{written(value)} of {written(key)} was sent and never polled, and later ones were",
                 (act.op, reader),
             )
         elif act.ok:
-            yield "unseen", f"{value} of {key} was acknowledged and nobody has polled it", (act.op,)
+            yield (
+                "unseen",
+                f"{written(value)} of {written(key)} was acknowledged and nobody has polled it",
+                (act.op,),
+            )
 
 
 def _within(act: _Act, logs: dict[Hashable, _Log]) -> Iterator[_Violation]:
@@ -222,7 +242,11 @@ def _within(act: _Act, logs: dict[Hashable, _Log]) -> Iterator[_Violation]:
             step = _step(logs[key], before, after)
             if step != 1:
                 name = "int-poll-skip" if step > 1 else "int-nonmonotonic-poll"
-                yield name, f"op {act.op} polled {before[1]} and then {after[1]} of {key}", (act.op,)
+                yield (
+                    name,
+                    f"op {act.op} polled {written(before[1])} and then {written(after[1])} of {written(key)}",
+                    (act.op,),
+                )
     sent: dict[Hashable, list[_Place]] = defaultdict(list)
     for key, offset, value in act.sent:
         sent[key].append((offset, value))
@@ -230,7 +254,7 @@ def _within(act: _Act, logs: dict[Hashable, _Log]) -> Iterator[_Violation]:
         for before, after in pairwise(values):
             if _step(logs[key], before, after) < 1:
                 message = (
-                    f"op {act.op} sent {before[1]} and then {after[1]} to {key}, "
+                    f"op {act.op} sent {written(before[1])} and then {written(after[1])} to {written(key)}, "
                     "which stand the other way round"
                 )
                 yield "int-nonmonotonic-send", message, (act.op,)
@@ -254,13 +278,15 @@ def _between(acts: list[_Act], logs: dict[Hashable, _Log]) -> Iterator[_Violatio
                 step = _step(logs[key], last[1], pairs[0])
                 if step != 1:
                     name = "poll-skip" if step > 1 else "nonmonotonic-poll"
-                    message = f"a process polled {pairs[0][1]} of {key} when it had polled {last[1][1]}"
+                    polled, earlier = written(pairs[0][1]), written(last[1][1])
+                    message = f"a process polled {polled} of {written(key)} when it had polled {earlier}"
                     yield name, message, (last[0], act.op)
             polls[act.process, key] = (act.op, pairs[-1])
         for key, offset, value in act.sent:
             last = sends.get((act.process, key))
             if last is not None and last[0] != act.op and _step(logs[key], last[1], (offset, value)) < 1:
-                message = f"a process sent {value} to {key} after {last[1][1]}, which stands behind it"
+                sent, earlier = written(value), written(last[1][1])
+                message = f"a process sent {sent} to {written(key)} after {earlier}, which stands behind it"
                 yield "nonmonotonic-send", message, (last[0], act.op)
             sends[act.process, key] = (act.op, (offset, value))
 
@@ -301,7 +327,7 @@ def _micro(act: _Act, mop: list[Any]) -> None:
         act.sent.append((freeze(key), offset, freeze(value)))
     elif name == "poll":
         for key, pairs in (mop[1] if len(mop) > 1 and mop[1] else {}).items():
-            polled = act.polled.setdefault(_map_key(key), [])
+            polled = act.polled.setdefault(map_key(key), [])
             if act.ok:
                 polled.extend((offset, freeze(value)) for offset, value in map(_offset_and_value, pairs))
     else:
@@ -313,11 +339,3 @@ def _offset_and_value(pair: list[Any]) -> tuple[int | None, Any]:
     if offset is not None and type(offset) is not int:
         raise ValueError("an offset is an integer")
     return offset, value
-
-
-def _map_key(text: str) -> Hashable:
-    """Return a key of a map, which JSON can only write as text."""
-    try:
-        return freeze(json.loads(text))
-    except ValueError:
-        return text

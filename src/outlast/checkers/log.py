@@ -20,7 +20,7 @@ from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.values import acked, attempted, each_key, list_of, nothing_to_judge, value_of
 from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Ops, Outcome
-from outlast.history.values import freeze
+from outlast.history.values import freeze, written
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +80,7 @@ class _Again:
     time: int
 
     def __str__(self) -> str:
-        return _shown(self.value)
+        return written(self.value)
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,9 +140,9 @@ def _judge(ops: Ops, appends: I64, reads: I64) -> Iterator[_Violation]:
             known = by_value.get(value)
             if known is None:
                 if not isinstance(value, _Again):
-                    yield "garbage", f"{_shown(value)} was never appended", (read.op,)
+                    yield "garbage", f"{written(value)} was never appended", (read.op,)
             elif known.begin > ops.complete_pos[read.op]:
-                yield "garbage", f"{_shown(value)} was read before its append began", (read.op, known.op)
+                yield "garbage", f"{written(value)} was read before its append began", (read.op, known.op)
     # What is garbage or there twice has been said: from here on each entry counts once.
     sound = [[value for value in dict.fromkeys(read.values) if value in by_value] for read in answers]
     longest = max(range(len(answers)), key=lambda place: len(sound[place]))
@@ -178,7 +178,7 @@ def _differs(
         return None
     places = [order[value] for value in values if value in order]
     kind = "gap" if len(places) == len(values) and places == sorted(places) else "reordered"
-    return kind, f"a read shows {_shown(values[place])} where the longest one has {_shown(longest[place])}"
+    return kind, f"a read shows {written(values[place])} where the longest one has {written(longest[place])}"
 
 
 def _moved(answers: list[_Read]) -> Iterator[_Violation]:
@@ -190,7 +190,7 @@ def _moved(answers: list[_Read]) -> Iterator[_Violation]:
             if known != offset:
                 yield (
                     "moved",
-                    f"{_shown(value)} stands at offset {offset}, and stood at {known}",
+                    f"{written(value)} stands at offset {offset}, and stood at {known}",
                     (by, read.op),
                 )
                 return
@@ -244,9 +244,9 @@ def _missing(ops: Ops, by_value: dict[Hashable, _Append], answers: list[_Read]) 
     for value, op in missed.items():
         involved = (by_value[value].op, op) if value in by_value else (op,)
         if seen_last.get(value, -1) < int(ops.invoke_pos[op]):
-            yield "lost", f"{_shown(value)} was known and is in no later read", involved
+            yield "lost", f"{written(value)} was known and is in no later read", involved
         else:
-            yield "stale", f"{_shown(value)} was known, was missed by op {op}, and read again", involved
+            yield "stale", f"{written(value)} was known, was missed by op {op}, and read again", involved
 
 
 def _entries(ops: Ops, read: int, by_value: dict[Hashable, _Append]) -> _Read:
@@ -265,7 +265,3 @@ def _entries(ops: Ops, read: int, by_value: dict[Hashable, _Append]) -> _Read:
 
 def _has_offset(entry: object) -> bool:
     return isinstance(entry, list) and len(entry) == 2 and type(entry[0]) is int
-
-
-def _shown(value: Hashable) -> str:
-    return "nil" if value is None else str(value)

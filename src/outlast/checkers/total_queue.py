@@ -21,7 +21,7 @@ from outlast.checkers.values import any_of, each_key, list_of, nothing_to_judge,
 from outlast.gc_pause import pause_gc
 from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Ops, Outcome
-from outlast.history.values import freeze
+from outlast.history.values import freeze, written
 
 _SHOWN = 8
 
@@ -61,7 +61,7 @@ class TotalQueue:
                 anomalies[name] += 1
                 if anomalies[name] <= _SHOWN:
                     involved = () if op is None else (op,)
-                    evidence.append(Evidence(f"{name}: {_shown(value)} {why}", ops=involved))
+                    evidence.append(Evidence(f"{name}: {written(value)} {why}", ops=involved))
         guilty = [name for name in anomalies if name != "missed" or self.linearizable]
         listed = ", ".join(f"{count} {name}" for name, count in anomalies.items())
         return Finding(
@@ -233,7 +233,3 @@ def _counts_over(views: list[tuple[int, int]], stays: list[tuple[int, int, Hasha
             place -= place & -place
         counts.append(entered - gone)
     return counts
-
-
-def _shown(value: Hashable) -> str:
-    return "nil" if value is None else str(value)

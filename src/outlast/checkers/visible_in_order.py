@@ -17,7 +17,7 @@ from outlast.checkers.values import acked, attempted, each_key, list_of, nothing
 from outlast.errors import HistoryError
 from outlast.history.history import History
 from outlast.history.op import NONE, Ops
-from outlast.history.values import freeze
+from outlast.history.values import freeze, written
 
 _EVIDENCE_MAX = 8
 
@@ -55,7 +55,7 @@ class Comments:
                 missing = [(index, value) for index, value in due if value not in seen]
                 if missing:
                     write, value = missing[0]
-                    message = f"op {read} shows op {latest} and not {value}, acknowledged before that began"
+                    message = f"op {read} shows op {latest} and not {written(value)}, acknowledged before that began"
                     evidence.append(Evidence(message, (write, latest, read)))
         return _finding(self.name, "missing-write", evidence, f"{count} reads, none without an earlier write")
 
@@ -77,7 +77,9 @@ class Sequential:
             values = _subkeys(ops, read)
             there = next((place for place, value in enumerate(values) if value is not None), len(values))
             if None in values[there:]:
-                message = f"op {read} found {values[there]}, and nothing where an earlier write had been"
+                message = (
+                    f"op {read} found {written(values[there])}, and nothing where an earlier write had been"
+                )
                 evidence.append(Evidence(message, (read,)))
         return _finding(self.name, "trailing-nil", evidence, f"{len(reads)} reads, none with a gap")
 

@@ -18,7 +18,7 @@ import numpy as np
 from outlast.errors import HistoryError
 from outlast.gc_pause import pause_gc
 from outlast.history.op import I32, I64, NONE, U8, Mask, Ops, Outcome
-from outlast.history.values import freeze
+from outlast.history.values import freeze, written
 
 _CHUNK_OPS: Final = 20_000
 _CHUNK_CHARACTERS: Final = 1 << 20
@@ -36,7 +36,7 @@ class Owned:
     key: Hashable
 
     def __str__(self) -> str:
-        return f"{self.key} of {self.owner}"
+        return f"{written(self.key)} of {self.owner}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,13 +82,13 @@ class Txns:
 
     def key_name(self, key: int) -> str:
         """Return how a key is written."""
-        return _written(key if self.key_labels is None else self.key_labels[key])
+        return written(key if self.key_labels is None else self.key_labels[key])
 
     def value_name(self, value: int) -> str:
         """Return how a value is written."""
         if value == NONE:
             return "nil"
-        return _written(value if self.value_labels is None else self.value_labels[value])
+        return written(value if self.value_labels is None else self.value_labels[value])
 
     def list_of(self, mop: int) -> I64:
         """Return what a list read gave."""
@@ -263,16 +263,6 @@ class _Flat:
             key_labels=labels,
             value_labels=None if self.value_codes is None else list(self.value_codes),
         )
-
-
-def _written(label: Hashable) -> str:
-    """Return a label as it is written: a text without quotes where nobody can take it for something else."""
-    if label is None:
-        return "nil"
-    plain = type(label) is not str or (
-        label.lstrip(":")[:1].isalpha() and label not in ("nil", "true", "false")
-    )
-    return str(label) if plain else json.dumps(label)
 
 
 def _starts(lengths: array[int]) -> I64:

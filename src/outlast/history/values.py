@@ -27,10 +27,16 @@ class Atom:
         return self.text
 
 
+class Entries(frozenset[tuple[Any, Hashable]]):
+    """A frozen map: its (key, value) pairs."""
+
+    __slots__ = ()
+
+
 def freeze(value: Any) -> Hashable:
     """Return a decoded JSON value as something hashable.
 
-    Integers, strings and None are themselves, lists become tuples, maps sets of pairs, booleans and floats
+    Integers, strings and None are themselves, lists become tuples, maps ``Entries``, booleans and floats
     ``Atom``. O(size).
     """
     kind = type(value)
@@ -43,7 +49,7 @@ def freeze(value: Any) -> Hashable:
     if isinstance(value, list | tuple):
         return tuple(freeze(item) for item in value)
     if isinstance(value, dict):
-        return frozenset((key, freeze(item)) for key, item in value.items())
+        return Entries((key, freeze(item)) for key, item in value.items())
     return value  # type: ignore[no-any-return]
 
 
@@ -60,25 +66,25 @@ def written(value: Any) -> str:
         return value if is_word or has_quotes else json.dumps(value, ensure_ascii=False)
     if isinstance(value, list | tuple):
         return f"[{' '.join(map(written, value))}]"
-    if isinstance(value, dict | frozenset):
+    if isinstance(value, dict | Entries):
         entries = dict(value)
         if set(entries) == {SET_KEY}:
-            return written_set(entries[SET_KEY])
-        pairs = sorted(f"{_written_key(key)} {written(item)}" for key, item in entries.items())
+            return _written_set(entries[SET_KEY])
+        pairs = sorted(f"{written(map_key(key))} {written(item)}" for key, item in entries.items())
         return "{" + ", ".join(pairs) + "}"
-    return str(freeze(value))
+    return _written_set(value) if isinstance(value, frozenset) else str(freeze(value))
 
 
-def written_set(members: Any) -> str:
+def _written_set(members: Any) -> str:
     """Return the members of a set as messages write them, integers first and in order."""
     numbers = sorted(member for member in members if type(member) is int)
     others = sorted(written(member) for member in members if type(member) is not int)
     return "#{" + " ".join([*map(str, numbers), *others]) + "}"
 
 
-def _written_key(key: Any) -> str:
-    """Return a key of a map, which is JSON text unless it is a string that cannot be read as JSON."""
+def map_key(text: str) -> Hashable:
+    """Return the frozen key of a decoded map. JSON's keys are text, so all others were written as JSON."""
     try:
-        return written(json.loads(key))
-    except (TypeError, ValueError):
-        return written(key)
+        return freeze(json.loads(text))
+    except ValueError:
+        return text

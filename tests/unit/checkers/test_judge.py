@@ -33,10 +33,10 @@ def test_models_and_levels_are_those_of_the_command_line() -> None:
 
 
 @pytest.mark.parametrize("model", MODELS)
-def test_history_of_a_nemesis_alone_passes_every_model(model: str) -> None:
+def test_history_of_a_nemesis_alone_passes_no_model(model: str) -> None:
     ops = read_jepsen_edn("[{:process :nemesis :type :info :f :start :value nil}]")
     findings = judge(History(ops), model, deadline=deadline_ns(10))
-    assert worst(finding.verdict for finding in findings) == "pass"
+    assert worst(finding.verdict for finding in findings) == "invalid"
     assert all("no client operations" in finding.summary for finding in findings)
 
 

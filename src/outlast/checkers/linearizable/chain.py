@@ -20,6 +20,7 @@ from outlast.checkers.linearizable.intervals import Decision, Violation
 from outlast.checkers.linearizable.models import UNKNOWN, Model, decode
 from outlast.checkers.values import each_key
 from outlast.history.op import I64, NEVER, NONE, Ops, Outcome
+from outlast.history.values import written
 
 _TEST = "the order of what the reads saw"
 
@@ -83,13 +84,15 @@ class _AddOnly:
             if members == UNKNOWN:
                 continue
             if not isinstance(members, frozenset):
-                return Violation(f"op {op} read what is no set: {str(members)[:60]}", op, ())
+                return Violation(f"op {op} read what is no set: {written(members)[:60]}", op, ())
             for element in members - known:
                 begin, add = self.begun.get(element, (NEVER, -1))
                 if add < 0:
-                    return Violation(f"op {op} saw {element}, which nobody added", op, ())
+                    return Violation(f"op {op} saw {written(element)}, which nobody added", op, ())
                 if begin > end:
-                    message = f"op {op} saw {element} and ended before op {add}, which added it, began"
+                    message = (
+                        f"op {op} saw {written(element)} and ended before op {add}, which added it, began"
+                    )
                     return Violation(message, op, (add,))
             known = members
             self.size[op] = len(members)
@@ -104,7 +107,10 @@ class _AddOnly:
             members = self._value(op)
             if not seen <= members:
                 gone, other = next(iter(seen - members)), next(iter(members - seen), None)
-                message = f"op {last_read} saw {gone} and op {op} did not, which saw {other}, and op {last_read} not"
+                message = (
+                    f"op {last_read} saw {written(gone)} and op {op} did not, "
+                    f"which saw {written(other)}, and op {last_read} not"
+                )
                 return Violation(message, op, (last_read,))
             entering = members - seen
             if entering or last_read < 0:
@@ -127,5 +133,7 @@ class _AddOnly:
         end, add = self.ended.get(element, (NEVER, -1))
         if end > latest[0]:
             return None
-        message = f"op {add} had added {element} before op {latest[1]} began, after which it must come"
+        message = (
+            f"op {add} had added {written(element)} before op {latest[1]} began, after which it must come"
+        )
         return Violation(message, latest[1], (add,))

@@ -11,6 +11,7 @@ from outlast.checkers.linearizable.prepare import ObjectHistory, crashed_classes
 from outlast.checkers.linearizable.search import OPEN, Search
 from outlast.checkers.values import place_of
 from outlast.history.op import Ops
+from outlast.history.values import written
 
 _SHOWN_OPS = 8
 _PREFIX_STEPS = 100_000
@@ -111,10 +112,9 @@ def describe(ops: Ops, number: int, call: Call) -> str:
     """Return what an op did, for a person: ``process 3 read 4 from pg-node-2``."""
     value = call.value
     if isinstance(value, tuple) and call.f == "cas":
-        did = f"cas {value[0]} to {value[1]}" if len(value) == 2 else f"missed a cas from {value[0]}"
-    elif isinstance(value, frozenset):
-        did = f"{call.f} {sorted(value, key=repr)}"
+        expected = written(value[0])
+        did = f"cas {expected} to {written(value[1])}" if len(value) == 2 else f"missed a cas from {expected}"
     else:
-        did = call.f if value == UNKNOWN else f"{call.f} {'nil' if value is None else value}"
+        did = call.f if value == UNKNOWN else f"{call.f} {written(value)}"
     place = place_of(ops, number)
     return f"process {ops.process_name(number)} {did}" + (f" at {place}" if place else "")

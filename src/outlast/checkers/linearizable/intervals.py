@@ -16,6 +16,7 @@ import numpy as np
 from outlast.checkers.linearizable.models import UNKNOWN, Model, decode
 from outlast.checkers.values import any_of
 from outlast.history.op import I64, NONE, Mask, Ops, Outcome
+from outlast.history.values import written
 
 UNSAID: Final = -1
 """Code of a value that the client was not told."""
@@ -71,7 +72,7 @@ class Values:
             return "nil"
         if code <= len(self.numbers):
             return str(self.numbers[code - 1])
-        return next(str(value) for value, known in self.others.items() if known == code)
+        return next(written(value) for value, known in self.others.items() if known == code)
 
 
 @dataclass(frozen=True, slots=True)

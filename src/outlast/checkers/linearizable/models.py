@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Final
 
-from outlast.history.values import Atom, freeze
+from outlast.history.values import Atom, freeze, map_key, written
 
 State = Hashable
 Next = tuple[State] | None
@@ -56,7 +56,7 @@ class Model:
     pure: frozenset[str] = frozenset({"read"})
     matches: frozenset[str] = frozenset({"read"})
     overwrites: frozenset[str] = frozenset()
-    show: Callable[[Any], str] = str
+    show: Callable[[Any], str] = written
     owned: bool = False
 
     def is_pure(self, call: Call) -> bool:
@@ -102,6 +102,8 @@ def _multi_register(state: frozenset[tuple[Any, Any]], call: Call) -> Next:
     for f, key, value in mops:
         if f in WRITES:
             registers[key] = value
+        elif f not in _READS:
+            raise ValueError(f"{f} is neither a read nor a write")
         elif value is not None and registers.setdefault(key, value) != value:
             return None
     return (frozenset(registers.items()),)
@@ -185,8 +187,12 @@ def _counter(state: int, call: Call) -> Next:
     return (state - amount,) if call.f in ("decrement", "dec") else (state + amount,)
 
 
-def _plain(state: object) -> str:
-    return "nil" if state is None else str(state)
+def _registers(state: frozenset[tuple[Any, Any]]) -> str:
+    return "{" + ", ".join(sorted(f"{written(key)} {written(value)}" for key, value in state)) + "}"
+
+
+def _holder(held: Hashable) -> str:
+    return "free" if held is None else f"held by {written(held)}"
 
 
 MODELS: Final[dict[str, Model]] = {
@@ -198,7 +204,6 @@ MODELS: Final[dict[str, Model]] = {
             _register,
             frozenset({"read", "write"}),
             overwrites=frozenset({"write"}),
-            show=_plain,
         ),
         Model(
             "cas-register",
@@ -206,7 +211,6 @@ MODELS: Final[dict[str, Model]] = {
             _cas_register,
             frozenset({"read", "write", "cas"}),
             overwrites=frozenset({"write"}),
-            show=_plain,
         ),
         Model(
             "multi-register",
@@ -215,7 +219,7 @@ MODELS: Final[dict[str, Model]] = {
             frozenset({"txn", "read", "write"}),
             pure=frozenset(),
             matches=frozenset(),
-            show=lambda state: str(dict(sorted(state, key=repr))),
+            show=_registers,
         ),
         Model(
             "kv",
@@ -225,7 +229,6 @@ MODELS: Final[dict[str, Model]] = {
             pure=frozenset({"get"}),
             matches=frozenset({"get"}),
             overwrites=frozenset({"put"}),
-            show=repr,
         ),
         Model(
             "mutex",
@@ -244,7 +247,7 @@ MODELS: Final[dict[str, Model]] = {
                 frozenset({"acquire", "release"}),
                 pure=frozenset(),
                 matches=frozenset(),
-                show=lambda held: "free" if held is None else f"held by {held}",
+                show=_holder,
                 owned=True,
             )
             for name, step in (("owner-mutex", _owner_mutex), ("reentrant-mutex", _reentrant_mutex))
@@ -265,7 +268,6 @@ MODELS: Final[dict[str, Model]] = {
             frozenset({"push", "pop"}),
             pure=frozenset(),
             matches=frozenset(),
-            show=lambda state: str(list(state)),
         ),
         Model(
             "queue",
@@ -274,14 +276,12 @@ MODELS: Final[dict[str, Model]] = {
             frozenset({"enqueue", "dequeue"}),
             pure=frozenset(),
             matches=frozenset(),
-            show=lambda state: str(list(state)),
         ),
         Model(
             "set",
             frozenset(),
             _set,
             frozenset({"add", "remove", "read"}),
-            show=lambda state: str(sorted(state, key=repr)),
         ),
         Model(
             "counter",
@@ -314,7 +314,7 @@ def _decode(model: str, f: str, payload: str) -> Hashable:
         return members if len(members) == len(decoded) else freeze(decoded)
     if model == "multi-register" and isinstance(decoded, dict):
         # {register value, …}, as Knossos has it for reads and writes.
-        return tuple((f, key, freeze(item)) for key, item in decoded.items())
+        return tuple((f, map_key(key), freeze(item)) for key, item in decoded.items())
     return freeze(decoded)
 
 

@@ -292,7 +292,7 @@ def explain_cycle(txns: Txns, cycle: CycleWitness, explain: Explainer) -> Eviden
             reason = explain(a, b, RW if kind & RW else kind)
             text, details = reason.text, reason.details
         label = "rw" if kind & RW else KIND_NAMES[kind]
-        sentence = text.format(a=names[a], b=names[b])
+        sentence = text.replace("{a}", names[a]).replace("{b}", names[b])  # values have braces too
         sentences.append(sentence)
         steps.append({"from": names[a], "to": names[b], "type": label, "why": sentence, **details})
     message = f"{cycle.name}: {'; '.join(sentences)}: each comes before the other"

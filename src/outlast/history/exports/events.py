@@ -11,6 +11,7 @@ from typing import Any, Final, TextIO
 from outlast.history.exports.rows import QUESTIONS, READS, events_of, function_at, value_at
 from outlast.history.history import FaultRecord, History
 from outlast.history.op import NONE, Ops, Outcome
+from outlast.history.values import SET_KEY
 
 _TYPES: Final = {Outcome.OK: "ok", Outcome.FAIL: "fail", Outcome.INFO: "info", Outcome.LOCAL: "info"}
 _LOCAL: Final = "committed on the serving node alone"
@@ -153,6 +154,8 @@ def _edn(value: Any) -> str:
         return repr(value)
     if isinstance(value, str):
         return _text(value)
+    if isinstance(value, dict) and set(value) == {SET_KEY}:
+        return "#{" + " ".join(map(_edn, value[SET_KEY])) + "}"
     if isinstance(value, dict):
         return "{" + ", ".join(f"{_edn_key(key)} {_edn(item)}" for key, item in value.items()) + "}"
     if _is_transaction(value):

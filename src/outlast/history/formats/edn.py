@@ -1,7 +1,7 @@
 """A reader of EDN, the notation of Clojure's histories.
 
 Clojure's values become Python's: nil None, keywords ``Keyword`` with the colon, vectors and lists list, maps
-dict, sets frozenset, or a list where Python would take two members for one (true and 1). Tags
+dict, sets frozenset, or ``Members`` where Python would take two members for one (true and 1). Tags
 (``#jepsen.history.Op{…}``) are dropped and their value kept. Source: the EDN specification, github.com/edn-format/edn.
 """
 
@@ -54,6 +54,31 @@ class Keyword(str):
     __slots__ = ()
 
 
+class HashableMap(dict[Any, Any]):
+    """A map that is a member of a set or a key of another map. Its values are hashable too."""
+
+    def __hash__(self) -> int:  # type: ignore[override]
+        return hash(frozenset(self.items()))
+
+
+class Members(list[Any]):
+    """A set that no frozenset can hold, because Python takes two of its members for one."""
+
+    def __hash__(self) -> int:  # type: ignore[override]
+        return hash(frozenset(self))
+
+
+def member_order(value: Any) -> str:
+    """Return a sort key for a member of a set that does not depend on the order in which it was written."""
+    if isinstance(value, frozenset | Members):
+        return "#{" + " ".join(sorted(map(member_order, value))) + "}"
+    if isinstance(value, dict):
+        return "{" + " ".join(sorted(map(member_order, value.items()))) + "}"
+    if isinstance(value, list | tuple):
+        return "[" + " ".join(map(member_order, value)) + "]"
+    return repr(value)
+
+
 _MARKS: Final = (":", "'", '"')
 """What keywords, symbols and quoted strings begin with: a string that begins so keeps its quotes."""
 
@@ -92,10 +117,10 @@ def _atom(token: str) -> Any:
 
 def _hashable(value: Any) -> Any:
     """Return a value that can be a key of a dict or a member of a set."""
-    if isinstance(value, list):
+    if type(value) is list:
         return tuple(_hashable(item) for item in value)
     if isinstance(value, dict):
-        return frozenset((key, _hashable(item)) for key, item in value.items())
+        return HashableMap((key, _hashable(item)) for key, item in value.items())
     return value
 
 
@@ -106,8 +131,9 @@ def _close(opener: str, items: list[Any], text: str, offset: int, file: str | No
     if opener in "([":
         return items
     if opener == "#{":
-        members = frozenset(_hashable(item) for item in items)
-        return members if len(members) == len(items) else items
+        hashable = [_hashable(item) for item in items]
+        members = frozenset(hashable)
+        return members if len(members) == len(items) else Members(sorted(hashable, key=member_order))
     if len(items) % 2:
         raise HistoryError("a map with a key but no value", file=file, line=line_of(text, offset))
     return {_hashable(key): value for key, value in zip(items[::2], items[1::2], strict=True)}

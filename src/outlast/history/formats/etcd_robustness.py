@@ -41,11 +41,15 @@ def read_etcd_robustness(path: Path, model: str | None = None) -> Ops:
     return _ops(calls)
 
 
-def _ops(calls: list[_Call]) -> Ops:
+def _ops(read: list[_Call | None]) -> Ops:
+    """Return the ops of calls; None stands for one that is not judged."""
+    calls = [call for call in read if call is not None]
     events = [(call[5], 0, number) for number, call in enumerate(calls)]
     events += [(call[6], 1, number) for number, call in enumerate(calls) if call[6] != NEVER]
     events.sort()
     pairer = EventPairer()
+    for _ in range(len(read) - len(calls)):
+        pairer.drop("of kinds that are not judged")
     processes: dict[int, Any] = {}
     for at, is_end, number in events:
         client, f, key, asked, gave, _, _, outcome, file, line = calls[number]
@@ -59,20 +63,19 @@ def _ops(calls: list[_Call]) -> Ops:
     return pairer.ops()
 
 
-def _calls(path: Path, *, as_kv: bool) -> Iterator[_Call]:
+def _calls(path: Path, *, as_kv: bool) -> Iterator[_Call | None]:
     file = str(path)
     with unreadable(file), open_text(path) as stream:
         for value, line in json_values(stream, file):
             try:
                 call = _call(value, file, line, as_kv=as_kv)
-            except (KeyError, TypeError, ValueError, AttributeError) as error:
+            except (KeyError, TypeError, ValueError, AttributeError, OverflowError) as error:
                 raise HistoryError(
                     f"no operation of etcd's robustness tests: {type(error).__name__}: {error}",
                     file=file,
                     line=line,
                 ) from None
-            if call is not None:
-                yield call
+            yield call
 
 
 def _call(value: dict[str, Any], file: str, line: int, *, as_kv: bool) -> _Call | None:

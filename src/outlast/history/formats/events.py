@@ -7,7 +7,7 @@ backwards between processes (Knossos' own multi-register sample does).
 
 from __future__ import annotations
 
-import json
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import count
@@ -16,10 +16,15 @@ from typing import Any, Final
 import numpy as np
 
 from outlast.errors import HistoryError
+from outlast.history.dropped import Dropped, ForeignOps
+from outlast.history.formats.encoding import I64_MAX, encode_value, encode_values, frozen_key
 from outlast.history.op import I64, NEVER, NONE, Ops, Outcome
-from outlast.history.values import freeze
+from outlast.history.values import written
 
-_I64_MAX: Final = int(np.iinfo(np.int64).max)
+__all__ = ["NAMELESS", "TIME_NS_MAX", "EventPairer", "absurd_time", "encode_value"]
+
+TIME_NS_MAX: Final = 1 << 62
+"""146 years: beyond any clock, and small enough that sums and differences of two times fit a column."""
 _PROCESS_MAX: Final = int(np.iinfo(np.int32).max)
 
 NAMELESS: Final = None
@@ -29,46 +34,14 @@ _QUESTIONS: Final = frozenset({"read", "get", "dequeue", "pop", "drain", "acquir
 """Functions that are invoked without a value of their own, so that a pair there can only be [key nil]."""
 
 
-def encode_value(value: Any) -> tuple[int, str | None]:
-    """Return (value, payload): an integer as itself, nil as (NONE, None), all else as JSON text.
-
-    Keys of maps are text in JSON: those that are no strings are written as JSON, and strings that read as JSON
-    in quotes, so that 1 and "1" stay two keys. O(size).
-    """
-    if value is None:
-        return NONE, None
-    if type(value) is int and -_I64_MAX < value < _I64_MAX:
-        return value, None
-    try:
-        text = json.dumps(value, default=_plain, separators=(",", ":"))
-    except TypeError:
-        text = "{"
-    if "{" in text:
-        text = json.dumps(_with_text_keys(value), default=_plain, separators=(",", ":"))
-    return NONE, text
-
-
-def _plain(value: Any) -> Any:
-    return sorted(value, key=repr) if isinstance(value, frozenset | set) else str(value)
-
-
-def _with_text_keys(value: Any) -> Any:
-    """Return value with keys that JSON can write."""
-    if isinstance(value, dict):
-        return {_text_key(key): _with_text_keys(item) for key, item in value.items()}
-    if isinstance(value, list | tuple | frozenset):
-        return [_with_text_keys(item) for item in (_plain(value) if isinstance(value, frozenset) else value)]
-    return value
-
-
-def _text_key(key: Any) -> str:
-    if not isinstance(key, str):
-        return json.dumps(key, default=_plain, separators=(",", ":"))
-    try:
-        json.loads(key)
-    except ValueError:
-        return key
-    return json.dumps(key)
+def absurd_time(time: float, file: str | None, line: int | None = None) -> HistoryError:
+    """Return the error for a time beyond TIME_NS_MAX."""
+    return HistoryError(
+        f"the time {time!s:.40} is out of range",
+        file=file,
+        line=line,
+        hint="times are nanoseconds, since the test began or since 1970; they may also be left out",
+    )
 
 
 def _is_tuple(f: str, value: Any) -> bool:
@@ -95,6 +68,8 @@ class EventPairer:
     _rows: list[list[Any]] = field(default_factory=list)
     _independent: bool = True
     """Whether all values may still be independent tuples."""
+    _dropped: Counter[str] = field(default_factory=Counter)
+    _dropped_functions: set[str] = field(default_factory=set)
     _events: int = 0
     _now: int = 0
 
@@ -111,7 +86,7 @@ class EventPairer:
         """Add an invocation. Raises HistoryError when the process has an op open already."""
         if process in self._open:
             raise HistoryError(
-                f"process {process} invokes :{f} while its op number {self._open[process]} is still open",
+                f"process {written(process)} invokes :{f} while its op number {self._open[process]} is still open",
                 file=self.file,
                 line=line,
                 hint="a process does one thing at a time: give each client a process of its own",
@@ -120,12 +95,12 @@ class EventPairer:
         if self._independent and (key is not None or (f in _QUESTIONS and not _is_tuple(f, value))):
             self._independent = False
         self._open[process] = len(self._rows)
-        at = self._clock(time_ns)
+        at = self._clock(time_ns, line)
         self._rows.append(
             [
                 process,
                 self._f.setdefault(f, len(self._f)),
-                None if key is None else freeze(key),
+                None if key is None else frozen_key(key),
                 value,
                 at,
                 NEVER,
@@ -155,23 +130,23 @@ class EventPairer:
         index = self._open.pop(process, None)
         if index is None:
             raise HistoryError(
-                f"process {process} completes an op that it never invoked", file=self.file, line=line
+                f"process {written(process)} completes an op that it never invoked", file=self.file, line=line
             )
         row = self._rows[index]
         if f is not None and self._f.get(f) != row[1]:
             began = next(name for name, code in self._f.items() if code == row[1])
             raise HistoryError(
-                f"process {process} invoked :{began} but completes :{f}", file=self.file, line=line
+                f"process {written(process)} invoked :{began} but completes :{f}", file=self.file, line=line
             )
         if time_ns is not None and row[10] is not None and time_ns < row[10]:
             raise HistoryError(
-                f"time goes backwards: process {process} completes at {time_ns}, invoked at {row[10]}",
+                f"time goes backwards: process {written(process)} completes at {time_ns}, invoked at {row[10]}",
                 file=self.file,
                 line=line,
             )
         if outcome is Outcome.OK:
             row[3] = value
-        row[5], row[7], row[8] = self._clock(time_ns), self._events, int(outcome)
+        row[5], row[7], row[8] = self._clock(time_ns, line), self._events, int(outcome)
         if error is not None:
             row[9] = self._errors.setdefault(error, len(self._errors))
         self._events += 1
@@ -180,7 +155,15 @@ class EventPairer:
         """Whether the process has an op open."""
         return process in self._open
 
-    def _clock(self, time_ns: int | None) -> int:
+    def drop(self, reason: str, acknowledged: str | None = None) -> None:
+        """Count an event that becomes no op. acknowledged: its function, if it says that an op succeeded."""
+        self._dropped[reason] += 1
+        if acknowledged is not None:
+            self._dropped_functions.add(acknowledged)
+
+    def _clock(self, time_ns: int | None, line: int | None) -> int:
+        if time_ns is not None and abs(time_ns) > TIME_NS_MAX:
+            raise absurd_time(time_ns, self.file, line)
         self._now = max(self._now + 1, time_ns if time_ns is not None else 0)
         return self._now
 
@@ -193,13 +176,13 @@ class EventPairer:
         functions = list(self._f)
         if n and self._independent and all(_is_tuple(functions[row[1]], row[3]) for row in self._rows):
             for row in self._rows:
-                row[2], row[3] = freeze(row[3][0]), row[3][1]
+                row[2], row[3] = frozen_key(row[3][0]), row[3][1]
         columns: list[Any] = list(zip(*self._rows, strict=True)) if n else [()] * 11
-        encoded = [encode_value(value) for value in columns[3]]
+        encoded = encode_values([functions[code] for code in columns[1]], columns[3])
         payload = [text for _, text in encoded]
         processes, process_names = self._process_codes()
         key, key_names = _key_codes(columns[2])
-        return Ops(
+        return ForeignOps(
             process=np.array([processes[process] for process in columns[0]], dtype=np.int32),
             f=np.array(columns[1], dtype=np.int16),
             f_names=tuple(functions),
@@ -219,6 +202,9 @@ class EventPairer:
             payload=payload if any(text is not None for text in payload) else None,
             key_names=key_names,
             process_names=process_names,
+            dropped=Dropped(dict(self._dropped), frozenset(self._dropped_functions))
+            if self._dropped
+            else None,
         )
 
     def _process_codes(self) -> tuple[dict[Any, int], dict[int, str] | None]:
@@ -233,14 +219,17 @@ class EventPairer:
             elif process not in small:
                 codes[process] = next(free)
                 names[codes[process]] = str(process)
+        taken = {str(process) for process in self._processes if not isinstance(process, str)}
+        names |= {codes[process]: written(process) for process in self._processes if process in taken}
         return codes, names or None
 
 
 def _key_codes(keys: Sequence[Any]) -> tuple[I64, tuple[str, ...] | None]:
     """Return the column of keys, and their names where they are not all integers themselves."""
     distinct = dict.fromkeys(key for key in keys if key is not None)
-    if all(type(key) is int and -_I64_MAX < key < _I64_MAX for key in distinct):
+    if all(type(key) is int and -I64_MAX < key < I64_MAX for key in distinct):
         return np.array([NONE if key is None else key for key in keys], dtype=np.int64), None
     codes = {key: code for code, key in enumerate(distinct)}
     column = np.array([NONE if key is None else codes[key] for key in keys], dtype=np.int64)
-    return column, tuple(str(key) for key in distinct)
+    names = tuple(key if isinstance(key, str) else written(key) for key in distinct)
+    return column, names if len(set(names)) == len(names) else tuple(map(written, distinct))

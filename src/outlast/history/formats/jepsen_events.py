@@ -1,6 +1,6 @@
 """The events of Jepsen's histories, however they were written down, become ops.
 
-As their authors treat them: processes named by keywords (nemeses, loggers) are no clients and go unseen; a
+As their authors treat them: processes named by keywords (nemeses, loggers) are no clients and are dropped; a
 client's ``:info`` without an open op is a remark; an op that ends ``:info`` may take effect at any later
 time, and so may one that never ends. An event without any :process belongs to one nameless client (Elle's
 paper prints histories so). Completions alone make a history too, as in Elle: each op then began, for all that
@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from outlast.errors import HistoryError
 from outlast.history.formats.edn import Keyword
-from outlast.history.formats.events import NAMELESS, EventPairer
+from outlast.history.formats.events import NAMELESS, TIME_NS_MAX, EventPairer, absurd_time
 from outlast.history.op import Ops, Outcome
 
 REBALANCED: Final = "rebalanced"
@@ -99,14 +99,18 @@ def _take(pairer: EventPairer, form: Any, following: _Following | None) -> None:
     process, kind = form.get(":process", NAMELESS), form.get(":type")
     if isinstance(process, list | dict):
         raise HistoryError(f"a :process is a number or a name, not {str(process)[:60]}", file=pairer.file)
-    if not _is_client(form):
-        return
     time_ns, f = form.get(":time"), _function(form)
+    if not _is_client(form):
+        pairer.drop(f"of process {process}, which is not a client", f if kind == ":ok" else None)
+        return
+    if isinstance(time_ns, float) and not abs(time_ns) <= TIME_NS_MAX:
+        raise absurd_time(time_ns, pairer.file)
     time_ns = time_ns if type(time_ns) is int else None
     if kind == ":invoke":
         pairer.invoke(process, f, form.get(":key"), form.get(":value"), time_ns=time_ns)
     elif (outcome := _outcome(form)) is not None:
         if kind == ":info" and not pairer.is_open(process):
+            pairer.drop("of type :info without an invocation")
             return
         error = form.get(":error")
         if error is None and form.get(":rebalance-log"):

@@ -38,8 +38,12 @@ def read_porcupine_etcd(text: str, file: str | None = None) -> Ops:
         if match is None:
             if not text.endswith("\n") and number == text.count("\n") + 1:
                 raise HistoryError(f"the file is cut short at {line[:60]!r}", file=file, line=number)
+            pairer.drop("on lines of other loggers")
             continue
         if not match["process"].isdigit():
+            f = match["rest"].partition("\t")[0].partition(" ")[0].removeprefix(":")
+            reason = f"of process {match['process']}, which is not a client"
+            pairer.drop(reason, f if match["type"] == "ok" else None)
             continue
         op = _ETCD_OP.fullmatch(match["rest"])
         kind = match["type"]
