@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Protocol
 
+from outlast.checkers.causes.cause import Cause
 from outlast.history.history import JSON, History
 from outlast.units import NS_PER_S
 
@@ -54,6 +55,7 @@ class Finding:
     is none; margin is limit − value, or value − limit where the limit is the least that will do (at_least).
     anomalies: counts by name, only those found (n > 0). evidence: worst first, bounded by the checker. elapsed_s:
     seconds the check took. consistency: the level of transactions that was asked for, "" where there is none.
+    cause: why it does not pass; added after the check, for runs of a cluster.
     """
 
     name: str
@@ -66,6 +68,7 @@ class Finding:
     elapsed_s: float = 0.0
     at_least: bool = False
     consistency: str = ""
+    cause: Cause | None = None
 
     @property
     def margin(self) -> float | None:

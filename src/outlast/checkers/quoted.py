@@ -15,8 +15,7 @@ QUOTES_MAX: Final = 6
 def quoted(finding: Finding, history: History) -> Finding:
     """Return a finding on an outage that does not pass with what was said from the first fault on; others as they are.
 
-    What was said most often comes first: a sentence that a manager repeats each round of its loop is why nothing
-    happens. O(what was said).
+    The first lines are quoted, in time order. Reports use ``checkers.causes`` instead. O(what was said).
     """
     if finding.name != "outage" or finding.verdict is Verdict.PASS:
         return finding
@@ -28,6 +27,6 @@ def quoted(finding: Finding, history: History) -> Finding:
             (),
             {"node": said.node, "log": said.log, "said": said.text, "times": said.times},
         )
-        for said in sorted(since, key=lambda said: -said.times)[:QUOTES_MAX]
+        for said in sorted(since, key=lambda said: said.at_ns)[:QUOTES_MAX]
     )
     return replace(finding, evidence=(*finding.evidence, *quotes))

@@ -32,7 +32,7 @@ from outlast.units import parse_duration_s
 
 _SHOWN: Final = (
     *("name", "verdict", "anomalies", "elapsed_s", "summary", "value", "limit", "evidence"),
-    *("consistency", "explained"),
+    *("consistency", "explained", "cause"),
 )
 """What ``check --json`` says of each finding."""
 _ELLE_NAMES: Final = {"edn": "jepsen-edn", "set-full": "set"}
@@ -207,6 +207,8 @@ def _print_checks(
         say(f"  {result.verdict}  {result.name}: {result.summary}")
         for anomaly, meaning in result.explained.items():
             say(f"        {anomaly}: {meaning}")
+        for line in result.cause_lines:
+            say(f"        {line}")
     return EXIT_CODES[verdict]
 
 

@@ -131,13 +131,17 @@ NO_TABLE = "no such table"
 
 @dataclass(frozen=True, slots=True)
 class Said:
-    """What a program said in its log: the first of ``times`` lines that differ in figures only. log: its name."""
+    """What a program said in its log: the first of ``times`` lines that differ in figures only.
+
+    log: its name. last_ns: when the last of them came; 0 where that is not known.
+    """
 
     at_ns: int
     node: str
     log: str
     text: str
     times: int = 1
+    last_ns: int = 0
 
     @property
     def words(self) -> str:

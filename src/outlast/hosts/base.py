@@ -24,12 +24,16 @@ class Completed:
 
 @dataclass(frozen=True, slots=True)
 class ProcessInfo:
-    """One process as its host sees it. state: the letter of proc_pid_stat(5), Z for a zombie."""
+    """One process as its host sees it.
+
+    state: the letter of proc_pid_stat(5), Z for a zombie. title: what a PostgreSQL process says it is doing, else "".
+    """
 
     pid: int
     parent: int
     name: str
     state: str
+    title: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.causes.cause import Cause
 from outlast.checkers.transactions.glossary import meaning
 from outlast.history.history import JSON
 
@@ -25,6 +26,7 @@ class CheckResult:
     evidence: tuple[Evidence, ...] = ()
     elapsed_s: float = 0.0
     consistency: str = ""
+    cause: Cause | None = None
 
     @property
     def explained(self) -> dict[str, str]:
@@ -37,6 +39,11 @@ class CheckResult:
         if self.verdict is not Verdict.PASS or not self.anomalies:
             return ""
         return f"all of them are allowed {'at ' + self.consistency if self.consistency else 'here'}"
+
+    @property
+    def cause_lines(self) -> list[str]:
+        """The cause, its log lines and its remedy as lines of text; none where no cause was looked for."""
+        return self.cause.text_lines() if self.cause else []
 
     @classmethod
     def of(cls, finding: Finding) -> CheckResult:
@@ -52,6 +59,7 @@ class CheckResult:
             finding.evidence,
             round(finding.elapsed_s, 6),
             finding.consistency,
+            finding.cause,
         )
 
     @classmethod
@@ -74,6 +82,7 @@ class CheckResult:
             ),
             document.get("elapsed_s", 0.0),
             document.get("consistency", ""),
+            Cause.from_document(document["cause"]) if document.get("cause") else None,
         )
 
     def to_document(self) -> dict[str, JSON]:
@@ -93,6 +102,7 @@ class CheckResult:
             "elapsed_s": self.elapsed_s,
             "consistency": self.consistency,
             "explained": dict(self.explained),
+            "cause": self.cause.to_document() if self.cause else None,
         }
 
 

@@ -86,10 +86,10 @@ def _case(drill: str, name: str, took_s: Number | None, verdict: Verdict, lines:
 
 
 def _lines(check: CheckResult) -> list[str]:
-    """Return a check's summary and its evidence, a line each."""
+    """Return a check's summary, its cause and its evidence, a line each."""
     messages = [piece.message for piece in check.evidence]
     more = [f"… and {len(messages) - EVIDENCE_MAX} more in the store"] if len(messages) > EVIDENCE_MAX else []
-    return [check.summary, *messages[:EVIDENCE_MAX], *more]
+    return [check.summary, *check.cause_lines, *messages[:EVIDENCE_MAX], *more]
 
 
 def _seconds(value: Number | None) -> str:

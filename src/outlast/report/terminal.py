@@ -163,6 +163,8 @@ def _print_check(console: Console, check: CheckResult) -> None:
         console.print(literal_text(f"           {name}: {meaning}", "dim"))
     if check.verdict is Verdict.PASS:
         return
+    for line in check.cause_lines:
+        console.print(literal_text(f"           {line}", "" if line.startswith(" ") else "bold"))
     for piece in check.evidence[:EVIDENCE_MAX]:
         console.print(literal_text(f"           {piece.message}"))
     if len(check.evidence) > EVIDENCE_MAX:

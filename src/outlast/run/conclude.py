@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Final
 
 from outlast.checkers.base import Checker, Finding, Verdict, run_checker, worst
-from outlast.checkers.quoted import quoted
 from outlast.checkers.rejoin import last_healing_ns, whole_again_s
 from outlast.checkers.too_busy import AsPlanned, excused
 from outlast.clock import now_ns, seconds_between, timestamp
@@ -24,7 +23,15 @@ from outlast.clusters.wholeness import wait_until_whole
 from outlast.config import DrillSpec, stored_cluster, to_document
 from outlast.errors import ClusterError
 from outlast.history.changes import read_changes
-from outlast.history.history import JSON, FaultRecord, FinalRead, History, NodeObservation, ResourceSample
+from outlast.history.history import (
+    JSON,
+    FaultRecord,
+    FinalRead,
+    History,
+    NodeObservation,
+    ResourceSample,
+    Said,
+)
 from outlast.history.lateness import Lateness
 from outlast.history.reading import read_ops
 from outlast.history.store import RECORDINGS, RunDocument, save_run
@@ -32,13 +39,13 @@ from outlast.pace import scaled
 from outlast.report.findings import finding_document
 from outlast.report.postgresql_version import UPGRADED_FROM
 from outlast.report.run_report import RunReport, run_report
+from outlast.run.cause_rules import diagnostician_for, explained_again, logged_lines
 from outlast.run.checks import Terms, make_checkers, measured_availability
 from outlast.run.final_read import final_reader
 from outlast.run.node_logs import store_logs
 from outlast.run.prepare import PreparedDrill, prepared_again, priorities
 from outlast.run.request import RunRequest
 from outlast.run.restored_final_read import restored_final_read
-from outlast.run.said import what_was_said
 from outlast.run.stated_limits import unjudged_limits
 from outlast.systems.base import Cluster
 from outlast.workloads.config import WorkerConfig
@@ -84,6 +91,7 @@ class RunRecord:
 
     start_ns, end_ns: of the load, monotonic. complete: whether it ran as long as it should. rejoin_s, trouble: as
     ``recover`` returns them. routed: the loads over routes of the system's own. lateness: of the tool itself.
+    waits: what PostgreSQL's processes were seen to wait for.
     """
 
     faults: tuple[FaultRecord, ...]
@@ -96,6 +104,7 @@ class RunRecord:
     routed: tuple[WorkerConfig, ...] = ()
     lateness: Lateness | None = None
     resources: tuple[ResourceSample, ...] = ()
+    waits: tuple[Said, ...] = ()
     probes: tuple[int, ...] = ()
 
 
@@ -118,7 +127,7 @@ async def conclude(
     final, trouble = await _read(cluster, drill, record, start.folder)
     restored = await restored_final_read(cluster, drill, record.faults, say)
     await asyncio.to_thread(store_logs, cluster, start.folder)
-    said = await asyncio.to_thread(what_was_said, cluster, record.start_ns, record.end_ns)
+    said = await asyncio.to_thread(logged_lines, cluster, record.start_ns, record.faults, record.waits)
     say("judging the history")
     history = History(
         replace(await asyncio.to_thread(read_ops, start.folder / RECORDINGS), probes=record.probes),
@@ -185,7 +194,7 @@ async def judge_and_store(
         notes |= noted
     stated = document.drill.get("checks")
     findings += unjudged_limits(stated if isinstance(stated, dict) else {}, [each.name for each in findings])
-    findings = _in_context(findings, history)
+    findings = _in_context(findings, history, document)
     document = replace(
         document,
         verdict=worst(finding.verdict for finding in findings),
@@ -196,15 +205,18 @@ async def judge_and_store(
     return RunResult(history, document, start.folder)
 
 
-def _in_context(findings: Sequence[Finding], history: History) -> list[Finding]:
-    """Return the findings with the cluster's own reasons, those invalid that our own slowness may have made, and what
-    else it has spoilt."""
+def _in_context(findings: Sequence[Finding], history: History, document: RunDocument) -> list[Finding]:
+    """Return the findings with their causes, those invalid that our own slowness may have made, and what else it has
+    spoilt. Overload never excuses a finding whose cause it cannot produce."""
     planned = run_checker(AsPlanned(), history, CHECK_TIMEOUT_S)
+    diagnostician = diagnostician_for(document)
     judged = [
-        quoted(excused(each, history.lateness, history.faults, history.start_ns), history)
-        for each in findings
+        each
+        if each.cause is not None and each.cause.permanent
+        else excused(each, history.lateness, history.faults, history.start_ns)
+        for each in (diagnostician.explained(finding, history) for finding in findings)
     ]
-    return judged if planned.verdict is Verdict.PASS else [*judged, planned]
+    return judged if planned.verdict is Verdict.PASS else [*judged, diagnostician.explained(planned, history)]
 
 
 def judge_again(history: History, document: RunDocument, drill: DrillSpec) -> RunDocument:
@@ -217,10 +229,14 @@ def judge_again(history: History, document: RunDocument, drill: DrillSpec) -> Ru
     terms = Terms(drill, model_s, len(document.plan), ranks, relink_s)
     findings = [run_checker(checker, history, scaled(CHECK_TIMEOUT_S)) for checker in make_checkers(terms)]
     findings += unjudged_limits(drill.checks, [finding.name for finding in findings])
-    findings = _in_context(findings, history)
+    findings = _in_context(findings, history, document)
     # What only the live cluster could tell is kept as it was found.
     made = {finding.name for finding in findings}
-    kept = [finding for finding in document.findings if finding["name"] not in made]
+    kept = [
+        explained_again(finding, history, document)
+        for finding in document.findings
+        if finding["name"] not in made
+    ]
     verdict = worst(
         [finding.verdict for finding in findings] + [Verdict(str(finding["verdict"])) for finding in kept]
     )

@@ -37,6 +37,7 @@ from outlast.run.nemesis import Nemesis
 from outlast.run.operator import operator
 from outlast.run.own_watch import OwnWatch
 from outlast.run.prepare import PreparedDrill
+from outlast.run.process_watch import ProcessWatch
 from outlast.run.request import RunRequest
 from outlast.run.resource_watch import ResourceWatch
 from outlast.run.safety_limits import within_limits
@@ -155,6 +156,7 @@ class _DrillRun:
         self._observer = Observer(cluster)
         self._watch = OwnWatch()
         self._resources = ResourceWatch(cluster)
+        self._processes = ProcessWatch(cluster)
         self._nemesis: Nemesis | ManualNemesis | Bystander | None = None
         self._start_ns = 0
 
@@ -198,7 +200,7 @@ class _DrillRun:
         start_ns = end_ns = 0
         complete = False
         attended = operator(cluster, self._note_act) if manual is None else contextlib.nullcontext()
-        async with self._watch.running(), observer.running(), attended:
+        async with self._watch.running(), observer.running(), self._processes.running(), attended:
             try:
                 say("starting the load")
                 start_ns = await load.start(drill.workloads(), drill.level, prepared.route)
@@ -233,6 +235,7 @@ class _DrillRun:
             tuple(load.routed),
             self._watch.lateness(nemesis.late_s, observer.look_s),
             tuple(self._resources.samples),
+            waits=self._processes.lines(),
             probes=load.probes,
         )
         self._feed.phase = "judging"

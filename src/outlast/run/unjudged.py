@@ -17,7 +17,7 @@ from outlast.clock import now_ns, seconds_between
 from outlast.clusters.versions import postgres_version
 from outlast.config import ClusterSpec, to_document
 from outlast.errors import AbortedError, ClusterError, HistoryError, OutlastError
-from outlast.history.history import JSON, FaultRecord, History, NodeObservation
+from outlast.history.history import JSON, FaultRecord, History, NodeObservation, Said
 from outlast.history.lateness import Lateness
 from outlast.history.op import Ops
 from outlast.history.reading import read_ops, recordings
@@ -26,6 +26,7 @@ from outlast.history.store import RECORDINGS, RunDocument, save_run
 from outlast.report.findings import CheckResult, finding_document
 from outlast.report.postgresql_version import RAN, PostgresqlVersion
 from outlast.report.suite_report import CodeCheckReport
+from outlast.run.cause_rules import diagnostician_for, logged_lines
 from outlast.run.node_logs import store_logs
 from outlast.run.request import RunRequest
 from outlast.systems.base import Cluster
@@ -97,11 +98,11 @@ async def code_report(what: Unjudged, findings: Sequence[Finding], request: RunR
         return report
     try:
         folder = request.new_folder(what.name)
-        await store_unjudged(folder, what, findings)
+        stored = await store_unjudged(folder, what, findings)
     except (OSError, OutlastError) as error:
         request.say(f"{what.name}: what it found cannot be stored: {error}")
         return report
-    return replace(report, store=str(folder))
+    return replace(report, store=str(folder), checks=tuple(map(CheckResult.from_document, stored.findings)))
 
 
 async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Finding]) -> RunDocument:
@@ -117,15 +118,16 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
         cluster=to_document(what.spec),
         drill=what.drill,
         versions=what.versions,
-        findings=tuple(finding_document(finding) for finding in findings),
         notes={
             "title": what.title,
             "sync": what.spec.sync,
             "duration_s": round(seconds_between(what.began_ns, now_ns()), 3),
         },
     )
+    said: tuple[Said, ...] = ()
     if what.cluster is not None:
         await asyncio.to_thread(store_logs, what.cluster, folder)
+        said = await asyncio.to_thread(logged_lines, what.cluster, what.start_ns, what.faults)
     history = History(
         await asyncio.to_thread(_recorded, folder / RECORDINGS),
         what.faults,
@@ -135,7 +137,10 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
         what.end_ns,
         complete=False,
         lateness=what.lateness,
+        said=said,
     )
+    explained = (diagnostician_for(document).explained(finding, history) for finding in findings)
+    document = replace(document, findings=tuple(map(finding_document, explained)))
     await asyncio.to_thread(save_run, folder, history, document)
     return document
 

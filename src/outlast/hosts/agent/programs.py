@@ -145,8 +145,8 @@ class Programs:
         if not isinstance(documents, list):
             raise HostError(f"{self.name}: the host's init gave no list of processes")
         return [
-            ProcessInfo(process["pid"], process["parent"], process["name"], process["state"])
-            for process in documents
+            ProcessInfo(one["pid"], one["parent"], one["name"], one["state"], one.get("title", ""))
+            for one in documents
         ]
 
     async def put(self, path: str, data: bytes, mode: int = 0o600) -> Path:

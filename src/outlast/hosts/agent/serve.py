@@ -7,6 +7,7 @@ the end of everything below it; the kernel sees to that.
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import importlib
 import os
@@ -79,7 +80,7 @@ class HostAgent:
             "ping": lambda _message, _fds, _caller: {"pid": os.getpid()},
             "spawn": self._spawn,
             "signal": self._signal,
-            "processes": lambda _message, _fds, _caller: {"processes": processes()},
+            "processes": lambda _message, _fds, _caller: {"processes": _with_titles(processes())},
             "exits": lambda _message, _fds, _caller: {"exits": list(self._exits)},
             "preload": self._preload,
             "release": self._release,
@@ -220,6 +221,18 @@ def processes() -> list[messages.Message]:
         name, _, rest = stat.partition("(")[2].rpartition(")")
         fields = rest.split()
         running.append({"pid": int(entry.name), "name": name, "state": fields[0], "parent": int(fields[1])})
+    return running
+
+
+def _with_titles(running: list[messages.Message]) -> list[messages.Message]:
+    """Add the titles of PostgreSQL's processes. Other command lines are left out: they may hold secrets."""
+    for process in running:
+        # The command line of a process in uninterruptible sleep may take as long to read as its disk does.
+        if process["name"] in ("postgres", "postmaster") and process["state"] != "D":
+            with contextlib.suppress(OSError):
+                line = Path(f"/proc/{process['pid']}/cmdline").read_bytes().partition(b"\0")[0]
+                if line.startswith(b"postgres: "):
+                    process["title"] = line.decode(errors="replace").strip()
     return running
 
 

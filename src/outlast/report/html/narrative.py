@@ -136,7 +136,7 @@ def _said(history: History) -> Iterator[NarrativeEvent]:
     """Tell, in their own words, what was said from the first fault on."""
     begun_ns = min((fault.started_ns for fault in history.faults), default=history.end_ns)
     since = [said for said in history.said if said.at_ns >= begun_ns]
-    for said in sorted(since, key=lambda said: -said.times)[:SAID_MAX]:
+    for said in sorted(since, key=lambda said: said.at_ns)[:SAID_MAX]:
         yield NarrativeEvent(seconds_in(history, said.at_ns), "plain", f"{said.words}.")
 
 

@@ -17,6 +17,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
 from outlast.checkers.base import Evidence
+from outlast.checkers.causes.cause import Cause
 from outlast.checkers.split_brain import two_writers
 from outlast.history.history import JSON, History
 from outlast.history.store import RunDocument
@@ -94,6 +95,7 @@ class CheckSection:
     explained: Mapping[str, str] = field(default_factory=dict)
     consistency: str = ""
     allowed: str = ""
+    cause: Cause | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,6 +163,7 @@ def check_section(history: History, check: CheckResult) -> CheckSection:
         explained=check.explained,
         consistency=check.consistency,
         allowed=check.allowed,
+        cause=check.cause,
     )
 
 

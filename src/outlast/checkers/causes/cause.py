@@ -1,0 +1,64 @@
+"""The cause of a finding, as it is stored and shown."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from typing import Any, Final
+
+from outlast.history.history import JSON
+
+NOT_IDENTIFIED: Final = "cause not identified"
+
+
+@dataclass(frozen=True, slots=True)
+class QuotedLine:
+    """A log line: the first of ``times`` that differ only in their figures. at_s: seconds into the load."""
+
+    at_s: float
+    node: str
+    log: str
+    text: str
+    times: int = 1
+
+    def __str__(self) -> str:
+        where = f"{self.log} on {self.node}" if self.node else self.log
+        repeats = f" ({self.times} times)" if self.times > 1 else ""
+        return f"{self.at_s:.1f} s  {where}: {self.text}{repeats}"
+
+
+@dataclass(frozen=True, slots=True)
+class Cause:
+    """Why a finding does not pass.
+
+    Attributes:
+        rule: The id of the rule that fits, None if none does.
+        sentence: The cause in one sentence.
+        lines: The decisive log lines in time order. Without a rule, the first notable lines of the finding's time.
+        remedy: The setting that is known to help, None if there is none.
+        permanent: Whether an overloaded machine cannot have produced this cause.
+    """
+
+    rule: str | None = None
+    sentence: str = NOT_IDENTIFIED
+    lines: tuple[QuotedLine, ...] = ()
+    remedy: str | None = None
+    permanent: bool = False
+
+    def text_lines(self) -> list[str]:
+        """Return the sentence, the log lines and the remedy as lines of plain text."""
+        if self.rule is None:
+            heading = self.sentence + ("; the first notable log lines:" if self.lines else "")
+        else:
+            heading = f"cause: {self.sentence}"
+        remedy = [f"what helps: {self.remedy}"] if self.remedy else []
+        return [heading, *(f"  {line}" for line in self.lines), *remedy]
+
+    def to_document(self) -> dict[str, JSON]:
+        """Return it as a JSON object."""
+        return asdict(self) | {"lines": [asdict(line) for line in self.lines]}
+
+    @classmethod
+    def from_document(cls, document: Mapping[str, Any]) -> Cause:
+        """Return a cause as it was stored. Raises KeyError or TypeError for anything else."""
+        return cls(**{**document, "lines": tuple(QuotedLine(**line) for line in document["lines"])})

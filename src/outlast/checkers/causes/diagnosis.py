@@ -1,0 +1,191 @@
+"""Finds the first rule that fits a finding, on its node and in its time, and quotes the lines that prove it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+import numpy as np
+
+from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.causes.cause import NOT_IDENTIFIED, Cause, QuotedLine
+from outlast.checkers.causes.rules import CauseRule, LinePattern
+from outlast.checkers.causes.symptoms import Symptom, symptoms_of
+from outlast.checkers.writes import no_final_read, seconds_in
+from outlast.history.history import History, Said
+from outlast.history.op import NEVER
+from outlast.units import NS_PER_S
+
+LINES_MAX: Final = 6
+LEAD_NS: Final = 2 * NS_PER_S
+"""A cause is logged shortly before its effect, and some programs log whole seconds only."""
+TRAIL_NS: Final = 3 * NS_PER_S // 2
+_FINDING: Final = "finding"
+_SEVERE: Final = re.compile(r"\b(?:ERROR|FATAL|PANIC|CRITICAL|WARN(?:ING)?)\b")
+_OVERLOAD: Final = Cause(
+    "overload",
+    "This machine was too busy to run the drill as planned.",
+    remedy="Run the drill on an idle machine, or lower its rate.",
+)
+_NO_FINAL_READ: Final = Cause(
+    "no-final-read", "The cluster could not be read after the run, so this check had nothing to compare with."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Diagnostician:
+    """The rules for one run.
+
+    Attributes:
+        rules: In the order in which they are tried.
+        settings: Those of the cluster by dotted name, and the run's ``route``, as text.
+        kinds: What the members that are not nodes are, by name: ``dcs``, ``monitor``, ``haproxy``, …
+    """
+
+    rules: Sequence[CauseRule] = ()
+    settings: Mapping[str, str] = field(default_factory=dict)
+    kinds: Mapping[str, str] = field(default_factory=dict)
+
+    def explained(self, finding: Finding, history: History) -> Finding:
+        """Return a finding with its cause, unless it passes."""
+        if finding.verdict is Verdict.PASS:
+            return finding
+        try:
+            cause = self.cause_of(finding, history)
+        except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to their explanation
+            cause = Cause(sentence=f"{NOT_IDENTIFIED} (the search crashed: {type(error).__name__}: {error})")
+        return replace(finding, cause=cause)
+
+    def cause_of(self, finding: Finding, history: History) -> Cause:
+        """Return the cause of a finding that does not pass. O(rules · log lines + ops)."""
+        if finding.name == "as_planned":
+            return _OVERLOAD
+        if history.final is None and finding.summary == no_final_read(finding.name, None).summary:
+            return _NO_FINAL_READ
+        symptoms = symptoms_of(finding, history)
+        logged = [*history.said, *_fault_lines(history)]
+        searches = []
+        for symptom in symptoms:
+            summary = Said(symptom.start_ns, "", _FINDING, finding.summary)
+            searches.append(
+                _Search(symptom, [*logged, *_client_lines(history, symptom), summary], self.kinds)
+            )
+        for rule in self.rules:
+            for search in searches:
+                if self._applies(rule, search.symptom) and (cause := search.proved(rule, history)):
+                    return cause
+        notable = [
+            line
+            for line in history.said
+            if _SEVERE.search(line.text) and any(_in_time(line, "during", symptom) for symptom in symptoms)
+        ]
+        return Cause(lines=_quoted(sorted(notable, key=lambda line: line.at_ns), history))
+
+    def _applies(self, rule: CauseRule, symptom: Symptom) -> bool:
+        return (
+            symptom.kind in rule.explains
+            and (not rule.facts or not symptom.facts.isdisjoint(rule.facts))
+            and all(wanted.fullmatch(self.settings.get(name, "")) for name, wanted in rule.settings.items())
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class _Search:
+    """The lines in which the cause of one symptom is looked for. kinds: see Diagnostician."""
+
+    symptom: Symptom
+    lines: Sequence[Said]
+    kinds: Mapping[str, str]
+
+    def proved(self, rule: CauseRule, history: History) -> Cause | None:
+        """Return the rule's cause if all its lines are there and none that rules it out."""
+        values = {"node": self.symptom.node, "outcome": self.symptom.outcome}
+        proof = []
+        for pattern in rule.when:
+            found = self._first(pattern)
+            if found is None:
+                return None
+            proof.append(found[0])
+            values |= {name: value or "" for name, value in found[1].groupdict().items()}
+        if any(map(self._first, rule.unless)):
+            return None
+        proof += [found[0] for pattern in rule.quote if (found := self._first(pattern))]
+        remedy = rule.remedy and rule.remedy.format_map(values)
+        shown = _quoted((line for line in proof if line.log != _FINDING), history)
+        return Cause(rule.id, rule.cause.format_map(values), shown, remedy, rule.permanent)
+
+    def _first(self, pattern: LinePattern) -> tuple[Said, re.Match[str]] | None:
+        """Return the first line of the symptom's time that a pattern matches, if any of them comes when it must."""
+        symptom = self.symptom
+        matching = [
+            (line, match)
+            for line in self.lines
+            if line.log == pattern.log
+            and self._is_of(line.node, pattern.node)
+            and _in_time(line, "until-end" if pattern.at == "until-end" else "during", symptom)
+            and (match := pattern.match.search(line.text))
+            and match.groupdict().get("node", symptom.node) == symptom.node
+        ]
+        if not any(_in_time(line, pattern.at, symptom) for line, _ in matching):
+            return None
+        if pattern.lasting and not _is_lasting([line for line, _ in matching], symptom):
+            return None
+        return min(matching, key=lambda found: found[0].at_ns)
+
+    def _is_of(self, node: str, wanted: str) -> bool:
+        if wanted in ("subject", "other"):
+            return (node == self.symptom.node) == (wanted == "subject")
+        return wanted in ("any", self.kinds.get(node))
+
+
+def _is_lasting(lines: Sequence[Said], symptom: Symptom) -> bool:
+    """Whether lines and their repeats span a quarter of a symptom's time."""
+    first_ns = max(min(line.at_ns for line in lines), symptom.start_ns)
+    last_ns = min(max(max(line.at_ns, line.last_ns) for line in lines), symptom.end_ns)
+    return 4 * (last_ns - first_ns) >= symptom.end_ns - symptom.start_ns
+
+
+def _in_time(line: Said, at: str, symptom: Symptom) -> bool:
+    """Whether a line, or one of its repeats, falls into the given part of a symptom's time."""
+    start_ns, end_ns = symptom.start_ns, symptom.end_ns
+    since_ns, until_ns = {
+        "during": (start_ns - LEAD_NS, end_ns + TRAIL_NS),
+        "start": (start_ns - LEAD_NS, start_ns + TRAIL_NS),
+        "second-half": ((start_ns + end_ns) // 2, end_ns + TRAIL_NS),
+        "end": (end_ns - LEAD_NS, end_ns + TRAIL_NS),
+        "until-end": (0, end_ns + TRAIL_NS),
+    }[at]
+    return line.at_ns <= until_ns and max(line.at_ns, line.last_ns) >= since_ns
+
+
+def _quoted(lines: Iterable[Said], history: History) -> tuple[QuotedLine, ...]:
+    """Return the first LINES_MAX different lines, in time order."""
+    kept = sorted(list(dict.fromkeys(lines))[:LINES_MAX], key=lambda line: line.at_ns)
+    return tuple(
+        QuotedLine(round(seconds_in(history, line.at_ns), 3), line.node, line.log, line.text, line.times)
+        for line in kept
+    )
+
+
+def _fault_lines(history: History) -> Iterator[Said]:
+    """Yield a line for each target of each fault that took effect. It lasts until the fault is healed."""
+    for fault in history.faults:
+        if fault.effective is False:
+            continue
+        text = " ".join([fault.fault, *(f"{name}={value}" for name, value in fault.params.items() if value)])
+        for target in fault.targets:
+            yield Said(fault.started_ns, target, "fault", text, last_ns=fault.healed_ns or NEVER)
+
+
+def _client_lines(history: History, symptom: Symptom) -> Iterator[Said]:
+    """Yield a line for each error that operations got in a symptom's time."""
+    ops = history.ops
+    ended = np.flatnonzero(
+        (ops.error >= 0) & (ops.complete_ns >= symptom.start_ns) & (ops.complete_ns <= symptom.end_ns)
+    )
+    for code in np.unique(ops.error[ended]).tolist():
+        moments = ops.complete_ns[ended[ops.error[ended] == code]]
+        text = " ".join(ops.error_names[code].split())
+        yield Said(int(moments.min()), "", "client", text, len(moments), int(moments.max()))

@@ -1,0 +1,91 @@
+"""The format of a ``causes.yaml``: which log lines, at which time and on which node, prove which cause."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import ClassVar, Literal
+
+SymptomKind = Literal[
+    "outage", "no-failover", "failover", "node-behind", "lost-writes", "two-writers", "stale-reads"
+]
+"""What went wrong, whichever check found it."""
+
+Fact = Literal["primary-stayed", "same-primary", "new-primary", "no-primary", "slow-route", "synchronous"]
+"""What the probes of the nodes show about the time of a finding; see ``symptoms.py``."""
+
+
+@dataclass(frozen=True, slots=True)
+class LinePattern:
+    """Lines that a rule looks for.
+
+    Attributes:
+        log: The name of a log. Four are made by Outlast: ``fault`` (a fault's name and parameters, on each target),
+            ``client`` (the errors of operations), ``processes`` (what PostgreSQL's processes wait for) and ``finding``
+            (the summary of the finding).
+        match: Searched for in the line. Its named groups can be used in the rule's sentences. A group named
+            ``node`` must match the subject.
+        node: Whose log it is. The subject is the node that the finding is about, or the primary when it began;
+            ``other`` is any other member, and ``monitor`` and ``dcs`` are the members of that kind.
+        at: When the line must appear: ``during`` the finding's time, at its ``start``, still in its ``second-half``, at
+            its ``end``, or at any time ``until-end``.
+        lasting: Whether it must repeat, or the fault last, for a quarter of that time or more.
+    """
+
+    __pydantic_config__: ClassVar = {"extra": "forbid"}
+
+    log: str
+    match: re.Pattern[str]
+    node: Literal["subject", "other", "monitor", "dcs", "any"] = "any"
+    at: Literal["during", "start", "second-half", "end", "until-end"] = "during"
+    lasting: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class CauseRule:
+    """One known cause.
+
+    Attributes:
+        id: Its name in JSON.
+        explains: The symptoms that it can cause.
+        cause: One sentence. It may use ``{node}`` (the subject), ``{outcome}`` (who was primary in the end) and the
+            named groups of ``when``.
+        when: Lines that must all be there.
+        unless: Lines that rule the cause out.
+        quote: Further lines to show if they are there.
+        facts: At least one of these must hold.
+        settings: Patterns for settings of the cluster, by dotted name, and for ``route``. An unset one is empty.
+        remedy: The setting that is known to help.
+        permanent: An overloaded machine cannot produce this cause, so overload does not excuse the finding.
+        fallback: It is tried only after all other rules, because it fits most incidents of its kind.
+    """
+
+    __pydantic_config__: ClassVar = {"extra": "forbid"}
+
+    id: str
+    explains: tuple[SymptomKind, ...]
+    cause: str
+    when: tuple[LinePattern, ...]
+    unless: tuple[LinePattern, ...] = ()
+    quote: tuple[LinePattern, ...] = ()
+    facts: tuple[Fact, ...] = ()
+    settings: Mapping[str, re.Pattern[str]] = field(default_factory=dict)
+    remedy: str | None = None
+    permanent: bool = False
+    fallback: bool = False
+
+    @property
+    def patterns(self) -> tuple[LinePattern, ...]:
+        """All lines that it looks for."""
+        return (*self.when, *self.unless, *self.quote)
+
+
+@dataclass(frozen=True, slots=True)
+class CauseFile:
+    """A ``causes.yaml``. remedies: by rule id, this system's own advice for a rule of another file."""
+
+    __pydantic_config__: ClassVar = {"extra": "forbid"}
+
+    rules: tuple[CauseRule, ...] = ()
+    remedies: Mapping[str, str] = field(default_factory=dict)

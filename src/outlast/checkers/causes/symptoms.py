@@ -1,0 +1,203 @@
+"""What a finding is about: the kind of symptom, its time, its node, and what the probes saw in that time."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, replace
+from typing import Final
+
+import numpy as np
+
+from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.causes.rules import Fact, SymptomKind
+from outlast.checkers.writes import seconds_in
+from outlast.history.history import History, NodeObservation
+from outlast.history.op import NEVER, Outcome
+from outlast.units import NS_PER_S
+
+_KINDS: Final[dict[str, SymptomKind]] = {
+    **dict.fromkeys(("outage", "command_outage", "availability", "reconnect", "writable_again"), "outage"),
+    **dict.fromkeys(("promotions", "unplanned_promotions", "leader_changes"), "failover"),
+    **dict.fromkeys(("recovery", "rejoin", "replicas_equal", "nodes_healthy", "replay_lag"), "node-behind"),
+    **dict.fromkeys(("lost_writes", "rows_as_acked"), "lost-writes"),
+    **dict.fromkeys(("split_brain",), "two-writers"),
+    **dict.fromkeys(("stale_reads",), "stale-reads"),
+}
+_ERROR_COUNTS: Final = ("read_errors", "write_errors")
+SLOW_ROUTE_NS: Final = 2 * NS_PER_S
+"""Clients that need longer than this, and a third of the outage, to find a working primary were held up on the way."""
+
+
+@dataclass(frozen=True, slots=True)
+class Symptom:
+    """What a rule must fit.
+
+    Attributes:
+        kind: What went wrong.
+        node: The subject: the node that the finding is about, or the primary when it began. "" if there is none.
+        start_ns: When it began.
+        end_ns: When it ended.
+        facts: What the probes saw in that time.
+        outcome: Who was primary in the end, as a clause.
+    """
+
+    kind: SymptomKind
+    node: str
+    start_ns: int
+    end_ns: int
+    facts: frozenset[Fact] = frozenset()
+    outcome: str = ""
+
+
+def symptoms_of(finding: Finding, history: History) -> list[Symptom]:
+    """Return the symptoms of a finding that does not pass: one for each node that it is about, or none."""
+    kind = _kind(finding)
+    if kind in ("node-behind", "stale-reads"):
+        return [_about_node(kind, node, finding, history) for node in _named_nodes(finding, history)]
+    if kind in ("lost-writes", "two-writers"):
+        return _about_writes(kind, finding, history)
+    if kind == "failover":
+        return _unwanted_failovers(finding, history)
+    if kind == "no-failover":
+        return [_about_primary(kind, history, first_fault_ns(history), history.end_ns)]
+    window = None if kind is None else _outage_window(finding, history)
+    return [] if window is None else [_about_primary("outage", history, *window)]
+
+
+def first_fault_ns(history: History) -> int:
+    """Return when the first fault began; without one, when the load did."""
+    return min((fault.started_ns for fault in history.faults), default=history.start_ns)
+
+
+def _kind(finding: Finding) -> SymptomKind | None:
+    if finding.name == "leader_changes" and finding.limit:
+        return "no-failover"
+    if finding.name == "set_full" and set(finding.anomalies) == {"stale"}:
+        return "stale-reads"
+    if finding.name in _KINDS:
+        return _KINDS[finding.name]
+    return "outage" if finding.name in _ERROR_COUNTS else None
+
+
+def _moment(finding: Finding, key: str, history: History) -> int | None:
+    """Return a time that the first piece of evidence gives in seconds into the load."""
+    seconds = finding.evidence[0].details.get(key) if finding.evidence else None
+    return history.start_ns + int(seconds * NS_PER_S) if isinstance(seconds, int | float) else None
+
+
+def _outage_window(finding: Finding, history: History) -> tuple[int, int] | None:
+    """Return the time that a finding names, else the gap between acknowledgements that accounts for it."""
+    start_ns, end_ns = _moment(finding, "from_s", history), _moment(finding, "until_s", history)
+    if start_ns is not None and end_ns is not None:
+        return start_ns, end_ns
+    ops = history.ops
+    acked = ops.outcome_is(Outcome.OK)
+    acks = np.sort(ops.complete_ns[acked])
+    inside = acks[(acks > history.start_ns) & (acks < history.end_ns)]
+    moments = np.concatenate([[history.start_ns], inside, [history.end_ns]])
+    place = int(np.argmax(np.diff(moments)))
+    start_ns, end_ns = int(moments[place]), int(moments[place + 1])
+    counted = [index for piece in finding.evidence for index in piece.ops]
+    failed_ns = ops.invoke_ns[counted] if counted else ops.invoke_ns[~acked]
+    in_gap = int(np.count_nonzero((failed_ns >= start_ns) & (failed_ns <= end_ns)))
+    # Failures that are spread over the run have another cause than its longest gap.
+    return (start_ns, end_ns) if 2 * in_gap >= len(failed_ns) and end_ns - start_ns >= NS_PER_S else None
+
+
+def _probes(history: History) -> list[NodeObservation]:
+    return sorted((seen for seen in history.observations if seen.source == "node"), key=lambda s: s.at_ns)
+
+
+def _about_primary(kind: SymptomKind, history: History, start_ns: int, end_ns: int) -> Symptom:
+    """Return a symptom whose subject is the primary at start_ns, with what became of it until end_ns.
+
+    Facts: ``primary-stayed``, it answered as primary throughout; ``same-primary``, it came back; ``new-primary``,
+    another node was promoted; ``no-primary``, neither; ``slow-route``, clients were slow to reach the one that came
+    back or was promoted; ``synchronous``, its commits waited for a standby.
+    """
+    probes = _probes(history)
+    earlier = [seen for seen in probes if seen.at_ns <= start_ns and seen.role == "primary"]
+    if not earlier:
+        return Symptom(kind, "", start_ns, end_ns, outcome="no primary was observed")
+    old = max(earlier, key=lambda seen: (seen.timeline, seen.at_ns))
+    # A probe may see a promotion only after the first client has.
+    during = [seen for seen in probes if start_ns < seen.at_ns <= end_ns + NS_PER_S]
+    facts: set[Fact] = {"synchronous"} if old.durability == "sync" else set()
+    others = (seen for seen in during if seen.node != old.node and seen.timeline > old.timeline)
+    serving = next((seen for seen in others if seen.role == "primary"), None)
+    own = [seen for seen in during if seen.node == old.node]
+    down_ns = max((seen.at_ns for seen in own if seen.role != "primary"), default=None)
+    if serving is not None:
+        facts.add("new-primary")
+        outcome = f"{serving.node} was promoted at {seconds_in(history, serving.at_ns):.1f} s"
+    elif down_ns is None and own:
+        facts.add("primary-stayed")
+        outcome = f"{old.node} remained the primary"
+    elif serving := next((seen for seen in own if seen.at_ns > (down_ns or 0)), None):
+        facts.add("same-primary")
+        outcome = f"the same node came back as primary at {seconds_in(history, serving.at_ns):.1f} s"
+    else:
+        facts.add("no-primary")
+        outcome = "no other node was promoted"
+    if serving is not None and end_ns - serving.at_ns >= max(SLOW_ROUTE_NS, (end_ns - start_ns) // 3):
+        facts.add("slow-route")
+    return Symptom(kind, old.node, start_ns, end_ns, frozenset(facts), outcome)
+
+
+def _unwanted_failovers(finding: Finding, history: History) -> list[Symptom]:
+    """Return the time before the first promotion that a finding objects to, from the last write of the old primary."""
+    named = _named_nodes(finding, history)
+    primaries = [seen for seen in _probes(history) if seen.role == "primary"]
+    later = (seen for seen in primaries if seen.timeline > primaries[0].timeline)
+    promoted = next((seen for seen in later if not named or seen.node in named), None)
+    if promoted is None:
+        return []
+    begun = [fault.started_ns for fault in history.faults if fault.started_ns < promoted.at_ns]
+    start_ns = max(begun, default=primaries[0].at_ns)
+    return [_about_primary("failover", history, start_ns, promoted.at_ns)]
+
+
+def _named_nodes(finding: Finding, history: History) -> list[str]:
+    """Return the nodes that a finding's evidence names, else those in its summary."""
+    nodes = list(dict.fromkeys(seen.node for seen in _probes(history)))
+    named = {str(piece.details.get("node")) for piece in finding.evidence}
+    named |= {history.ops.node_name(index) or "" for piece in finding.evidence for index in piece.ops}
+    words = set(re.findall(r"[\w-]+", finding.summary))
+    return [node for node in nodes if node in named] or [node for node in nodes if node in words]
+
+
+def _about_node(kind: SymptomKind, node: str, finding: Finding, history: History) -> Symptom:
+    """Return the time in which a node should have been following: what held it back before that is not the cause."""
+    start_ns = first_fault_ns(history)
+    if kind == "stale-reads" or finding.name == "replay_lag":
+        at_ns = _moment(finding, "at_s", history)
+        if at_ns is not None and isinstance(finding.value, int | float):
+            return Symptom(kind, node, at_ns - int(finding.value * NS_PER_S), at_ns)
+        return Symptom(kind, node, start_ns, history.end_ns)
+    healed = [fault.healing_ns or fault.healed_ns for fault in history.faults if node in fault.targets]
+    start_ns = max(filter(None, healed), default=start_ns)
+    if finding.name == "rejoin" and finding.verdict is Verdict.FAIL and isinstance(finding.value, float):
+        start_ns = min(filter(None, healed), default=start_ns)
+    last = (seen.at_ns for seen in history.observations)
+    return Symptom(kind, node, start_ns, max(history.end_ns, start_ns, *last))
+
+
+def _about_writes(kind: SymptomKind, finding: Finding, history: History) -> list[Symptom]:
+    """Return the time from the fault before the first offending write until the next promotion or that write."""
+    ops = history.ops
+    offending = [piece.ops[0] for piece in finding.evidence if piece.ops]
+    if not offending:
+        return []
+    first = min(offending, key=lambda index: int(ops.invoke_ns[index]))
+    at_ns, timeline = int(ops.invoke_ns[first]), int(ops.timeline[first])
+    newer = (seen.at_ns for seen in _probes(history) if seen.role == "primary" and seen.timeline > timeline)
+    promoted_ns = next(newer, NEVER)
+    end_ns = max(at_ns, min(promoted_ns, history.end_ns))
+    before_ns = min(at_ns, promoted_ns)
+    begun = [
+        fault.started_ns
+        for fault in history.faults
+        if fault.started_ns <= before_ns <= (fault.healed_ns or NEVER)
+    ]
+    symptom = _about_primary(kind, history, min(begun, default=before_ns), end_ns)
+    return [replace(symptom, node=ops.node_name(first) or symptom.node)]

@@ -1,0 +1,56 @@
+# Causes that lie between the clients and a working primary. The format is in checkers/causes/rules.py.
+rules:
+  - id: proxy-kept-sessions
+    explains: [outage]
+    facts: [slow-route]
+    settings: {route: 'haproxy|pgbouncer', haproxy.shutdown_sessions: 'off'}
+    cause: HAProxy marked {node} as down but left its sessions open, so clients stayed on it although {outcome}.
+    when:
+      - &marked-down {log: haproxy, match: 'Server write/(?P<node>\S+) is DOWN'}
+    quote:
+      - &marked-up {log: haproxy, match: 'Server write/\S+ is UP'}
+      - {log: client, match: 'in a read-only transaction'}
+    remedy: Set haproxy.shutdown_sessions to on (in haproxy.cfg, on-marked-down shutdown-sessions).
+
+  - id: pooler-login-retry
+    explains: [outage]
+    facts: [slow-route]
+    settings: {route: pgbouncer}
+    cause: After a failed login, PgBouncer waited for server_login_retry before it connected again, although {outcome}.
+    when:
+      - {log: pgbouncer, at: second-half, match: 'server login has been failing|server_login_retry'}
+    quote:
+      - {log: pgbouncer, match: 'closing because: (connect failed|server conn crashed|login failed|connect timeout)'}
+      - *marked-up
+    remedy: Lower pgbouncer.server_login_retry, for example to 1 s.
+
+  - id: pooler-kept-sessions
+    explains: [outage]
+    facts: [slow-route]
+    settings: {route: pgbouncer}
+    cause: PgBouncer kept its server connections to {node} after it had become a standby; {outcome}.
+    when:
+      - {log: client, at: second-half, match: 'in a read-only transaction'}
+    remedy: Run RECONNECT on PgBouncer after a change of primary, or lower pgbouncer.server_lifetime.
+
+  - id: proxy-health-check-failed
+    explains: [outage]
+    facts: [primary-stayed]
+    settings: {route: 'haproxy|pgbouncer'}
+    cause: HAProxy's health check of {node} failed ({reason}), so it had no server for writes although {outcome}.
+    when:
+      - {log: haproxy, at: start, match: 'Server write/(?P<node>\S+) is DOWN, reason: (?P<reason>[^,]+)'}
+    quote:
+      - {log: haproxy, match: "(proxy|backend) '?write'? has no server available"}
+      - *marked-up
+    remedy: Raise haproxy.fall or haproxy.timeout_check. The check asks the manager, so it also fails while only that is down.
+
+  - id: proxy-slow-to-switch
+    explains: [outage]
+    facts: [slow-route]
+    settings: {route: 'haproxy|pgbouncer'}
+    cause: HAProxy's health checks were slow to find the primary, although {outcome}.
+    when:
+      - {log: haproxy, at: end, match: 'Server write/\S+ is UP'}
+    quote: [*marked-down]
+    remedy: Lower haproxy.inter, haproxy.downinter and haproxy.rise.

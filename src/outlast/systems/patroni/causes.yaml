@@ -1,0 +1,162 @@
+# Causes that Patroni's log shows. The format is in checkers/causes/rules.py.
+# Source of the messages: Patroni, ha.py and postgresql/rewind.py.
+rules:
+  - id: disk-full-restarted-in-place
+    explains: [outage, no-failover]
+    facts: [same-primary, no-primary]
+    cause: >-
+      The disk of {node} was full, so PostgreSQL crashed, and Patroni kept restarting it in place instead of failing
+      over; {outcome}.
+    when:
+      - {log: postgresql, node: subject, match: '(PANIC|FATAL): .*No space left on device'}
+      - &restart
+        log: patroni
+        node: subject
+        match: &restarting 'INFO: (starting primary after failure|starting as readonly because i had the session lock|doing crash recovery|PostgreSQL is still starting up)'
+    unless:
+      - {log: patroni, node: other, match: 'exceeds maximum replication lag'}
+    quote:
+      - {log: patroni, node: subject, match: 'Crash recovery finished with code|failed to start postgres'}
+      - {log: patroni, node: subject, match: 'PostgreSQL is still starting up'}
+      - {log: postgresql, node: subject, at: second-half, match: 'database system is ready to accept connections'}
+    remedy: &fail-over-at-once Set patroni.primary_start_timeout to 0, so that Patroni fails over as soon as the primary crashes.
+    permanent: true
+
+  - id: lag-limit
+    explains: [outage, no-failover]
+    facts: [same-primary, no-primary]
+    cause: No standby was promoted, because each candidate was further behind {node} than maximum_lag_on_failover allows.
+    when:
+      - {log: patroni, node: other, at: second-half, match: 'My wal position exceeds maximum replication lag'}
+    quote: &not-healthiest
+      - {log: patroni, node: other, match: 'not the healthiest node'}
+    remedy: Raise patroni.maximum_lag_on_failover. With asynchronous replication, that accepts the loss of more writes.
+
+  - id: failsafe-call-failed
+    explains: [outage, failover]
+    cause: >-
+      {node} lost the DCS and demoted itself in spite of failsafe_mode, because {member} did not answer its failsafe
+      call.
+    when:
+      - {log: patroni, node: subject, match: 'Request failed to (?P<member>\S+): POST \S+/failsafe'}
+      - &demotion {log: patroni, node: subject, at: start, match: &demoted 'demot(ing|ed) self because (DCS is not accessible|failed to update leader lock)'}
+    quote: &dcs-error
+      - {log: patroni, node: subject, match: 'Error communicating with DCS|failed to update leader lock'}
+    remedy: failsafe_mode needs an answer from every member. Remove members that are down, and raise patroni.retry_timeout.
+
+  - id: demoted-on-dcs-loss
+    explains: [outage]
+    cause: '{node} could not renew its leader key in the DCS and demoted itself; {outcome}.'
+    when: [*demotion]
+    quote: *dcs-error
+    remedy: &failsafe Set patroni.failsafe_mode to true, which keeps the primary up while it reaches all other members.
+
+  - id: demoted-on-dcs-loss
+    explains: [failover]
+    cause: '{node} could not renew its leader key in the DCS and demoted itself; {outcome}.'
+    when:
+      - {log: patroni, node: subject, match: *demoted}
+    quote: *dcs-error
+    remedy: *failsafe
+
+  - id: dcs-down
+    explains: [outage, no-failover]
+    facts: [same-primary, new-primary, no-primary]
+    cause: No standby could take over from {node} while the DCS did not answer; {outcome}.
+    when:
+      - {log: patroni, node: other, lasting: true, match: 'INFO: DCS is not accessible'}
+      - {log: fault, node: dcs, lasting: true, match: '.'}
+    remedy: Run three or five DCS members, on hosts that do not fail together.
+
+  - id: no-synchronous-candidate
+    explains: [outage, no-failover]
+    facts: [same-primary, no-primary]
+    settings: {sync: 'on|strict|quorum'}
+    cause: >-
+      No standby was promoted, because none that was left was known to have all synchronous commits of {node}.
+    when:
+      - {log: patroni, node: other, at: second-half, match: 'following a different leader because i am not the healthiest node'}
+      - {log: fault, node: other, at: second-half, match: '^(host_|process_|net_partition|power_loss|stop_all)'}
+    unless:
+      - {log: patroni, node: other, match: 'is still alive|is ahead of my wal position|My timeline \d+ is behind|Watchdog device'}
+    remedy: Raise patroni.synchronous_node_count, so that a second standby is a candidate.
+
+  - id: timeline-behind
+    explains: [outage, no-failover]
+    facts: [same-primary, no-primary]
+    cause: No standby was promoted, because the candidates were on an older timeline than the cluster.
+    when:
+      - {log: patroni, node: other, at: second-half, match: 'My timeline \d+ is behind last known cluster timeline'}
+    quote: *not-healthiest
+    permanent: true
+
+  - id: rewind-failed
+    explains: [node-behind]
+    cause: '{node} had diverged from the new primary, and pg_rewind failed: {error}.'
+    when:
+      - {log: patroni, node: subject, at: until-end, match: 'pg_rewind: (error|fatal): (?:could not write file "[^"]*": )?(?P<error>.*)'}
+      - {log: patroni, node: subject, at: until-end, match: 'Failed to rewind from healthy primary'}
+    unless:
+      - {log: patroni, node: subject, at: until-end, match: 'pg_rewind exit code=0|is set\. removing'}
+    quote:
+      - {log: postgresql, node: subject, at: until-end, match: 'PANIC: '}
+      - {log: postgresql, node: subject, at: until-end, match: 'forked off current database system timeline'}
+    remedy: Set patroni.postgresql.remove_data_directory_on_rewind_failure to true, so that Patroni reseeds the node.
+    permanent: true
+
+  - id: manager-down-without-watchdog
+    explains: [two-writers, lost-writes]
+    facts: [new-primary]
+    settings: {watchdog: 'off|'}
+    cause: Patroni on {node} was down and no watchdog fenced its PostgreSQL, which kept taking writes after {outcome}.
+    when:
+      - {log: fault, node: subject, match: '^process_(kill|pause) .*process=(manager|patroni)'}
+    quote:
+      - &promotion {log: patroni, node: other, match: &promoted 'promoted self to leader by acquiring session lock'}
+    remedy: Turn the watchdog on (watchdog=on; in patroni.yml, watchdog.mode is required).
+    permanent: true
+
+  - id: restarted-in-place
+    explains: [outage, no-failover]
+    facts: [same-primary, no-primary]
+    cause: PostgreSQL on {node} crashed, and Patroni restarted it in place instead of failing over; {outcome}.
+    when:
+      - {log: patroni, node: subject, at: second-half, match: *restarting}
+    quote:
+      - {log: postgresql, node: subject, match: 'PANIC: |was terminated by signal'}
+      - {log: patroni, node: subject, match: 'Postgresql is not running'}
+      - *restart
+    remedy: *fail-over-at-once
+    fallback: true
+
+  - id: leader-key-ttl
+    explains: [outage]
+    facts: [new-primary]
+    cause: The standbys had to wait for the leader key of {node} to expire; {outcome}.
+    when:
+      - {log: patroni, node: other, at: second-half, match: *promoted}
+      - &gone {log: fault, node: subject, match: '^(host_|net_|process_|power_loss|cpu_starve)'}
+    unless:
+      - {log: patroni, node: subject, match: 'Leader key released|removed leader (key|lock)|Demoting self \((graceful|immediate)\)'}
+      - {log: patroni, node: other, match: 'INFO: DCS is not accessible'}
+    quote:
+      - &unreachable {log: patroni, node: other, match: 'Request failed to \S+: GET'}
+    remedy: Lower patroni.ttl (20 s at least), and keep loop_wait + 2 × retry_timeout within it.
+    fallback: true
+
+  - id: leader-key-expired
+    explains: [failover]
+    facts: [new-primary]
+    cause: '{node} stopped renewing its leader key; {outcome}.'
+    when: [*promotion, *gone]
+    unless:
+      - {log: patroni, node: subject, match: 'Leader key released|removed leader (key|lock)'}
+    quote: [*unreachable]
+    remedy: Raise patroni.ttl and patroni.retry_timeout to ride out a short interruption.
+    fallback: true
+
+remedies:
+  shutdown-waits-for-walsender: Set patroni.primary_stop_timeout (it needs synchronous mode), or lower wal_sender_timeout.
+  timeline-forked: >-
+    Set patroni.postgresql.use_pg_rewind to true, or patroni.postgresql.remove_data_directory_on_diverged_timelines.
+  replication-stalled: Have the proxy check the lag, for example haproxy.read_check=/replica?lag=1MB.

@@ -1,0 +1,59 @@
+# Causes that the logs of Pgpool-II and its failover command show. The format is in checkers/causes/rules.py.
+# Source of the messages: Pgpool-II, health_check.c, pgpool_main.c and pool_internal_comms.c.
+rules:
+  - id: no-watchdog-quorum
+    explains: [outage, no-failover]
+    facts: [primary-stayed, same-primary, no-primary]
+    cause: Pgpool-II quarantined a server instead of failing over, because its watchdog had no quorum or no consensus.
+    when:
+      - {log: pgpool, match: 'is changed to quarantine node request by watchdog'}
+    quote:
+      - &check-failed {log: pgpool, match: 'health check failed on node \d+'}
+    remedy: Run three Pgpool-II, on hosts that do not fail together.
+
+  - id: failover-hangs
+    explains: [outage, no-failover]
+    facts: [same-primary, no-primary]
+    cause: Pgpool-II detached {node} and then kept searching for a primary; {outcome}.
+    when:
+      - {log: pgpool, match: 'find_primary_node_repeatedly: waiting for finding a primary node'}
+      - *check-failed
+    remedy: Check that failover_command promotes a standby, and lower pgpool.search_primary_node_timeout.
+
+  - id: not-fenced
+    explains: [two-writers]
+    facts: [new-primary]
+    cause: Pgpool-II's health check failed and it could not stop {node}, which kept taking writes after {outcome}.
+    when:
+      - {log: failover, match: 'could not be fenced|nobody has stopped'}
+    quote:
+      - *check-failed
+      - &promoted {log: failover, match: 'is promoted'}
+    remedy: Set pgpool.primary_lease, so that a primary stops when it loses Pgpool-II, or use synchronous replication (sync=on).
+    permanent: true
+
+  - id: standby-detached
+    explains: [node-behind]
+    cause: Pgpool-II detached {node} when its health check failed, and does not attach a server again by itself.
+    settings: {pgpool.auto_failback: 'off|'}
+    when:
+      - {log: failover, at: until-end, match: '(?P<node>\S+), a standby, is detached'}
+      - {log: finding, match: 'detached|down|did not rejoin'}
+    unless:
+      - {log: failover, match: '(?P<node>\S+) is attached$'}
+    quote:
+      - {log: pgpool, at: until-end, match: 'health check failed on node \d+'}
+    remedy: Set pgpool.auto_failback to on, or attach the server with pcp_attach_node.
+
+  - id: health-check-failed
+    explains: [outage, failover]
+    facts: [new-primary]
+    cause: Pgpool-II failed over once its health check of {node} had failed and used up its retries; {outcome}.
+    when: [*check-failed, *promoted]
+    quote:
+      - {log: pgpool, match: 'health check retrying on DB node'}
+      - {log: failover, match: 'is fenced'}
+    remedy: >-
+      pgpool.health_check_period, health_check_timeout, health_check_max_retries and primary_lease set this delay. Lower
+      them for a faster failover, or raise them to ride out a short interruption.
+    fallback: true

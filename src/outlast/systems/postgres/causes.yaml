@@ -1,0 +1,230 @@
+# Causes that PostgreSQL itself shows, under any manager. The format is in checkers/causes/rules.py.
+rules:
+  - id: disk-full
+    explains: [outage, no-failover, failover]
+    cause: The disk of {node} was full, so PostgreSQL could not write; {outcome}.
+    when:
+      - {log: postgresql, node: subject, match: '(PANIC|FATAL|ERROR): .*No space left on device'}
+    remedy: &free-space Alert on free space, and cap the WAL that slots retain with max_slot_wal_keep_size.
+    permanent: true
+
+  - id: standby-disk-full
+    explains: [node-behind, stale-reads]
+    cause: The disk of {node} was full, so it could not write WAL.
+    when:
+      - {log: postgresql, node: subject, at: second-half, match: '(PANIC|FATAL): .*No space left on device'}
+    remedy: *free-space
+    permanent: true
+
+  - id: disk-read-only
+    explains: [outage, no-failover, failover]
+    cause: The disk of {node} refused writes ({error}); {outcome}.
+    when:
+      - log: postgresql
+        node: subject
+        match: '(PANIC|FATAL|ERROR): .*(?P<error>Read-only file system|Input/output error)'
+    permanent: true
+
+  - id: slot-invalidated
+    explains: [node-behind, stale-reads]
+    cause: >-
+      The replication slot of {node} was invalidated because it retained more WAL than allowed, and the WAL that {node}
+      needs is gone.
+    when:
+      - log: postgresql
+        node: subject
+        at: second-half
+        match: >-
+          (can no longer (access|get changes from)|cannot read from) .*replication slot|This replication slot has been invalidated
+    quote:
+      - &invalidated
+        log: postgresql
+        node: other
+        at: until-end
+        match: 'invalidating (obsolete replication )?slot'
+      - {log: postgresql, node: other, at: until-end, match: "restart_lsn .* exceeds the limit"}
+    remedy: &keep-wal Raise max_slot_wal_keep_size, or give standbys a restore_command. This node must be reseeded.
+    permanent: true
+
+  # Before PostgreSQL 18 a standby may still connect to an invalidated slot, and then misses the segment.
+  - id: slot-invalidated
+    explains: [node-behind, stale-reads]
+    cause: A replication slot was invalidated because it retained more WAL than allowed, and the WAL that {node} needs is gone.
+    when:
+      - *invalidated
+      - &segment-removed
+        log: postgresql
+        node: subject
+        at: second-half
+        match: 'could not receive data from WAL stream: .*requested WAL segment \w+ has already been removed'
+    remedy: *keep-wal
+    permanent: true
+
+  - id: wal-removed
+    explains: [node-behind, stale-reads]
+    cause: The primary has removed WAL that {node} still needs.
+    when: [*segment-removed]
+    remedy: Use replication slots, raise wal_keep_size, or give standbys a restore_command. This node must be reseeded.
+    permanent: true
+
+  - id: timeline-forked
+    explains: [node-behind, stale-reads]
+    cause: '{node} has WAL that the new primary never received, so it cannot follow the new timeline.'
+    when:
+      - log: postgresql
+        node: subject
+        at: second-half
+        match: "forked off current database system timeline|is not in this server's history|is not a child of this server's history"
+    unless:
+      - {log: patroni, node: subject, match: 'pg_rewind exit code=0'}
+      - {log: postgresql, node: subject, at: second-half, match: 'started streaming WAL from primary'}
+    quote:
+      - {log: postgresql, node: subject, match: 'forked off current database system timeline'}
+    remedy: Rewind the node with pg_rewind, or reseed it.
+    permanent: true
+
+  - id: shutdown-waits-for-archiver
+    explains: [outage, no-failover, node-behind]
+    cause: The shutdown of {node} waited for archive_command, which did not return.
+    when:
+      - {log: processes, node: subject, lasting: true, match: 'shutdown waits for: .*archiver (archiving|failed)'}
+    unless: &stepped-down # cut off, and replaced however long its shutdown takes
+      - {log: patroni, node: subject, match: 'demoting self because DCS is not accessible'}
+      - {log: pg_autoctl, node: subject, match: '[Nn]etwork partition'}
+    quote:
+      - {log: postgresql, node: subject, at: until-end, match: 'received (fast|smart) shutdown request'}
+    remedy: Give archive_command a timeout.
+    permanent: true
+
+  - id: shutdown-waits-for-walsender
+    explains: [outage, no-failover, node-behind]
+    cause: >-
+      The shutdown of {node} waited for the WAL sender of the connection "{connection}", whose client did not confirm
+      the last WAL.
+    when:
+      - log: processes
+        node: subject
+        lasting: true
+        match: 'shutdown waits for: .*walsender (?P<connection>.*?(\(\d+\)|\[local\]))'
+    unless: *stepped-down
+    quote:
+      - {log: postgresql, node: subject, match: 'received (fast|smart) shutdown request'}
+      - {log: postgresql, node: subject, match: 'terminating walsender process due to replication timeout'}
+    remedy: Lower wal_sender_timeout, or stop the consumer before a planned shutdown.
+    permanent: true
+
+  - id: replay-blocked
+    explains: [outage]
+    facts: [primary-stayed]
+    settings: {postgresql.parameters.synchronous_commit: remote_apply}
+    cause: Commits on {node} waited for a standby to replay them, and a query on that standby blocked the replay.
+    when:
+      - &replay-waits {log: processes, node: other, lasting: true, match: 'replay waits for a query'}
+      - &commit-waits {log: processes, node: subject, lasting: true, match: 'commit waits for a synchronous standby'}
+    quote: &conflict
+      - {log: postgresql, node: other, match: 'due to conflict with recovery'}
+    remedy: &standby-delay Lower max_standby_streaming_delay.
+
+  - id: replay-blocked
+    explains: [outage, no-failover]
+    facts: [new-primary, no-primary]
+    cause: The promotion of a standby waited for its WAL replay, which a query blocked; {outcome}.
+    when:
+      - {log: processes, node: other, at: end, match: 'replay waits for a query'}
+      - *replay-waits
+    quote: *conflict
+    remedy: *standby-delay
+
+  - id: replay-blocked
+    explains: [node-behind, stale-reads]
+    cause: A query on {node} blocked its WAL replay.
+    when:
+      - {log: processes, node: subject, lasting: true, match: 'replay waits for a query'}
+    remedy: *standby-delay
+
+  - id: name-not-resolved
+    explains: [outage]
+    facts: [primary-stayed]
+    cause: The standbys could not resolve the name of {node}, so its commits waited for them.
+    when:
+      - {log: postgresql, node: other, match: 'could not translate host name'}
+      - *commit-waits
+    remedy: List the members in /etc/hosts (hostnames=files), or use addresses.
+
+  - id: connections-exhausted
+    explains: [outage]
+    facts: [primary-stayed, same-primary, no-primary]
+    cause: '{node} had no free connection for clients.'
+    when:
+      - {log: client, at: second-half, match: 'too many clients already|remaining connection slots are reserved'}
+    remedy: Put a pooler in front of the server, or raise max_connections.
+
+  - id: synchronous-standby-wait
+    explains: [outage]
+    facts: [primary-stayed]
+    cause: Commits on {node} waited for a synchronous standby that did not confirm them.
+    when: [*commit-waits]
+    quote:
+      - {log: postgresql, node: subject, match: 'terminating walsender process due to replication timeout'}
+      - {log: postgresql, node: subject, match: 'parameter "synchronous_standby_names" changed'}
+    remedy: Let any standby confirm a commit (sync=quorum), or lower wal_sender_timeout.
+    fallback: true
+
+  - id: replication-stalled
+    explains: [stale-reads]
+    cause: '{node} kept serving reads while it received or replayed no WAL.'
+    when:
+      - {log: fault, node: subject, match: '^(replay_pause|walreceiver_block|net_partition|net_blackhole)'}
+    remedy: Take a lagging standby out of the read pool, or read from the primary.
+    fallback: true
+
+  - id: sync-wait-cancelled
+    explains: [lost-writes]
+    cause: Commits on {node} were cancelled while they waited for a standby, and PostgreSQL reported them as successful.
+    when:
+      - {log: finding, match: 'cause: sync-wait-cancelled|committed locally only'}
+    unless:
+      - {log: finding, match: 'cause: (?!sync-wait-cancelled)'}
+    quote:
+      - {log: postgresql, node: subject, match: 'canceling (the )?wait for synchronous replication'}
+    remedy: Treat the warning "canceling wait for synchronous replication" as an unknown outcome.
+    permanent: true
+
+  - id: asynchronous-replication
+    explains: [lost-writes]
+    cause: Replication was asynchronous, so {node} acknowledged commits that no standby had; {outcome}.
+    when:
+      - {log: finding, match: 'cause: async\b'}
+    quote: &takeover
+      - {log: fault, node: subject, match: '.'}
+      - {log: postgresql, node: other, match: 'selected new timeline ID'}
+    remedy: Turn on synchronous replication (sync=on, or sync=strict to never fall back to asynchronous commits).
+    permanent: true
+
+  - id: asynchronous-commit
+    explains: [lost-writes]
+    cause: synchronous_commit was off or local, so {node} acknowledged commits before they were safe.
+    when:
+      - {log: finding, match: 'cause: (synchronous_commit-off|unflushed)'}
+    quote: *takeover
+    remedy: Set synchronous_commit to on.
+    permanent: true
+
+  - id: fsync-off
+    explains: [lost-writes]
+    cause: fsync was off, so the commits were only in memory when the power was lost.
+    when:
+      - {log: finding, match: 'cause: fsync-off'}
+    quote: *takeover
+    remedy: Set fsync to on.
+    permanent: true
+
+  - id: promoted-standby-lacked-commits
+    explains: [lost-writes]
+    facts: [new-primary]
+    cause: A standby confirmed the commits of {node}, but the node that took over did not have them; {outcome}.
+    when:
+      - {log: finding, match: 'cause: rewound'}
+    quote: *takeover
+    permanent: true
+    fallback: true

@@ -1,0 +1,92 @@
+# Causes that repmgrd's log shows. The format is in checkers/causes/rules.py.
+# Source of the messages: repmgr, repmgrd-physical.c.
+rules:
+  - id: failover-disabled
+    explains: [outage, no-failover]
+    facts: &nobody [same-primary, no-primary]
+    cause: No standby was promoted, because automatic failover is off or repmgrd is paused.
+    when:
+      - {log: repmgrd, node: other, match: 'not configured for automatic failover|automatic failover disabled for this node|repmgrd on this node is paused'}
+    remedy: Set repmgr.failover to automatic, and unpause repmgrd.
+    permanent: true
+
+  - id: no-majority
+    explains: [outage, no-failover]
+    facts: *nobody
+    cause: No standby was promoted, because the candidates saw neither a majority nor any node in the location of {node}.
+    when:
+      - log: repmgrd
+        node: other
+        match: 'unable to reach a qualified majority|no nodes from the primary location|primary and standby locations differ|is not the primary node location'
+    quote:
+      - &gave-up {log: repmgrd, node: other, match: 'unable to reconnect to node'}
+    remedy: Add a witness in the primary's location.
+
+  - id: primary-still-visible
+    explains: [outage, no-failover]
+    facts: *nobody
+    cause: The failover was cancelled, because another node had recently seen {node}.
+    when:
+      - {log: repmgrd, node: other, match: 'cancelling failover as some nodes can still see the primary'}
+    quote:
+      - {log: repmgrd, node: other, match: 'considering primary still visible'}
+
+  - id: promotion-failed
+    explains: [outage, no-failover]
+    facts: *nobody
+    cause: repmgrd chose a standby, but could not promote it.
+    when:
+      - {log: repmgrd, node: other, match: 'promote command (failed|exited with error)|this node cannot be reliably promoted'}
+    quote: [*gave-up]
+
+  - id: not-fenced
+    explains: [two-writers]
+    facts: [new-primary]
+    cause: repmgr does not fence an old primary by default, so {node} kept taking writes after {outcome}.
+    settings: {repmgr.child_nodes_disconnect_command: ''}
+    when:
+      - &promoting {log: repmgrd, node: other, match: &promotes 'will now promote itself|this node is promotion candidate, promoting'}
+    quote: [*gave-up]
+    remedy: Use synchronous replication (sync=on), and set repmgr.child_nodes_disconnect_command to fence.
+    permanent: true
+
+  - id: fenced-too-late
+    explains: [two-writers]
+    facts: [new-primary]
+    cause: The fencing command had not stopped {node}, which kept taking writes after {outcome}.
+    settings: {repmgr.child_nodes_disconnect_command: '.+'}
+    when: [*promoting]
+    quote:
+      - *gave-up
+      - {log: repmgrd, node: subject, match: 'child_nodes_disconnect_command'}
+    remedy: Use synchronous replication (sync=on), or lower repmgr.child_nodes_disconnect_timeout.
+
+  - id: timeline-forked
+    explains: [node-behind]
+    cause: '{node} has WAL that the new primary never received, so it cannot follow the new timeline.'
+    when:
+      - {log: repmgrd, node: subject, match: 'forked off current database system timeline'}
+    unless:
+      - {log: repmgr, node: subject, match: 'NODE REJOIN successful'}
+    remedy: Run repmgr node rejoin with --force-rewind.
+    permanent: true
+
+  - id: reconnect-attempts
+    explains: [outage]
+    facts: [new-primary]
+    cause: repmgrd tried to reconnect to {node} for reconnect_attempts × reconnect_interval before it failed over; {outcome}.
+    when:
+      - *gave-up
+      - {log: repmgrd, node: other, at: second-half, match: *promotes}
+    quote:
+      - &lost {log: repmgrd, node: other, match: 'unable to connect to upstream node'}
+    remedy: Lower repmgr.reconnect_attempts and repmgr.reconnect_interval.
+    fallback: true
+
+  - id: health-check-failed
+    explains: [failover]
+    cause: repmgrd could not reach {node} in any of its attempts; {outcome}.
+    when: [*gave-up, *promoting]
+    quote: [*lost]
+    remedy: Raise repmgr.reconnect_attempts, and turn on repmgr.primary_visibility_consensus.
+    fallback: true
