@@ -159,7 +159,7 @@ def test_a_fault_bites_and_a_stub_of_it_is_found_out(staging: Staging, fault: st
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(SteppedFault, "act", nothing)
             patch.setattr("outlast.run.injections.EFFECT_TIMEOUT_S", 0)
-            with pytest.raises(FaultError, match="did not bite"):
+            with pytest.raises(FaultError, match="did not take effect"):
                 cluster.inject(fault, node, **params).__enter__()
         with cluster.inject(fault, node, **params):
             assert "outlast-undo-" in staging.traces()

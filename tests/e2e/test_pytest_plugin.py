@@ -51,7 +51,7 @@ def test_a_fault_that_does_not_bite_is_no_proof(ha_cluster, monkeypatch):
 
     async def nothing(*_): return Effect(False, "all runs on")
     monkeypatch.setattr(fault("process_kill"), "effective", nothing)
-    with pytest.raises(outlast.OutlastError, match="did not bite: all runs on"):
+    with pytest.raises(outlast.OutlastError, match="did not take effect: all runs on"):
         with ha_cluster.inject("process_kill", on="one-standby"):
             raise AssertionError("never reached")
     with pytest.raises(AssertionError, match="1 of 1 acknowledged writes are lost: 7"):

@@ -21,7 +21,7 @@ from outlast.api.base import ClusterHandle, Limits
 from outlast.api.connection_info import ConnectionInfo
 from outlast.api.loop_thread import LoopThread
 from outlast.api.recording import LONGEST_S, SEED_BITS, Recorded, Recording
-from outlast.clock import deadline_ns, now_ns
+from outlast.clock import deadline_ns, now_ns, seconds_between
 from outlast.clusters import lifecycle, lookup
 from outlast.clusters import operation as operate
 from outlast.clusters.removal import take_down
@@ -34,6 +34,7 @@ from outlast.faults.base import Fault, with_defaults
 from outlast.faults.registry import fault as fault_named
 from outlast.history.history import JSON
 from outlast.hosts import certificates
+from outlast.report.fault_report import ending_note
 from outlast.routes.registry import route as route_to
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.nemesis import FAILOVER_GRACE_S
@@ -200,7 +201,7 @@ class OwnCluster(ClusterHandle):
         """Return a fault as a context manager: injected when the block is entered, healed when it is left.
 
         on: ``primary``, ``one-standby``, ``sync-standby``, ``all``, … or a node's name. params: the fault's own
-        (``outlast ls faults``). Entering raises FaultError when it did not bite, so no test passes on a fault that
+        (``outlast ls faults``). Entering raises FaultError when it had no effect, so no test passes on a fault that
         never was; leaving raises it when it could not be healed. Raises ConfigError, UnavailableError at once.
         """
         kind = adapted(fault_named(fault), self.running)
@@ -228,7 +229,7 @@ class OwnCluster(ClusterHandle):
             injected.targets, injected.evidence = record.targets, record.evidence
             if record.effective is not True:
                 await injections.heal(open_injection)
-                verb = "did not bite" if record.effective is False else "may or may not have bitten"
+                verb = "did not take effect" if record.effective is False else "may not have taken effect"
                 raise FaultError(
                     f"{injected._kind.name} on {', '.join(record.targets)} {verb}: {record.evidence}"
                 )
@@ -244,6 +245,9 @@ class OwnCluster(ClusterHandle):
         injected._open = None
         self._runner.run(injections.heal(open_injection), finish=True)
         record = injections.records[open_injection.place]
+        if note := ending_note(record.ending, record.ending_evidence):
+            held_s = seconds_between(record.started_ns, record.end_ns or now_ns())
+            injected.evidence = f"{record.evidence}; held for {held_s:.1f} s; {note}"
         if record.healed_ns is None:
             raise FaultError(f"{injected}: {record.evidence}", hint=f"outlast heal --lab {self.name}")
 

@@ -110,7 +110,7 @@ async def _inject(
         print_json({"lab": cluster.lab.name, "fault": name, "targets": hit, "params": params,
                     "effective": bit, "evidence": evidence, "means": list(means(entry.injection.details))})  # fmt: skip
     else:
-        verb = {True: "bit", False: "did not bite", None: "may have bitten"}[bit]
+        verb = {True: "took effect", False: "did not take effect", None: "may have taken effect"}[bit]
         say(f"{name} on {', '.join(entry.injection.targets)} {verb}: {evidence}")
     return 0 if bit else EXIT_CODES[Verdict.INVALID]
 

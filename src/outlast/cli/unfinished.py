@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from outlast.cli.output import EXIT_CODES, print_json, say
 from outlast.history.live import Live
+from outlast.report.fault_report import span
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
@@ -38,7 +39,8 @@ def report_unfinished(folder: Path, live: Live, as_json: bool) -> int:
         say(f"operations: {live.ok} ok, {live.fail} refused, {live.info} unknown")
         say(f"longest time without an acknowledgement: {live.outage_worst_s:g} s")
         for fault in live.faults:
-            healed = "not healed" if fault.healed_s is None else f"healed at {fault.healed_s:g} s"
-            say(f"fault: {fault.fault} on {', '.join(fault.targets)} at {fault.at_s:g} s, {healed}")
+            start_s = fault.at_s if fault.start_s is None else fault.start_s
+            when = span(start_s, fault.healed_s if fault.end_s is None else fault.end_s)
+            say(f"fault: {fault.fault} on {', '.join(fault.targets)} {when}")
         say(f"what clients recorded: {folder / 'ops'}")
     return EXIT_CODES["unknown"]

@@ -23,13 +23,19 @@ VERSION: Final = 1
 
 @dataclass(frozen=True, slots=True)
 class LiveFault:
-    """A fault of the run. at_s, healed_s: seconds from the start of the load; healed_s None while it lasts."""
+    """A fault of the run. Times are seconds from the start of the load.
+
+    at_s, healed_s: when its injection and its healing had returned. start_s, end_s: when it really began and ended;
+    end_s is None while it holds.
+    """
 
     fault: str
     targets: tuple[str, ...]
     at_s: float
     healed_s: float | None
     effective: bool | None
+    start_s: float | None = None
+    end_s: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,8 +76,8 @@ class Live:
 
     @property
     def faults_active(self) -> tuple[LiveFault, ...]:
-        """The faults that are not healed yet."""
-        return tuple(fault for fault in self.faults if fault.healed_s is None)
+        """The faults that still hold."""
+        return tuple(fault for fault in self.faults if fault.healed_s is None and fault.end_s is None)
 
 
 def read_live(folder: Path) -> Live | None:

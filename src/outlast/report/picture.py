@@ -26,13 +26,14 @@ LEGEND: Final = "P primary  s standby  . silent  = broken  # kept  ! lost"
 def picture(history: History, width: int = WIDTH) -> tuple[str, ...]:
     """Return the lines of the picture, each of width columns behind its name; () for a run without an answer.
 
-    A column shows what held at its end, and a lost write rather than a kept one. O(ops + observations).
+    It spans the load, even if the clients hang. A column shows what held at its end, and a lost write rather
+    than a kept one. O(ops + observations).
     """
     ops = history.ops
     done = ops.complete_ns != NEVER
     if not done.any():
         return ()
-    start_ns, end_ns = history.start_ns, int(ops.complete_ns[done].max())
+    start_ns, end_ns = history.start_ns, max(history.end_ns, int(ops.complete_ns[done].max()))
 
     def columns(at_ns: I64) -> I64:
         return np.clip((at_ns - start_ns) * width // max(1, end_ns - start_ns), 0, width - 1)
@@ -43,7 +44,7 @@ def picture(history: History, width: int = WIDTH) -> tuple[str, ...]:
     for _, missing in missing_writes(history):
         writes[columns(ops.complete_ns[acknowledged & missing])] = "!"
     for fault in history.faults:
-        first, last = columns(np.array([fault.at_ns, fault.healed_ns or end_ns]))
+        first, last = columns(np.array([fault.started_ns, fault.end_ns or end_ns]))
         faults[first : last + 1] = "="
     end_s = seconds_in(history, end_ns)
     lanes = {name: _roles(history, name, end_s, width) for name in node_names(history)}

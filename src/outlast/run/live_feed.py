@@ -129,9 +129,9 @@ class LiveFeed:
 
     def _fault(self, record: FaultRecord) -> LiveFault:
         healed_s = None if record.healed_ns is None else self._since_start(record.healed_ns)
-        return LiveFault(
-            record.fault, record.targets, self._since_start(record.at_ns), healed_s, record.effective
-        )
+        end_s = None if record.end_ns is None else self._since_start(record.end_ns)
+        at_s, start_s = self._since_start(record.at_ns), self._since_start(record.started_ns)
+        return LiveFault(record.fault, record.targets, at_s, healed_s, record.effective, start_s, end_s)
 
     def _since_start(self, at_ns: int) -> float:
         return round(seconds_between(self.start_ns, at_ns), 3) if self.start_ns else 0.0

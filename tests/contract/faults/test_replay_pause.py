@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 import random
+import signal
+from dataclasses import replace
 
 import pytest
 
 from outlast.faults import journal
+from outlast.faults.base import pids_of
 from outlast.faults.registry import fault
 from outlast.faults.sql_fault import one_row, rows
 from outlast.faults.targets import resolve
+from outlast.history.history import Ending
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for, wait_until_ready
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(120)]
 
+_POSITION = "SELECT pg_last_wal_replay_lsn()"
 _SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'fault:pause%'"
 
 
@@ -32,10 +37,28 @@ async def test_patroni_undoes_a_plain_pause_and_not_the_fault(cluster: Cluster) 
     await wait_for(plain, 5, "Patroni to let it go on")
     assert (await kind.effective(cluster, stub)).bit is False
 
-    await journal.inject(kind, cluster, (node,), {}, random.Random(3))
-    for _loop in range(3):  # each look takes longer than a loop of Patroni's
-        effect = await kind.effective(cluster, stub)
-        assert effect.bit, effect.words
+    entry = await journal.inject(kind, cluster, (node,), {}, random.Random(3))
+    effect = await kind.effective(cluster, entry.injection)
+    assert effect.bit, effect.words
+    held = replace(entry.injection, details={**entry.injection.details, **effect.measured})
+    (primary,) = await resolve("primary", cluster, random.Random(3))
+    (position,) = await one_row(cluster, node, _POSITION)
+    # Patroni resumes replay in each of its loops, a second apart.
+    await rows(cluster, primary, "SELECT pg_logical_emit_message(true, 'test', 'x')")
+    await rows(cluster, node, "SELECT pg_sleep(2.5)", timeout_s=30)
+    assert await one_row(cluster, node, _POSITION) == (position,)
+    assert await one_row(cluster, node, "SELECT pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()") == (
+        True,
+    )
+    assert await kind.ended(cluster, held) is None
+
+    await cluster.lab.hosts[node].signal(signal.SIGCONT, pids=pids_of(held, "startup", node))
+
+    async def unnoticed() -> str:
+        end = await kind.ended(cluster, held)
+        return "" if end is not None and end.ending is Ending.LEAKED else str(end)
+
+    await wait_for(unnoticed, 10, "the leak to be noticed")
     healed, failed = await journal.heal_all(cluster)
     assert (len(healed), failed) == (1, [])
     assert (await one_row(cluster, node, _SESSIONS))[0] == 0

@@ -42,6 +42,6 @@ def test_an_interrupted_run_is_listed_and_reported(
     assert run(["report", "r1"]) == 2
     told = capsys.readouterr().out
     assert "postgres-kill on patroni ended without a verdict, after 6.5 of 15 s" in told
-    assert "process_kill on n1 at 3 s, not healed" in told
+    assert "process_kill on n1 from 3.0 s, not healed" in told
     assert run(["report", "r1", "--json"]) == 2
     assert json.loads(capsys.readouterr().out)["ops"] == {"ok": 1550, "fail": 3, "info": 8}

@@ -8,6 +8,7 @@ from typing import Final
 from outlast.checkers.split_brain import TwoWriters
 from outlast.checkers.writes import seconds_in
 from outlast.history.history import FaultRecord, History
+from outlast.report.fault_report import ending_note
 from outlast.report.html.axes import TimeFrame
 from outlast.report.html.losses import LossGroup
 from outlast.report.html.narrative import fault_words
@@ -130,15 +131,16 @@ def _bar(frame: TimeFrame, start_s: float, end_s: float, kind: str, text: str, t
 
 
 def _fault_bar(frame: TimeFrame, number: int, fault: FaultRecord, start_s: float, end_s: float) -> Bar:
-    bit = {True: "bit", False: "DID NOT BITE", None: "effect not seen"}[fault.effective]
+    effect = {True: "took effect", False: "DID NOT TAKE EFFECT", None: "effect not seen"}[fault.effective]
     kind = "fault" if fault.effective is not False else "toothless"
-    title = f"fault {number}: {fault_words(fault)}, {start_s:.3f} to {end_s:.3f} s, {bit}"
+    title = f"fault {number}: {fault_words(fault)}, {start_s:.3f} to {end_s:.3f} s, {effect}"
+    title += f"; {note}" if (note := ending_note(fault.ending, fault.ending_evidence)) else ""
     return _bar(frame, start_s, end_s, kind, f"{number} {fault.fault}", title)
 
 
 def _fault_times(data: ChartData, fault: FaultRecord) -> tuple[float, float]:
-    end_s = data.end_s if fault.healed_ns is None else seconds_in(data.history, fault.healed_ns)
-    return seconds_in(data.history, fault.at_ns), end_s
+    end_s = data.end_s if fault.end_ns is None else seconds_in(data.history, fault.end_ns)
+    return seconds_in(data.history, fault.started_ns), end_s
 
 
 def fault_lane(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:

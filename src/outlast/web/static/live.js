@@ -200,8 +200,10 @@ function drawRun(run) {
   byId("run-progress").style.width = `${Math.min(100, (run.elapsed_s / whole) * 100)}%`;
   byId("run-faults").replaceChildren(...run.faults.map((one) => {
     const band = document.createElement("b");
-    band.style.left = `${(one.at_s / whole) * 100}%`;
-    band.style.width = `${(((one.healed_s ?? Math.max(run.elapsed_s, one.at_s)) - one.at_s) / whole) * 100}%`;
+    const start = one.start_s ?? one.at_s;
+    const end = one.end_s ?? one.healed_s ?? Math.max(run.elapsed_s, start);
+    band.style.left = `${(start / whole) * 100}%`;
+    band.style.width = `${((end - start) / whole) * 100}%`;
     return band;
   }));
 }

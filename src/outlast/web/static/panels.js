@@ -80,7 +80,7 @@ export class Panels {
     paper.fillStyle = this.band;
     let from = null; // a fault's time is one band, or its parts would show where they meet
     for (const point of [...this.points, null]) {
-      const harmed = point?.run?.faults.some((one) => one.healed_s === null);
+      const harmed = point?.run?.faults.some((one) => (one.end_s ?? one.healed_s) === null);
       if (harmed && from === null) from = x(point.at_ms);
       if (!harmed && from !== null) { paper.fillRect(from, 0, (point ? x(point.at_ms) : width) - from, height); from = null; }
     }

@@ -1,0 +1,29 @@
+"""From when a node's return is timed: from the real end of its fault, which may be long before the healing."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from outlast.history.history import FaultRecord
+
+
+def healed_at_real_ends(faults: Sequence[FaultRecord]) -> tuple[FaultRecord, ...]:
+    """Return the faults with ``healed_ns`` moved back to when each really ended. O(faults²).
+
+    A fault that ended while another still held one of its targets ends with that one: no node could return sooner.
+    """
+    by_start = sorted(faults, key=lambda fault: fault.started_ns)
+    return tuple(replace(fault, healed_ns=_free_from_ns(fault, by_start)) for fault in faults)
+
+
+def _free_from_ns(fault: FaultRecord, by_start: Sequence[FaultRecord]) -> int | None:
+    end_ns = fault.ended_ns
+    if end_ns is None:
+        return fault.healed_ns
+    for other in by_start:
+        if other.started_ns <= end_ns and not set(fault.targets).isdisjoint(other.targets):
+            if other.end_ns is None:
+                return None
+            end_ns = max(end_ns, other.end_ns)
+    return end_ns
