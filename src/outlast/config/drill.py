@@ -25,6 +25,7 @@ from outlast.config.fields import (
     whole,
 )
 from outlast.config.limits import Limit, parse_limit
+from outlast.config.timeouts import TimeoutsSetting
 from outlast.config.zones import zone_targets
 from outlast.errors import ConfigError
 from outlast.units import parse_duration_s
@@ -103,6 +104,11 @@ class WorkloadSpec:
         description="ops started per second, all clients together; null for as fast as answers come",
     )
     params: Mapping[str, JsonValue] = Field(default_factory=dict)
+    timeouts: TimeoutsSetting = Field(
+        default_factory=dict,
+        description="of the clients: none, or {connect, query, tcp_user_timeout, keepalives_idle, …}, each a "
+        "duration or none",
+    )
 
 
 def _workloads(value: object) -> object:
@@ -119,7 +125,7 @@ def _workload(name: str, settings: object) -> object:
         settings = {}
     if not isinstance(settings, dict):
         return settings
-    known = {key: settings[key] for key in ("clients", "rate") if key in settings}
+    known = {key: settings[key] for key in ("clients", "rate", "timeouts") if key in settings}
     return {"name": name, **known, "params": {k: v for k, v in settings.items() if k not in known}}
 
 
@@ -128,6 +134,7 @@ def _workloads_document(workload: Mapping[str, WorkloadSpec]) -> dict[str, JsonV
         name: {
             "clients": {"follow": load.clients.follow, "pinned": load.clients.pinned},
             "rate": load.rate_per_s,
+            **({"timeouts": dict(load.timeouts)} if load.timeouts else {}),
             **load.params,
         }
         for name, load in workload.items()

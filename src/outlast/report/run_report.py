@@ -15,6 +15,7 @@ from outlast.checkers.base import Verdict
 from outlast.checkers.too_busy import figures as lateness_figures
 from outlast.checkers.too_busy import unsent_share
 from outlast.history.access import writes
+from outlast.history.differences import SettingDifference, stored_differences
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
@@ -140,7 +141,7 @@ class RunReport:
     refused: why ops were not acknowledged. soak: the figures of a soak, None of any other run.
     lateness: how late the tool was itself, None where that was not
     noted. expectation: of a suite's member, where there is one. picture: lines for a terminal.
-    transitions: see report/transitions.py.
+    transitions: see report/transitions.py. differences: from the programs' defaults, None where not recorded.
     """
 
     drill: str
@@ -173,6 +174,7 @@ class RunReport:
     picture: tuple[str, ...] = ()
     transitions: tuple[Mapping[str, JSON], ...] = ()
     postgresql: PostgresqlVersion = field(default_factory=PostgresqlVersion)
+    differences: tuple[SettingDifference, ...] | None = None
 
     @property
     def acked(self) -> int:
@@ -217,6 +219,9 @@ class RunReport:
             "plan": [dict(step) for step in self.plan],
             "faults": [fault.to_document() for fault in self.faults],
             "transitions": [dict(change) for change in self.transitions],
+            "differences": None
+            if self.differences is None
+            else [one.to_document() for one in self.differences],
             "refused": [refusal.to_document() for refusal in self.refused],
             "lateness": None if self.lateness is None else dict(self.lateness),
             "checks": [check.to_document() for check in self.checks],
@@ -275,6 +280,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         if history.lateness is None
         else lateness_figures(history.lateness, history.faults, unsent_share(history)),
         transitions=transitions(history),
+        differences=stored_differences(notes),
         picture=picture(history),
         postgresql=PostgresqlVersion.of(document.versions, document.cluster),
     )

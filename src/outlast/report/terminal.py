@@ -14,6 +14,7 @@ from rich.text import Text
 
 from outlast.checkers.base import Verdict
 from outlast.history.history import JSON
+from outlast.report.differences import difference_lines
 from outlast.report.findings import CheckResult
 from outlast.report.literal import literal_text
 from outlast.report.run_report import RunReport, lateness_words
@@ -64,6 +65,8 @@ def print_run(console: Console, run: RunReport) -> None:
         )
     for check in run.checks:
         _print_check(console, check)
+    for line in difference_lines(run.differences or ()):
+        console.print(literal_text(line, "dim"))
     console.print(literal_text(f"  store  {run.store}"))
     console.print(literal_text(f"  repeat {run.replay}"))
 

@@ -43,6 +43,7 @@ _TLS: Final = {
     "server_tls_sslmode": "verify-full",
     "server_tls_ca_file": certificates.TRUSTED,
 }
+_WIRING: Final = ("listen_addr", "listen_port", "unix_socket_dir", "auth_type", "auth_file")
 _REFUSED: Final = re.compile(r"unknown parameter: pgbouncer/(\S+)|invalid value \".*\" for parameter (\S+)")
 
 
@@ -149,6 +150,12 @@ def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
 
     It has no option for that: it reads its file first of all, and this file gives it nowhere to listen.
     """
+    if wired := {
+        name: "cannot be set: Outlast sets PgBouncer's address and logins"
+        for name in parameters
+        if name in _WIRING
+    }:
+        return wired | refusals({name: value for name, value in parameters.items() if name not in wired})
     if not parameters or missing("pgbouncer"):
         return {}
     with tempfile.TemporaryDirectory() as folder:

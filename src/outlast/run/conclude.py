@@ -23,6 +23,7 @@ from outlast.clusters.wholeness import wait_until_whole
 from outlast.config import DrillSpec, stored_cluster, to_document
 from outlast.errors import ClusterError
 from outlast.history.changes import read_changes
+from outlast.history.differences import DIFFERENCES
 from outlast.history.history import (
     JSON,
     FaultRecord,
@@ -41,6 +42,7 @@ from outlast.report.postgresql_version import UPGRADED_FROM
 from outlast.report.run_report import RunReport, run_report
 from outlast.run.cause_rules import diagnostician_for, explained_again, logged_lines
 from outlast.run.checks import Terms, make_checkers, measured_availability
+from outlast.run.differences import differences
 from outlast.run.final_read import final_reader
 from outlast.run.node_logs import store_logs
 from outlast.run.prepare import PreparedDrill, prepared_again, priorities
@@ -165,6 +167,9 @@ async def conclude(
             "model_s": model.outage_s,
             "model": model.reason,
             "relink_s": model.relink_s,
+            DIFFERENCES: [
+                one.to_document() for one in await asyncio.to_thread(differences, cluster, prepared)
+            ],
         },
     )
     findings = [Finding("recovery", Verdict.FAIL, trouble)] if trouble else []

@@ -26,6 +26,7 @@ from outlast.hosts.state import runs_folder
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.routes.registry import carries_prepared, route
 from outlast.run.cdc_load import CdcLoad
+from outlast.run.client_timeouts import check_relayed, check_timeouts, with_timeouts
 from outlast.run.driver_load import driver_configs
 from outlast.run.program_files import stage_program
 from outlast.run.routed_load import routed_configs
@@ -107,12 +108,16 @@ class Load:
         pinned to a node. Raises ClusterError with a worker's own words when one gets none, HarnessError when it ended.
         """
         self._route = route
+        for spec in workloads:
+            check_timeouts(spec)
         if not self._ops_folder.is_relative_to(runs_folder()):
             raise HarnessError(
                 f"hosts of a lab cannot write to {self._ops_folder}, only below {runs_folder()}"
             )
         self._ops_folder.mkdir(parents=True, exist_ok=True)
         if isinstance(self._cluster, AttachedCluster):
+            for spec in workloads:
+                check_relayed(spec, self._cluster.attached)
             await prepare_load(self._cluster)
             self._node_names = await node_names(self._cluster)
         host = self._host = self._host or await self._client_host()
@@ -249,6 +254,7 @@ class Load:
         )
         if isinstance(cluster, AttachedCluster):  # the person's own passwords, and perhaps a pooler
             base = replace(base, passfile="", nodes=self._node_names, prepared=not cluster.attached.clients)
+        base = with_timeouts(base, spec.timeouts)
         if isinstance(workload, Routed):
             configs = routed_configs(cluster, workload, spec, base)
             self.routed.append(configs[0])
@@ -264,7 +270,8 @@ class Load:
             argv, folder = stage_program(written, Path.cwd(), host.folder / f"{spec.name}-files")
             return self._numbered([replace(base, argv=argv, folder=str(folder))])
         if isinstance(workload, OnReadOnly):
-            return self._numbered([self._pinned(base, node, "on") for node in read_only_nodes(cluster.spec)])
+            pinned = [self._pinned(base, node, "on") for node in read_only_nodes(cluster.spec)]
+            return self._numbered([with_timeouts(config, spec.timeouts) for config in pinned])
         configs = [base] if spec.clients.follow else []
         if params.get("readers"):  # they start at different hosts of the route, so that every node is read
             name, dsn = f"{spec.name}-readers", route(cluster, self._route, Role.STANDBY).dsn
@@ -281,7 +288,7 @@ class Load:
             for node in cluster.spec.nodes:
                 rate = None if spec.rate_per_s is None else spec.rate_per_s / share
                 configs.append(replace(self._pinned(base, node, "at"), clients=1, rate_per_s=rate))
-        return self._numbered(configs)
+        return self._numbered([with_timeouts(config, spec.timeouts) for config in configs])
 
     def _pinned(self, base: WorkerConfig, node: NodeSpec, word: str) -> WorkerConfig:
         spec = self._cluster.spec

@@ -144,11 +144,15 @@ def test_haproxy_s_settings_are_the_person_s_and_what_it_refuses_is_said() -> No
 @needs("pgbouncer")
 def test_pgbouncer_s_settings_are_the_person_s_and_what_it_refuses_is_said() -> None:
     both = "services=[{name: h, kind: haproxy}, {name: p, kind: pgbouncer}]"
-    spec = load_cluster("patroni", [both, "pgbouncer.pool_mode=session", "pgbouncer.listen_port=1"])
+    spec = load_cluster("patroni", [both, "pgbouncer.pool_mode=session"])
     text = pgbouncer_config(spec, spec.services[1], "/users")
     assert "pool_mode = session" in text and "listen_port = 6432" in text
     assert registry.refused(spec) is None
-    for own, words in (("no_such=1", "unknown parameter"), ("pool_mode=sometimes", "invalid value")):
+    for own, words in (
+        ("no_such=1", "unknown parameter"),
+        ("pool_mode=sometimes", "invalid value"),
+        ("listen_port=1", "cannot be set"),
+    ):
         refused = registry.refused(load_cluster("patroni", [both, f"pgbouncer.{own}"]))
         assert refused is not None and words in refused
 

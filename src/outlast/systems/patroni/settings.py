@@ -39,6 +39,7 @@ FOLLOWING: Final = ("running", "streaming", "in archive recovery")
 FAILOVER_MARGIN_S: Final = 5.0
 WATCHDOG_MARGIN_S: Final = 5
 """The watchdog fires this long before the leader's key expires: Patroni's own default."""
+WATCHDOG_PIPE: Final = "watchdog"
 
 NODE_CONF: Final = "node.conf"
 """Included by a node's postgresql.conf: its name. As a parameter of Patroni's it would cost each node a reload and a
@@ -233,7 +234,14 @@ def member_document(
     host: Host,
 ) -> Document:
     """Return one node's patroni.yml."""
-    folder, site, first = host.folder, site_of(spec, node.name), sites(spec)[0]
+    return node_document(spec, node, install.bin_dir, credentials, host.folder)
+
+
+def node_document(
+    spec: ClusterSpec, node: NodeSpec, bin_dir: Path, credentials: Credentials, folder: Path
+) -> Document:
+    """Return the patroni.yml of a node whose files are in folder."""
+    site, first = site_of(spec, node.name), sites(spec)[0]
     upstream = {} if site == first else {"standby_cluster": first.as_upstream()}
     etcd_hosts = [f"{member.address}:{CLIENT_PORT}" for member in site.dcs]
     document: Document = {
@@ -251,7 +259,7 @@ def member_document(
             "listen": f"{listen_addresses(node)}:{POSTGRES_PORT}",
             "connect_address": f"{advertised(spec, node)}:{POSTGRES_PORT}",
             "data_dir": str(folder / "data"),
-            "bin_dir": str(install.bin_dir),
+            "bin_dir": str(bin_dir),
             "pgpass": str(folder / "patroni.pgpass"),
             "use_unix_socket": True,
             "authentication": {
@@ -262,7 +270,7 @@ def member_document(
             "custom_conf": str(folder / NODE_CONF),
             "basebackup": [{"checkpoint": "fast"}, *([] if spec.disks else ["no-sync"])],
         },
-        "watchdog": watchdog_document(spec, host),
+        "watchdog": watchdog_document(spec, folder),
         "tags": member_tags(node),
     }
     own = {key: value for key, value in spec.patroni.items() if key not in DYNAMIC_KEYS}
@@ -328,17 +336,17 @@ def _tls_document(folder: Path) -> Document:
 
 def watchdog_pipe(host: Host) -> Path:
     """Return the named pipe that stands for a host's watchdog device."""
-    return host.folder / "watchdog"
+    return host.folder / WATCHDOG_PIPE
 
 
-def watchdog_document(spec: ClusterSpec, host: Host) -> Document:
+def watchdog_document(spec: ClusterSpec, folder: Path) -> Document:
     """Return the watchdog's settings. ``required``: a node without a working one may not lead."""
     if not spec.watchdog:
         return {"mode": "off"}
     return {
         "mode": "required",
         "driver": "testing",
-        "device": str(watchdog_pipe(host)),
+        "device": str(folder / WATCHDOG_PIPE),
         "safety_margin": WATCHDOG_MARGIN_S,
     }
 

@@ -55,7 +55,7 @@ _CONNECTION_MAXIMA: Final = {
 ELECTION_S: Final = 15.0
 """For the election, the promotion and the standbys' following; each step first tries the lost primary once more."""
 
-_DEFAULTS: Final[Mapping[str, int | bool | str]] = {
+DEFAULTS: Final[Mapping[str, int | bool | str]] = {
     "failover": "automatic",
     "monitor_interval_secs": 2,
     "connection_check_type": "ping",
@@ -123,9 +123,9 @@ def illegal(spec: ClusterSpec) -> str | None:
         if unknown := sorted(set(node.tags) - {"location"}):
             return f"{node.name} has the tag {unknown[0]}; the only tag for repmgr is location"
     for name, value in spec.repmgr.items():
-        if name not in _DEFAULTS:
-            return f"repmgr.{name} cannot be set; {did_you_mean(name, _DEFAULTS)}"
-        default = _DEFAULTS[name]
+        if name not in DEFAULTS:
+            return f"repmgr.{name} cannot be set; {did_you_mean(name, DEFAULTS)}"
+        default = DEFAULTS[name]
         choices = ("on", "off", "yes", "no") if isinstance(default, bool) else _CHOICES.get(name)
         if choices and servers.text(value) not in choices:
             return f"repmgr.{name} must be one of {', '.join(choices)}, got {value}"
@@ -195,7 +195,7 @@ def rejoin_delay_s(spec: ClusterSpec) -> int:
 
 
 def _chosen(spec: ClusterSpec) -> dict[str, str]:
-    values = {**_DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **spec.repmgr}
+    values = {**DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **spec.repmgr}
     if values["child_nodes_disconnect_command"] == "fence":
         values["child_nodes_disconnect_command"] = (
             f"{find(spec.version, postgres_origin(spec)).program('pg_ctl')} "

@@ -1,0 +1,53 @@
+"""A setting in which a lab differed from its program's default, as a run stores it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from typing import Final
+
+from outlast.history.history import JSON
+
+DIFFERENCES: Final = "differences"
+"""Their key among the notes of a run."""
+
+
+@dataclass(frozen=True, slots=True)
+class SettingDifference:
+    """One setting of one program.
+
+    Attributes:
+        default: The program's own; "" if it is unset by default, None if Outlast does not know it.
+        stated: Whether the cluster, the drill or --set stated it; otherwise Outlast or its profile chose it.
+        affects_failover: Whether it can change when a failover happens, what it loses or how long clients wait.
+    """
+
+    program: str
+    setting: str
+    value: str
+    default: str | None
+    stated: bool
+    affects_failover: bool
+
+    def to_document(self) -> dict[str, JSON]:
+        """Return it as it is stored and printed."""
+        return asdict(self)
+
+
+def stored_differences(notes: Mapping[str, JSON]) -> tuple[SettingDifference, ...] | None:
+    """Return the differences in a run's notes; None for a run that did not record them."""
+    stored = notes.get(DIFFERENCES)
+    if not isinstance(stored, list):
+        return None
+    return tuple(
+        SettingDifference(
+            str(entry.get("program")),
+            str(entry.get("setting")),
+            str(entry.get("value")),
+            None if entry.get("default") is None else str(entry["default"]),
+            bool(entry.get("stated")),
+            bool(entry.get("affects_failover")),
+        )
+        for entry in stored
+        if isinstance(entry, dict)
+    )

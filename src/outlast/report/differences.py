@@ -1,0 +1,35 @@
+"""The settings in which a lab differed from the real programs' defaults, in a few lines for a terminal."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import groupby
+from typing import Final
+
+from outlast.history.differences import SettingDifference
+
+SHOWN_MAX: Final = 3
+"""For each program."""
+_VALUE_MAX: Final = 24
+
+
+def difference_lines(differences: Sequence[SettingDifference]) -> list[str]:
+    """Return a count, then a line for each program with the settings that affect failover and were not stated."""
+    if not differences:
+        return []
+    stated = sum(found.stated for found in differences)
+    lines = [
+        f"  config {len(differences)} settings differ from the programs' defaults, {stated} of them stated by you; "
+        "see --json or the HTML report"
+    ]
+    unstated = (found for found in differences if found.affects_failover and not found.stated)
+    for program, group in groupby(unstated, key=lambda found: found.program):
+        settings = [_brief(found) for found in group]
+        more = f" and {len(settings) - SHOWN_MAX} more" if len(settings) > SHOWN_MAX else ""
+        lines.append(f"           {program}: {', '.join(settings[:SHOWN_MAX])}{more}")
+    return lines
+
+
+def _brief(found: SettingDifference) -> str:
+    value = found.value if len(found.value) <= _VALUE_MAX else f"{found.value[: _VALUE_MAX - 1]}…"
+    return f"{found.setting} {value} (default {found.default or 'none'})"

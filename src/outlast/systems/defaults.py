@@ -1,0 +1,92 @@
+"""A program's real defaults, and the comparison with what a lab renders for it.
+
+Each system has a module ``defaults`` with its tables and a function ``rendered``; routes have theirs in
+``routes/defaults.py``.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.history.differences import SettingDifference
+
+_SWITCHES: Final = {
+    **dict.fromkeys(("on", "true", "yes", "y"), 1.0),
+    **dict.fromkeys(("off", "false", "no", "n"), 0.0),
+}
+_MILLISECONDS: Final = {
+    "us": 0.001,
+    "ms": 1,
+    "s": 1000,
+    "m": 60_000,
+    "min": 60_000,
+    "h": 3_600_000,
+    "d": 86_400_000,
+}
+_UNITS: Final = {"": 1, **_MILLISECONDS, "kb": 2**10, "mb": 2**20, "gb": 2**30, "mib": 2**20, "gib": 2**30}
+_SECRET: Final = re.compile(r"(password|passwd|secret|token|conninfo)$", re.IGNORECASE)
+_SECTION_LINE: Final = re.compile(r"^(\S+) = '?(.*?)'?$", re.MULTILINE)
+
+
+@dataclass(frozen=True, slots=True)
+class DefaultsTable:
+    """What a program does when it is told nothing.
+
+    Attributes:
+        defaults: By setting; "" for one that is unset. A numbered setting (backend_weight0) has no number here.
+        failover: The settings that affect a failover, the most important first.
+        wiring: A pattern for the names of addresses, paths and logins, which every installation must set.
+    """
+
+    program: str
+    defaults: Mapping[str, str]
+    failover: tuple[str, ...] = ()
+    wiring: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class RenderedSettings:
+    """What a lab tells a program. stated: the names whose values come from the user."""
+
+    table: DefaultsTable
+    values: Mapping[str, str]
+    stated: Collection[str] = ()
+
+    def differences(self) -> list[SettingDifference]:
+        """Return the values that are neither wiring nor the default; those that affect a failover first."""
+        table, found = self.table, []
+        ranks = {name: rank for rank, name in enumerate(table.failover)}
+        for name in sorted(self.values, key=lambda name: ranks.get(self._key(name), len(ranks))):
+            value, default = self.values[name], table.defaults.get(self._key(name))
+            if re.fullmatch(table.wiring, name) or (default is not None and same_value(value, default)):
+                continue
+            shown = "(hidden)" if _SECRET.search(name) else value
+            affects_failover = self._key(name) in ranks
+            found.append(
+                SettingDifference(table.program, name, shown, default, name in self.stated, affects_failover)
+            )
+        return found
+
+    def _key(self, name: str) -> str:
+        return name if name in self.table.defaults else name.rstrip("0123456789")
+
+
+def same_value(one: str, other: str) -> bool:
+    """Return whether two values mean the same, as on and true do, or 2s and 2000 (ms)."""
+    return _meaning(one) == _meaning(other)
+
+
+def _meaning(value: str) -> float | str:
+    text = value.strip().lower()
+    amount = re.fullmatch(r"(-?[0-9]+(?:\.[0-9]+)?) ?([a-z]*)", text)
+    if amount and amount[2] in _UNITS:
+        return float(amount[1]) * _UNITS[amount[2]]
+    return _SWITCHES.get(text, text)
+
+
+def assignments(text: str) -> dict[str, str]:
+    """Return the settings of a file that Outlast rendered as lines of ``name = value``."""
+    return dict(_SECTION_LINE.findall(text))

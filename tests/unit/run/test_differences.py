@@ -1,0 +1,166 @@
+"""Every setting that a lab renders has a known default or is wiring, and the defaults are the programs' own."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+from patroni import global_config
+from patroni.config import Config
+from patroni.postgresql.config import ConfigHandler
+from patroni.watchdog.base import WatchdogConfig
+
+from outlast.config import WorkloadSpec, load_cluster, preset_names
+from outlast.history.differences import DIFFERENCES, SettingDifference, stored_differences
+from outlast.report.differences import difference_lines
+from outlast.routes.registry import with_route
+from outlast.run.differences import all_differences, rendered_clients, rendered_cluster
+from outlast.systems.defaults import same_value
+from outlast.systems.etcd.defaults import ETCD
+from outlast.systems.etcd.member import etcd_program
+from outlast.systems.patroni.defaults import PATRONI, SERVER_DEFAULTS
+from outlast.systems.postgres.backup import with_archive
+from outlast.systems.postgres.defaults import PGBACKREST, server_table
+from outlast.systems.postgres.dsn import multi_host_dsn
+from outlast.systems.postgres.install import find
+from outlast.systems.postgres.settings import text
+from outlast.systems.programs import program
+
+DSN = multi_host_dsn([("172.28.0.2", 5432)], "appdb", "appuser", "read-write")
+SERVICES = "services=[{name: lb, kind: haproxy}, {name: pool, kind: pgbouncer}]"
+EVERYTHING = ("profile=fast", "fsync=off", "sync=strict")
+
+
+def found(preset: str, sets: Sequence[str] = ()) -> dict[tuple[str, str], SettingDifference]:
+    spec = with_archive(load_cluster(preset, sets), Path("/lab"))
+    rendered = rendered_cluster(spec, [member.name for member in spec.members()])
+    return {(one.program, one.setting): one for one in all_differences(rendered)}
+
+
+def printed(*argv: str | Path) -> str:
+    done = subprocess.run(argv, capture_output=True, text=True, timeout=60, check=False)
+    return done.stdout + done.stderr
+
+
+@pytest.mark.parametrize(
+    ("preset", "sets"),
+    [
+        *((preset, sets) for preset in preset_names() for sets in ((), EVERYTHING)),
+        ("patroni", (SERVICES, "watchdog=on", "hostnames=files", "zones={a: [pg-node-2]}", "prefer_zone=a")),
+        ("patroni", (SERVICES, "haproxy={maxconn: 9000, server_maxconn: 5}", "tls=on")),
+        *((preset, ("tls=on",)) for preset in ("pgpool", "pg_auto_failover", "repmgr")),
+        ("patroni", ("backup=on",)),
+    ],
+)
+def test_each_setting_that_outlast_renders_has_a_known_default_or_is_wiring(
+    preset: str, sets: tuple[str, ...]
+) -> None:
+    differences = found(preset, sets)
+    assert differences
+    assert [key for key, one in differences.items() if one.default is None and not one.stated] == []
+    assert [key for key, one in differences.items() if re.search(r"172\.28\.|/lab/", one.value)] == []
+
+
+def test_a_lab_value_is_listed_until_the_real_default_is_stated() -> None:
+    key = ("PgBouncer", "server_login_retry")
+    assert found("patroni", [SERVICES])[key] == SettingDifference(*key, "0.2", "15", False, True)
+    assert found("patroni", [SERVICES, "pgbouncer.server_login_retry=5"])[key].stated
+    assert key not in found("patroni", [SERVICES, "pgbouncer.server_login_retry=15.0"])
+
+
+@pytest.mark.parametrize(
+    ("preset", "setting", "key"),
+    [
+        ("patroni", "patroni.ttl=40", ("Patroni", "ttl")),
+        ("patroni", "patroni.postgresql.parameters.shared_buffers=32MB", ("PostgreSQL", "shared_buffers")),
+        ("patroni", "etcd.election-timeout=3000", ("etcd", "election-timeout")),
+        ("pgpool", "pgpool.health_check_period=7", ("Pgpool-II", "health_check_period")),
+        ("repmgr", "repmgr.conninfo=tcp_user_timeout=9", ("repmgr", "conninfo.tcp_user_timeout")),
+        (
+            "pg_auto_failover",
+            "pg_auto_failover.primary_demote_timeout=9",
+            ("pg_auto_failover", "primary_demote_timeout"),
+        ),
+    ],
+)
+def test_a_difference_says_whether_the_user_stated_it(
+    preset: str, setting: str, key: tuple[str, str]
+) -> None:
+    assert not found(preset, ["profile=fast"])[key].stated
+    assert found(preset, ["profile=fast", setting])[key].stated
+
+
+def test_the_archives_parameters_are_outlasts_and_a_password_is_hidden() -> None:
+    differences = found("patroni", ["backup=on", "patroni.etcd3.password=hunter2"])
+    assert not differences["PostgreSQL", "archive_timeout"].stated
+    assert differences["Patroni", "etcd3.password"].value == "(hidden)"
+
+
+def test_a_service_that_was_left_out_has_no_differences() -> None:
+    spec = with_route(load_cluster("patroni"), "haproxy")
+    assert "HAProxy" not in {settings.table.program for settings in rendered_cluster(spec, [])}
+
+
+def test_clients_without_timeouts_have_none_of_outlasts() -> None:
+    def values(**stated: object) -> dict[str, str]:
+        workload = WorkloadSpec(name="append", **stated)  # type: ignore[arg-type]
+        return {one.setting: one.value for one in rendered_clients(workload, DSN).differences()}
+
+    timeouts = {"query_timeout": "5s", "connect_timeout": "2s", "tcp_user_timeout": "5000ms"}
+    assert values() == {**timeouts, "gssencmode": "disable"}
+    assert values(timeouts="none") == {"gssencmode": "disable"}
+
+
+def test_the_terminal_names_what_affects_failover_and_the_store_keeps_all() -> None:
+    differences = tuple(found("patroni", [SERVICES]).values())
+    lines = "\n".join(difference_lines(differences))
+    assert "PgBouncer: server_login_retry 0.2 (default 15)" in lines
+    assert "shared_buffers" not in lines
+    assert stored_differences({DIFFERENCES: [one.to_document() for one in differences]}) == differences
+    assert stored_differences({}) is None
+
+
+def test_postgresqls_defaults_are_those_of_the_program(tmp_path: Path) -> None:
+    install = find(None)
+    (tmp_path / "postgresql.conf").touch()
+    for name, default in server_table(install.major).defaults.items():
+        if "." in name or name == "data_checksums":  # libpq's and initdb's
+            continue
+        ask = (install.program("postgres"), "-C", name, "-D", tmp_path)
+        answers = [printed(*ask, *more).splitlines()[0] for more in ((), ("-c", f"{name}={default}"))]
+        assert answers[0] == answers[1], name
+
+
+def test_etcds_defaults_are_those_in_its_help() -> None:
+    listed = dict(re.findall(r"^  --(\S+) '?([^'\n]*)'?$", printed(etcd_program(), "--help"), re.MULTILINE))
+    known = {name: default for name, default in ETCD.defaults.items() if name != "GOGC"}
+    assert {name: listed[name] for name in known} == known
+
+
+def test_pgbackrests_defaults_are_those_in_its_help() -> None:
+    commands = ("backup", "archive-push", "archive-get")
+    said = " ".join(" ".join(printed(program("pgbackrest"), "help", command) for command in commands).split())
+    listed = {part.split()[0]: re.findall(r"default=([^\]]*)", part) for part in said.split(" --")}
+    for name, default in PGBACKREST.defaults.items():
+        if name not in ("log-level-stderr", "compress-level"):  # releases differ
+            assert listed[name.replace("repo1", "repo")] == ([default] if default else []), name
+
+
+def test_patronis_defaults_are_those_in_its_code() -> None:
+    own, cluster, watchdog = (
+        Config.get_default_config(),
+        global_config,
+        WatchdogConfig({"ttl": 30, "loop_wait": 10}),
+    )
+    real = {
+        **{name: own[name] for name in ("ttl", "loop_wait", "retry_timeout")},
+        **{name: getattr(cluster, name) for name in PATRONI.defaults if hasattr(cluster, name)},
+        **{f"watchdog.{name}": getattr(watchdog, name) for name in ("mode", "safety_margin", "driver")},
+    }
+    real["member_slots_ttl"] *= 1000
+    assert "maximum_lag_on_failover" in real
+    assert [name for name, value in real.items() if not same_value(text(value), PATRONI.defaults[name])] == []
+    assert {name: ConfigHandler.CMDLINE_OPTIONS[name][0] for name in SERVER_DEFAULTS} == SERVER_DEFAULTS
