@@ -117,7 +117,8 @@ def test_strange_values_names_and_errors_read_back_from_edn() -> None:
 def test_a_commit_on_one_node_alone_is_unknown_to_others_and_faults_are_the_nemesis() -> None:
     ops = sketch("0 does write 1\n0 does read 1")
     ops.outcome[0] = Outcome.LOCAL
-    fault = FaultRecord("process-kill", ("n1",), 0, 0, int(ops.invoke_ns[1]), None, True, "")
+    started_ns = int(ops.invoke_ns[1])
+    fault = FaultRecord("process-kill", ("n1",), 0, started_ns, started_ns + 10**9, None, True, "")
     stream = io.StringIO()
     notes = write_history(History(ops, faults=(fault,)), "jepsen-edn", stream)
     assert "1 operations were committed on the serving node alone" in notes[0]

@@ -80,7 +80,7 @@ def _events(history: History) -> Iterator[_Event]:
 
 def _fault_events(faults: tuple[FaultRecord, ...], zero: int) -> Iterator[_Event]:
     for fault in faults:
-        for at_ns, f in ((fault.at_ns, fault.fault), (fault.healed_ns, f"heal-{fault.fault}")):
+        for at_ns, f in ((fault.started_ns, fault.fault), (fault.end_ns, f"heal-{fault.fault}")):
             if at_ns is not None:
                 yield {
                     "type": "info",

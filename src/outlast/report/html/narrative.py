@@ -10,6 +10,7 @@ from outlast.checkers.outage import Gap, longest_gap
 from outlast.checkers.split_brain import TwoWriters
 from outlast.checkers.writes import acks_of, final_values, seconds_in
 from outlast.history.history import FaultRecord, History
+from outlast.report.fault_report import ending_note
 from outlast.report.html.losses import LossGroup
 from outlast.report.nodes import Stretch, lock_stretches, node_names, stretches
 
@@ -76,14 +77,16 @@ def _load(history: History) -> Iterator[NarrativeEvent]:
 def _fault(history: History, fault: FaultRecord) -> Iterator[NarrativeEvent]:
     bit = {
         True: "takes hold",
-        False: "is injected and does not bite",
-        None: "is injected; whether it bit was not seen",
+        False: "is injected and does not take effect",
+        None: "is injected; its effect was not seen",
     }
-    at_s = seconds_in(history, fault.at_ns)
+    at_s = seconds_in(history, fault.started_ns)
     by = f", by {' and '.join(fault.means)}" if fault.means else ""
     yield NarrativeEvent(at_s, "fault", f"Fault: {fault_words(fault)} {bit[fault.effective]}{by}.")
-    if fault.healed_ns is not None:
-        yield NarrativeEvent(seconds_in(history, fault.healed_ns), "heal", f"{fault.fault} is healed.")
+    if fault.end_ns is not None:
+        note = ending_note(fault.ending, fault.ending_evidence)
+        ended = ("is over" if fault.ending else "is healed") + (f" ({note})" if note else "")
+        yield NarrativeEvent(seconds_in(history, fault.end_ns), "heal", f"{fault.fault} {ended}.")
 
 
 def _losses(losses: tuple[LossGroup, ...]) -> Iterator[NarrativeEvent]:
