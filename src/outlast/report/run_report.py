@@ -19,6 +19,7 @@ from outlast.history.differences import SettingDifference, stored_differences
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
+from outlast.report.fault_report import ending_note, span
 from outlast.report.findings import CheckResult
 from outlast.report.picture import picture
 from outlast.report.postgresql_version import PostgresqlVersion
@@ -84,7 +85,10 @@ class ModelOutage:
 
 @dataclass(frozen=True, slots=True)
 class FaultReport:
-    """One injection. Times in seconds from the start of the load; healed_s: None when it never was."""
+    """One injection. Times in seconds from the start of the load; healed_s: None when it never was.
+
+    start_s, end_s: when it really began and ended, as opposed to when its injection and its healing had returned.
+    """
 
     fault: str
     targets: tuple[str, ...]
@@ -95,6 +99,20 @@ class FaultReport:
     effective: bool | None
     evidence: str
     means: tuple[str, ...]
+    start_s: float | None = None
+    end_s: float | None = None
+    ending: str = ""
+    ending_evidence: str = ""
+
+    @property
+    def when(self) -> str:
+        """When it held, in words."""
+        return span(self.at_s, self.healed_s) if self.start_s is None else span(self.start_s, self.end_s)
+
+    @property
+    def note(self) -> str:
+        """Why it ended before it was healed; "" if there is nothing to add."""
+        return ending_note(self.ending, self.ending_evidence)
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is printed."""
@@ -108,6 +126,10 @@ class FaultReport:
             "effective": self.effective,
             "evidence": self.evidence,
             "means": list(self.means),
+            "start_s": self.start_s,
+            "end_s": self.end_s,
+            "ending": self.ending or None,
+            "ending_evidence": self.ending_evidence,
         }
 
 
@@ -311,6 +333,10 @@ def _fault(fault: FaultRecord, history: History) -> FaultReport:
         fault.effective,
         fault.evidence,
         fault.means,
+        since_start(fault.started_ns),
+        None if fault.end_ns is None else since_start(fault.end_ns),
+        fault.ending,
+        fault.ending_evidence,
     )
 
 

@@ -55,11 +55,11 @@ def print_run(console: Console, run: RunReport) -> None:
         outcome = _OUTCOMES.get(refusal.outcome, refusal.outcome)
         console.print(literal_text(f"  refused {refusal.ops} {outcome}, {span}: {refusal.reason}"))
     for fault in run.faults:
-        healed = "not healed" if fault.healed_s is None else f"healed at {fault.healed_s} s"
         console.print(
             literal_text(
-                f"  fault  {fault.fault} on {', '.join(fault.targets)} at {fault.at_s} s, "
-                f"{healed}; effective: {_yes(fault.effective)} ({fault.evidence})"
+                f"  fault  {fault.fault} on {', '.join(fault.targets)} {fault.when}; "
+                f"effective: {_yes(fault.effective)} ({fault.evidence})"
+                + (f"; {fault.note}" if fault.note else "")
                 + "".join(f"; by {means}" for means in fault.means)
             )
         )
