@@ -65,6 +65,10 @@ class UnavailableError(OutlastError):
     exit_code = 64
 
 
+class UnsuitableError(ConfigError, UnavailableError):
+    """A key asks for something that this cluster cannot do and another could. A suite or matrix skips the drill."""
+
+
 class HistoryError(OutlastError):
     """A history cannot be read or makes no sense. line: 1-based line in its file, or None."""
 

@@ -7,7 +7,7 @@ import logging
 import random
 import re
 import secrets
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import replace
 from pathlib import Path
@@ -27,8 +27,10 @@ from outlast.clusters import operation as operate
 from outlast.clusters.removal import take_down
 from outlast.clusters.service_registry import log_files, start_member, with_services
 from outlast.config import ClusterSpec, DrillSpec, WorkloadSpec
+from outlast.config.target_lists import join_targets
 from outlast.errors import ClusterError, ConfigError, FaultError, UnavailableError
 from outlast.faults import journal
+from outlast.faults.aim import check_injection
 from outlast.faults.attached import adapted
 from outlast.faults.base import Fault, with_defaults
 from outlast.faults.registry import fault as fault_named
@@ -197,17 +199,19 @@ class OwnCluster(ClusterHandle):
 
     # breaking it
 
-    def inject(self, fault: str, on: str = "primary", *, seed: int | None = None, **params: JSON) -> Injected:
+    def inject(
+        self, fault: str, on: str | Sequence[str] = "primary", *, seed: int | None = None, **params: JSON
+    ) -> Injected:
         """Return a fault as a context manager: injected when the block is entered, healed when it is left.
 
-        on: ``primary``, ``one-standby``, ``sync-standby``, ``all``, … or a node's name. params: the fault's own
+        on: ``primary``, ``one-standby``, ``sync-standby``, ``all``, …, a node, or a list. params: the fault's own
         (``outlast ls faults``). Entering raises FaultError when it had no effect, so no test passes on a fault that
         never was; leaving raises it when it could not be healed. Raises ConfigError, UnavailableError at once.
         """
         kind = adapted(fault_named(fault), self.running)
         complete = with_defaults(kind, params)
-        if reason := kind.available(self.running):
-            raise UnavailableError(f"the fault {fault} cannot be injected here: {reason}")
+        on = join_targets(on)
+        check_injection(kind, on, complete, self.running)
         return Injected(self, kind, on, complete, secrets.randbits(SEED_BITS) if seed is None else seed)
 
     def _inject(self, injected: Injected) -> None:

@@ -24,21 +24,25 @@ from __future__ import annotations
 import shlex
 import statistics
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
 from outlast.checkers.base import Verdict, worst
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters import lookup
-from outlast.config import ClusterSpec, DrillSpec, load_cluster, load_drill
-from outlast.errors import ClusterError, HostError, UnavailableError
+from outlast.config import ClusterSpec, DrillSpec, check_targets, load_cluster
+from outlast.config.loader import load_drill_to_run
+from outlast.errors import ClusterError, ConfigError, HostError, UnavailableError
 from outlast.extras import MissingExtraError
 from outlast.history.matrices import save_matrix
 from outlast.report.matrix_report import CellFigures, CellReport, FigureRange, MatrixReport
 from outlast.report.run_report import RunReport
 from outlast.report.suite_report import SKIPPED
+from outlast.routes.registry import with_route
 from outlast.run.drill import run_drill
-from outlast.run.prepare import PlannedDrill, check_workloads, plan_drill, prepare_drill
+from outlast.run.preflight import preflight
+from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 
 LAB: Final = "lab:"
@@ -81,6 +85,8 @@ async def run_matrix(
         for source in plan.systems
         for profile in (plan.profiles[:1] if source.startswith(LAB) else plan.profiles)
     ]
+    for name in plan.drills:
+        _check_names([cell for cell in cells if cell.name == name])
     folder = request.new_folder("matrix")
     done: list[CellReport] = []
     reports: list[RunReport] = []
@@ -142,12 +148,26 @@ def summarise(runs: Sequence[RunReport]) -> CellFigures:
 
 
 def _cell(request: RunRequest, source: str, profile: str, name: str) -> _Cell:
-    drill = load_drill(name, request.drill_overrides)
+    drill = load_drill_to_run(name, request.drill_overrides)
     if source.startswith(LAB):
         spec = lookup.attach(source.removeprefix(LAB), "load").spec
     else:
         spec = load_cluster(source, [*request.cluster_overrides, f"profile={profile}"], needs=drill.cluster)
-    return _Cell(source, name, plan_drill(drill, spec), spec)
+        with suppress(UnavailableError):  # the cell is skipped with the same reason
+            spec = with_route(spec, drill.route)
+    return _Cell(source, name, plan_drill(drill, None), spec)
+
+
+def _check_names(cells: Sequence[_Cell]) -> None:
+    """Raise ConfigError when no cell of a drill has all its targets: that is a mistake, not a system's limit."""
+    errors = []
+    for cell in cells:
+        try:
+            check_targets(cell.drill, cell.spec)
+        except ConfigError as error:
+            errors.append(error)
+    if errors and len(errors) == len(cells):
+        raise errors[0]
 
 
 async def _run_cell(
@@ -179,7 +199,7 @@ async def _run_cell(
 
 
 async def _once(cell: _Cell, request: RunRequest, place: str) -> RunReport:
-    check_workloads(cell.drill, cell.spec)
+    preflight(cell.planned, cell.spec, is_up=cell.source.startswith(LAB))
     lab = cell.source.removeprefix(LAB) if cell.source.startswith(LAB) else None
     where = ("--lab", lab) if lab else ("--system", cell.source, "--profile", cell.spec.profile)
     overrides = request.drill_overrides if lab else request.overrides

@@ -22,6 +22,7 @@ from outlast.campaigns.search import describe
 from outlast.clock import seconds_between
 from outlast.config import ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
 from outlast.config.cluster import without_node
+from outlast.config.target_lists import split_targets
 from outlast.config.writing import written_drill
 from outlast.errors import UnavailableError
 from outlast.history.history import History
@@ -146,7 +147,10 @@ def _fewer_clients(case: Reproducer) -> Reproducer:
 
 
 def _fewer_nodes(case: Reproducer) -> Reproducer:
-    nodes, named = case.cluster.nodes, {entry.on for entry in case.drill.timeline}
+    nodes, named = (
+        case.cluster.nodes,
+        {name for entry in case.drill.timeline for name in split_targets(entry.on or "primary")},
+    )
     spare = [node.name for node in nodes if node.role != "primary" and node.name not in named]
     if len(nodes) <= 2 or not spare:
         return case

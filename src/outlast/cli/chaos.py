@@ -31,7 +31,7 @@ from outlast.cli.options import (
 )
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
 from outlast.clock import timestamp
-from outlast.clusters import lifecycle, lookup
+from outlast.clusters import lookup
 from outlast.config import ClusterSpec, load_cluster
 from outlast.errors import ConfigError
 from outlast.report.junit import junit
@@ -39,6 +39,7 @@ from outlast.report.terminal import print_run
 from outlast.routes.registry import with_route
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
+from outlast.run.preflight import preflight
 from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 
@@ -151,10 +152,10 @@ def plan(
         spec = lookup.attach(options.lab, "load").spec
     else:
         spec = with_route(load_cluster(options.system or USUAL, overrides), options.route)
-        if (error := lifecycle.missing_extra(spec)) is not None:
-            raise error
     drill = chaos_drill(scenario, duration_s, options.seed, spec)
-    return plan_drill(replace(drill, route=options.route), spec), spec  # type: ignore[arg-type]
+    planned = plan_drill(replace(drill, route=options.route), spec)  # type: ignore[arg-type]
+    preflight(planned, spec, is_up=options.lab is not None)
+    return planned, spec
 
 
 async def _run(scenario: str, options: ChaosOptions, request: RunRequest) -> RunResult:

@@ -33,9 +33,11 @@ from outlast.cli.options import (
     webhook_option,
 )
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
-from outlast.clusters import lifecycle, lookup
-from outlast.config import ClusterSpec, load_cluster, load_drill, split_overrides
-from outlast.errors import ConfigError
+from outlast.clusters import lookup
+from outlast.config import ClusterSpec, DrillSpec, load_cluster, split_overrides
+from outlast.config.document import Document
+from outlast.config.loader import NEEDS_PLACE, drill_document, load_drill_to_run
+from outlast.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast.history.history import JSON
 from outlast.monitoring.services import with_monitoring
 from outlast.report.junit import junit
@@ -47,7 +49,8 @@ from outlast.routes.registry import with_route
 from outlast.run.by_hand import BY_HAND, by_hand_drill
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
-from outlast.run.prepare import PlannedDrill, check_workloads, plan_drill, prepare_drill
+from outlast.run.preflight import preflight
+from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 
 ALERTS: Final = "alerts"
@@ -152,17 +155,35 @@ def _conclude(reports: Sequence[RunReport | CodeCheckReport], options: DrillOpti
 def plan(name: str, options: RunOptions, overrides: Sequence[str]) -> tuple[PlannedDrill, ClusterSpec]:
     """Return a drill with its plan, and the cluster it is to run on. Raises ConfigError, UnavailableError."""
     for_cluster, for_drill = split_overrides(overrides)
-    drill = by_hand_drill(for_drill) if name == BY_HAND else load_drill(name, for_drill)
-    if options.lab is not None:
-        spec = lookup.attach(options.lab, lookup.LOOK).spec
-    else:
-        source = options.system or drill.cluster.preset or "patroni"
-        spec = with_route(load_cluster(source, for_cluster, needs=drill.cluster), drill.route)
-    planned = plan_drill(drill, spec)
-    check_workloads(drill, spec)
-    if options.lab is None and (error := lifecycle.missing_extra(spec)) is not None:
-        raise error
+    drill = by_hand_drill(for_drill) if name == BY_HAND else load_drill_to_run(name, for_drill)
+    try:
+        if options.lab is not None:
+            spec = lookup.attach(options.lab, lookup.LOOK).spec
+        else:
+            source = options.system or drill.cluster.preset or "patroni"
+            spec = with_route(load_cluster(source, for_cluster, needs=drill.cluster), drill.route)
+        planned = plan_drill(drill, spec)
+        preflight(planned, spec, is_up=options.lab is not None)
+    except ConfigError as error:
+        if name == BY_HAND:
+            raise
+        raise _located(error, drill, drill_document(name, for_drill)) from error
     return planned, spec
+
+
+def _located(error: ConfigError, drill: DrillSpec, document: Document) -> ConfigError:
+    """Return an error about a drill's key with the file and line where that key was written."""
+    key = error.key or ""
+    if error.file == NEEDS_PLACE:
+        key = f"cluster.{key}"
+    elif error.file not in (None, f"drill {drill.name}") or not key:
+        return error
+    path = tuple(int(part) if part.isdecimal() else part for part in key.split("."))
+    if path[0] not in document.data:
+        return error
+    place = document.place(path)
+    kind = UnsuitableError if isinstance(error, UnavailableError) else ConfigError
+    return kind(error.reason, file=place.file, line=place.line, key=key, hint=error.hint)
 
 
 async def _specifications(names: Sequence[str], options: DrillOptions) -> list[CodeCheckReport]:

@@ -15,8 +15,10 @@ from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say
 from outlast.clusters import lookup
 from outlast.clusters.service_registry import start_member
 from outlast.config.document import parse_value
-from outlast.errors import ConfigError, HostError, UnavailableError
+from outlast.config.target_lists import join_targets
+from outlast.errors import ConfigError, HostError
 from outlast.faults import journal
+from outlast.faults.aim import check_injection
 from outlast.faults.attached import adapted
 from outlast.faults.base import Injection, with_defaults
 from outlast.faults.registry import fault
@@ -36,10 +38,11 @@ HOLD_S: Final = 30.0
 @click.argument("name", metavar="FAULT")
 @click.option(
     "--on",
-    "target",
+    "targets",
+    multiple=True,
     required=True,
     metavar="TARGET",
-    help="primary, one-standby, zone:a, link:a-b, …, or a node.",
+    help="primary, one-standby, zone:a, link:a-b, …, or a node. Repeat it, or use commas, for several.",
 )
 @lab_option
 @click.option("--set", "sets", multiple=True, metavar="PARAM=VALUE", help="A parameter of the fault.")
@@ -49,7 +52,7 @@ HOLD_S: Final = 30.0
 @asynchronous
 async def inject(
     name: str,
-    target: str,
+    targets: Sequence[str],
     lab: str | None,
     sets: Sequence[str],
     hold_s: float | None,
@@ -60,6 +63,7 @@ async def inject(
 
     On an attached cluster no fault outlives the command: it lasts 30 s, or as long as --for says.
     """
+    target = join_targets(targets)
     cluster = lookup.attach(lab, lookup.LOOK)
     if hold_s is None and not lookup.is_attached(cluster.lab.name):
         return await _inject(cluster, name, target, sets, seed, as_json)
@@ -85,9 +89,7 @@ async def _inject(
 ) -> int:
     kind = adapted(fault(name), cluster)
     params = with_defaults(kind, dict(_setting(text) for text in sets))
-    reason = kind.available(cluster)
-    if reason is not None:
-        raise UnavailableError(f"the fault {name} cannot be injected here: {reason}")
+    check_injection(kind, target, params, cluster)
     rng = random.Random(seed)
     targets = await resolve(target, cluster, rng)
     params = dict(aimed_params(target, params, cluster))

@@ -22,8 +22,9 @@ from outlast.clusters.service_registry import find_service, published_ports, sta
 from outlast.clusters.system_registry import system
 from outlast.clusters.zone_links import apply_links
 from outlast.config import ClusterSpec
+from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.datasets.load import check_dataset, load_dataset
-from outlast.errors import ClusterError, ConfigError, UnavailableError
+from outlast.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
 from outlast.extras import EXTRAS, MissingExtraError, missing
 from outlast.hosts import runtimes
 from outlast.hosts.base import Ability, Lab
@@ -32,6 +33,7 @@ from outlast.hosts.ports import bind_port, port_holder
 from outlast.hosts.runtimes import LabPlan
 from outlast.hosts.state import labs_folder
 from outlast.routes.base import services_of
+from outlast.routes.registry import refused as refused_routes
 from outlast.systems import credentials
 from outlast.systems.base import Cluster, Progress
 from outlast.systems.builds import build_folders
@@ -65,6 +67,18 @@ def missing_extra(spec: ClusterSpec) -> MissingExtraError | None:
     # The extra of a system or a runtime has its name.
     needed = (spec.runtime, "tls" if spec.tls else "", spec.system)
     return next(filter(None, (missing(name) for name in needed if name in EXTRAS)), None)
+
+
+def check_spec(spec: ClusterSpec) -> None:
+    """Raise the errors of ``bring_up`` that need neither a lab nor the cluster's programs."""
+    if (error := missing_extra(spec)) is not None:
+        raise error
+    check_dataset(spec)
+    _runtime_for(spec)
+    if spec.system in WITHOUT_SERVERS:
+        with_archive(spec, labs_folder())  # refuses backup=on
+    if illegal := system(spec.system).illegal(spec) or refused_routes(spec):
+        raise UnsuitableError(illegal, key="cluster")
 
 
 def _runtime_for(spec: ClusterSpec) -> runtimes.Runtime:

@@ -25,9 +25,10 @@ from outlast.config.fields import (
     whole,
 )
 from outlast.config.limits import Limit, parse_limit
+from outlast.config.target_lists import split_targets
 from outlast.config.timeouts import TimeoutsSetting
 from outlast.config.zones import zone_targets
-from outlast.errors import ConfigError
+from outlast.errors import UnsuitableError
 from outlast.units import parse_duration_s
 
 WATCHDOG_LEADER = "watchdog-leader"
@@ -159,7 +160,8 @@ class TimelineEntry:
     """One thing that happens during a drill: a fault or an action, never both.
 
     at_s: seconds from the start of the load. every_s: repeats it until the drill ends. on: a symbolic target
-    or a node's name. heal: ``after_failover`` (at the latest when the drill ends), ``end``, or seconds after
+    or a node's name, or several of them with commas between.
+    heal: ``after_failover`` (at the latest when the drill ends), ``end``, or seconds after
     the injection. params: what only this fault or action knows; it checks them itself.
     """
 
@@ -302,10 +304,11 @@ def check_targets(drill: DrillSpec, cluster: ClusterSpec) -> None:
     """Raise ConfigError when the timeline names a target that is neither symbolic nor a member."""
     known = (*SYMBOLIC_TARGETS, *(member.name for member in cluster.members()), *zone_targets(cluster.zones))
     for index, entry in enumerate(drill.timeline):
-        if entry.on is not None and entry.on not in known:
-            raise ConfigError(
-                f"{entry.on!r} is neither a symbolic target nor a member of {cluster.name}",
-                file=f"drill {drill.name}",
-                key=f"timeline.{index}.on",
-                hint=did_you_mean(entry.on, known),
-            )
+        for target in split_targets(entry.on or "primary"):
+            if target not in known:
+                raise UnsuitableError(
+                    f"{target!r} is neither a symbolic target nor a member of {cluster.name}",
+                    file=f"drill {drill.name}",
+                    key=f"timeline.{index}.on",
+                    hint=did_you_mean(target, known),
+                )

@@ -16,6 +16,8 @@ from pydantic import BeforeValidator, ConfigDict, PlainValidator
 from pydantic_core import PydanticCustomError
 
 from outlast.config.document import kind_of
+from outlast.config.target_lists import join_targets
+from outlast.errors import ConfigError
 from outlast.units import parse_duration_s, parse_rate_per_s
 
 STRICT = ConfigDict(extra="forbid", validate_default=True, populate_by_name=True, defer_build=True)
@@ -44,6 +46,16 @@ def _name(value: object) -> str:
     if not isinstance(value, str) or not _NAME.fullmatch(value):
         raise ValueError(f"a name is up to 63 letters, digits, - and _, got {kind_of(value)}")
     return value
+
+
+def _targets(value: object) -> str:
+    names = (
+        value.split(",") if isinstance(value, str) else value if isinstance(value, list | tuple) else [value]
+    )
+    try:
+        return join_targets([_target(name.strip() if isinstance(name, str) else name) for name in names])
+    except ConfigError as error:
+        raise ValueError(f"{error.reason}; {error.hint}") from error
 
 
 def _target(value: object) -> str:
@@ -168,7 +180,7 @@ def _postgres_version(value: object) -> str:
 
 PostgresVersion = Annotated[str, PlainValidator(_postgres_version)]
 Name = Annotated[str, PlainValidator(_name)]
-TargetName = Annotated[str, PlainValidator(_target)]
+TargetName = Annotated[str, PlainValidator(_targets, json_schema_input_type=str | list[str])]
 DatabaseName = Annotated[str, PlainValidator(_database)]
 RoleName = Annotated[str, PlainValidator(_role)]
 Identifier = Annotated[str, PlainValidator(_identifier)]

@@ -19,6 +19,7 @@ from outlast.config.formats.base import Path
 from outlast.config.overrides import apply_overrides, split_overrides
 from outlast.config.serialise import to_document
 from outlast.config.settings import scope_of
+from outlast.config.timeline_check import check_timeline
 from outlast.config.validate import settings_of, validate
 from outlast.errors import ConfigError
 
@@ -26,6 +27,9 @@ _ROOT = files("outlast")
 _PRESETS = "config/presets"
 _PRESET = "preset "
 """How the place of what a preset says begins."""
+
+NEEDS_PLACE = "the drill's cluster"
+"""The place of the settings that a drill asks of its cluster."""
 
 _SUFFIXES = (".yaml", ".yml", ".json", ".toml")
 
@@ -77,7 +81,7 @@ def load_any(source: str | FilePath, overrides: Sequence[str] = ()) -> tuple[Clu
 def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds | None) -> ClusterSpec:
     if needs is not None:
         for key, value in needs.settings.items():
-            document = document.with_value((key,), value, Place("the drill's cluster"))
+            document = document.with_value((key,), value, Place(NEEDS_PLACE))
     document = apply_overrides(document, overrides, known=settings_of(ClusterSpec), what="cluster")
     ports = document.data.get("ports")
     if isinstance(ports, dict) and "ports_if_free" not in document.data:
@@ -88,9 +92,21 @@ def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds |
 
 def load_drill(source: str | FilePath, overrides: Sequence[str] = ()) -> DrillSpec:
     """Return the drill of a name, in whichever suite it is, or the one in a file. Raises ConfigError."""
+    return validate(DrillSpec, _named(drill_document(source, overrides), source))
+
+
+def load_drill_to_run(source: str | FilePath, overrides: Sequence[str] = ()) -> DrillSpec:
+    """Return what ``load_drill`` does, and refuse keys that a run would ignore. Raises ConfigError."""
+    document = drill_document(source, overrides)
+    drill = validate(DrillSpec, _named(document, source))
+    check_timeline(drill, document)
+    return drill
+
+
+def drill_document(source: str | FilePath, overrides: Sequence[str] = ()) -> Document:
+    """Return the keys of a drill, with the place where each was written. Raises ConfigError."""
     document = _find(source, "drill", _drills())
-    document = apply_overrides(document, overrides, known=settings_of(DrillSpec), what="drill")
-    return validate(DrillSpec, _named(document, source))
+    return apply_overrides(document, overrides, known=settings_of(DrillSpec), what="drill")
 
 
 def stored_drill(document: Mapping[str, JsonValue], file: str, overrides: Sequence[str] = ()) -> DrillSpec:

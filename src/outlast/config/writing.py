@@ -14,6 +14,7 @@ from outlast.config.cluster import ClusterSpec
 from outlast.config.drill import DrillSpec
 from outlast.config.loader import load_clusters, preset_names
 from outlast.config.serialise import to_document
+from outlast.config.timeline_check import with_late_heals_at_end
 
 LINE_CHARS: Final = 110
 _ORDER: Final = ("name", "system", "nodes", "dcs", "services", "sync", "profile")
@@ -47,7 +48,8 @@ def written(spec: ClusterSpec) -> str:
 
 
 def written_drill(drill: DrillSpec, cluster: ClusterSpec) -> str:
-    """Return a drill file that loads to an equal drill and brings its cluster along, as far as no preset has it."""
+    """Return a drill file that runs like this drill and brings its cluster along, as far as no preset has it."""
+    drill = with_late_heals_at_end(drill)
     plainest = to_document(DrillSpec(name=drill.name))
     document = {
         key: value

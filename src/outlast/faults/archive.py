@@ -13,6 +13,7 @@ from typing import Final, get_args
 from outlast.clusters import backups
 from outlast.errors import ClusterError, ConfigError, HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import SqlFault, one_row, rows
 from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
@@ -34,19 +35,23 @@ class MakeBackup(Fault):
     mechanism = Mechanism.MANAGER
     params: tuple[Param, ...] = (Param("type", "full", "", "full, diff or incr"),)
     lasts = False
+    scope = Scope.PRIMARY
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs an archive."""
         return None if cluster.spec.backup else _NO_ARCHIVE
 
-    async def prepare(
-        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
-    ) -> Injection:
-        """Note which backups there are."""
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse a type that pgBackRest does not have."""
         if params["type"] not in get_args(Kind):
             raise ConfigError(
                 f"must be one of {', '.join(get_args(Kind))}, got {params['type']!r}", key="type"
             )
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Note which backups there are."""
         return Injection(self.name, targets, params, {"there": await _labels(cluster)})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
@@ -121,6 +126,7 @@ class ArchiveLost(SqlFault):
     about = "a WAL segment vanishes from the archive"
     mechanism = Mechanism.FILE
     lasts = False
+    scope = Scope.PRIMARY
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs an archive."""

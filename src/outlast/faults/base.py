@@ -17,6 +17,7 @@ from enum import StrEnum
 from typing import Any
 
 from outlast.errors import ConfigError
+from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
 
@@ -99,7 +100,8 @@ class Fault(ABC):
     name: says the mechanism (``process_kill``); about: one sentence; params: with units and defaults. on: the target
     it makes most sense on. lasts: whether it goes on until it is healed (a pause), or has happened once ``act``
     returns and the system gets over it by itself (a kill). Healing is called for in either case. probe_s: the
-    shortest time between two calls of ``ended``.
+    shortest time between two calls of ``ended``. scope: the kinds of host that it applies to; any other target is
+    refused before a lab starts.
     """
 
     name: str
@@ -108,11 +110,27 @@ class Fault(ABC):
     params: tuple[Param, ...] = ()
     on: str = "primary"
     lasts: bool = True
+    scope: Scope = Scope.MEMBERS
     probe_s: float = 0.2
 
     def available(self, cluster: Cluster) -> str | None:
-        """Return why it can't be injected here, None when it can."""
+        """Return why it can't be injected here, None when it can. The cluster may not be started yet."""
         return None
+
+    def scope_in(self, cluster: Cluster) -> Scope:
+        """Return the kinds of host that it applies to in this cluster."""
+        return self.scope
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Raise ConfigError for values that are wrong on any cluster. By default, each has its default's type."""
+        for param in self.params:
+            if isinstance(param.default, bool):
+                flag(params, param.name)
+            elif isinstance(param.default, int | float) and type(params[param.name]) not in (int, float):
+                raise ConfigError(f"{param.name} must be a number, got {params[param.name]!r}")
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:  # noqa: B027 - optional
+        """Raise ConfigError when the parameters do not fit these hosts. The cluster may not be started yet."""
 
     @abstractmethod
     async def prepare(
@@ -153,7 +171,7 @@ class Fault(ABC):
 
 
 def with_defaults(fault: Fault, given: Mapping[str, JSON]) -> dict[str, JSON]:
-    """Return the fault's parameters, the given ones over the defaults. Raises ConfigError for an unknown one."""
+    """Return the fault's parameters, the given ones over the defaults. Raises ConfigError for a bad one."""
     known = {param.name: param.default for param in fault.params}
     for name in given:
         if name not in known:
@@ -161,7 +179,9 @@ def with_defaults(fault: Fault, given: Mapping[str, JSON]) -> dict[str, JSON]:
                 f"the fault {fault.name} has no parameter {name}",
                 hint=f"it has: {', '.join(known) or 'none'}",
             )
-    return {**known, **given}
+    params = {**known, **given}
+    fault.check_params(params)
+    return params
 
 
 def number(params: Mapping[str, JSON], name: str, least: float = 0.0) -> float:

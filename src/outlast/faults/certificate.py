@@ -16,7 +16,8 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, flag
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param
+from outlast.faults.scope import Scope
 from outlast.files import write_atomic
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Host, Lab
@@ -36,6 +37,7 @@ class CertificateFault(Fault):
 
     mechanism = Mechanism.CERTIFICATE
     verify_codes: tuple[int, ...]
+    scope = Scope.SERVERS
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs a lab with certificates."""
@@ -124,13 +126,6 @@ class CaRotated(CertificateFault):
     def certificate(self, authority: Authority, host: Host) -> bytes:
         """Return a sound one."""
         return authority.issue_for(host)
-
-    async def prepare(
-        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
-    ) -> Injection:
-        """Check the parameter, too."""
-        flag(params, "trusted")
-        return await super().prepare(cluster, targets, params, rng)
 
     async def issuer(self, lab: Lab, injection: Injection) -> Authority:
         """Return a new authority, after handing it out if it is to be trusted. It stays trusted when healed."""

@@ -17,6 +17,7 @@ from typing import Final
 from outlast.errors import ConfigError, HostError, UnavailableError
 from outlast.faults import sql_fault
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target
+from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Clock
 from outlast.systems.base import Cluster, HasServers
@@ -54,6 +55,7 @@ class WallClock(Fault):
     """What both have in common: where they can bite, what is noted, and how it is undone."""
 
     mechanism = Mechanism.CLOCK
+    scope = Scope.NODES
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs clocks to move, and servers to ask for the time."""
@@ -66,11 +68,14 @@ class WallClock(Fault):
     def checked(self, params: Mapping[str, JSON]) -> float:
         """Return the parameter. Raises ConfigError when it is no number that makes sense."""
 
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse an amount that would not show."""
+        self.checked(params)
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Note what the clocks are set to."""
-        self.checked(params)
         offsets: dict[str, JSON] = {target: the_clock(cluster, target).offset_s for target in targets}
         return Injection(self.name, targets, params, {"offset_s": offsets})
 

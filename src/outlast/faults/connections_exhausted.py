@@ -9,6 +9,7 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.faults.agent_fault import AgentFault
 from outlast.faults.base import Effect, Fault, Injection
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import one_row, rows
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster, HasServers
@@ -24,6 +25,7 @@ class ConnectionsExhausted(AgentFault):
 
     name = "connections_exhausted"
     about = "all connection slots of a server are taken; new clients are turned away"
+    scope = Scope.SERVERS
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs servers to connect to."""

@@ -14,6 +14,7 @@ from typing import Final
 from outlast.errors import ConfigError
 from outlast.faults.agent_fault import AgentFault
 from outlast.faults.base import Effect, Fault, Injection, Param, number
+from outlast.faults.scope import Scope
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster
 
@@ -30,6 +31,7 @@ class CpuStarve(AgentFault):
         self.about = about
         self.on = on
         self._dcs = dcs
+        self.scope = Scope.DCS if dcs else Scope.MEMBERS
         self.params = (
             Param("share_percent", share_percent, "%", "of the time in which the host's programs may run"),
             Param("period_ms", 200.0, "ms", "of stopping and going on"),
@@ -46,11 +48,14 @@ class CpuStarve(AgentFault):
             raise ConfigError("share_percent must be below 100")
         return ["throttle", str(share), str(number(params, "period_ms", 10) / 1000)]
 
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse what the agent cannot be started with."""
+        self.words(params)
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Name the agent."""
-        self.words(params)
         return Injection(self.name, targets, params, {"agent": f"fault:slow{rng.getrandbits(16):04x}"})
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:

@@ -6,9 +6,10 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
+from outlast.errors import ConfigError
 from outlast.faults.agent_fault import AgentFault, agents
 from outlast.faults.base import Effect, Fault, Injection, Param, number, pids_of
-from outlast.faults.process_signal import find, process_name
+from outlast.faults.process_signal import check_process, find, process_name
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster, Killable
 
@@ -23,7 +24,7 @@ class CrashLoop(AgentFault):
             "process",
             "postgres",
             "",
-            "which: postgres with its backends, manager (patroni, pg_autoctl), etcd",
+            "which: postgres with its backends, postmaster alone, manager (patroni, pg_autoctl), etcd",
         ),
         Param("every_s", 2.0, "s", "between two kills"),
     )
@@ -36,11 +37,24 @@ class CrashLoop(AgentFault):
         """Say how often to kill what."""
         return ["crash_loop", str(number(params, "every_s", 0.1)), str(params["process"])]
 
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse what the agent cannot be started with."""
+        self.words(params)
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Refuse a process that a target does not have, or that is another program on each."""
+        process = str(params["process"])
+        for target in targets:
+            check_process(cluster, target, process)
+        if len(names := sorted({process_name(cluster, target, process) for target in targets})) > 1:
+            raise ConfigError(
+                f"{process} is {' and '.join(names)} on these hosts", hint="write one entry for each"
+            )
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Note who will die first."""
-        self.words(params)
         params = {**params, "process": process_name(cluster, targets[0], str(params["process"]))}
         first: dict[str, JSON] = {}
         for target in targets:

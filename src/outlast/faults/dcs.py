@@ -13,6 +13,7 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection, Param
 from outlast.faults.process_signal import ProcessSignal, find
+from outlast.faults.scope import Scope
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster, HasConsensus
 from outlast.systems.etcd.member import PROCESS
@@ -22,6 +23,7 @@ class DcsSignal(ProcessSignal):
     """A signal to the store's members; says also whether the store still has a leader."""
 
     params: tuple[Param, ...] = ()
+    scope = Scope.DCS
 
     def __init__(self, name: str, about: str, number: signal.Signals, on: str) -> None:
         super().__init__(name, about, number)

@@ -9,6 +9,7 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.faults.base import Fault, Injection, Mechanism
 from outlast.faults.host_state import power_back
+from outlast.faults.scope import Scope
 from outlast.files import exclusive_lock
 from outlast.history.history import JSON
 from outlast.hosts.base import Ability, Disk
@@ -23,6 +24,7 @@ class DiskFault(Fault):
     """A fault of its targets' disks. Only nodes have disks, and only with ``disks=on``."""
 
     mechanism = Mechanism.DISK
+    scope = Scope.NODES
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs disks."""

@@ -13,6 +13,7 @@ from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, pids_of
 from outlast.faults.disk_fault import DiskFault, disk_of
 from outlast.faults.host_state import bring_back
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import SqlFault, one_row, rows
 from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
@@ -41,14 +42,11 @@ class DiskFull(DiskFault):
         Param("disk", "data", "", "data, or wal: the one that holds pg_wal"),
     )
 
-    async def prepare(
-        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
-    ) -> Injection:
-        """Check the parameters."""
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse a negative size and an unknown disk."""
         number(params, "left_bytes")
         if params["disk"] not in ("data", "wal"):
             raise ConfigError(f"disk must be data or wal, got {params['disk']!r}")
-        return await super().prepare(cluster, targets, params, rng)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Take the room."""
@@ -100,10 +98,14 @@ class WalFull(DiskFull, SqlFault):
     about = "pg_wal has no room for another segment: the server panics"
     mechanism = Mechanism.DISK
     params = ()
+    scope = Scope.PRIMARY
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs disks, and a server that can be asked to write."""
         return DiskFull.available(self, cluster) or SqlFault.available(self, cluster)
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """It has none."""
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

@@ -49,6 +49,10 @@ class DiskSlow(DiskFault):
         """Needs disks, and a kernel that can hold one to a pace."""
         return super().available(cluster) or cluster.lab.lacks(Ability.DISK_PACE)
 
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse limits that the kernel does not take, or none at all."""
+        checked(params)
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:

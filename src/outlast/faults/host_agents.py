@@ -41,11 +41,11 @@ def _send(pid: int, number: signal.Signals) -> None:
 
 
 def crash_loop() -> int:
-    """argv: period in seconds, process (postgres: the server in ./data, else a program's name). Kills it for ever."""
+    """argv: period in seconds, process (postgres, postmaster, or a program's name). Kills it for ever."""
     period_s, process = float(sys.argv[1]), sys.argv[2]
     while True:
         processes = _processes()
-        if process == "postgres":
+        if process in ("postgres", "postmaster"):
             try:
                 master = int(Path("data/postmaster.pid").read_text().split("\n", 1)[0])
             except (OSError, ValueError):
@@ -54,7 +54,7 @@ def crash_loop() -> int:
             doomed = [
                 pid
                 for pid, (parent, name, _state) in processes.items()
-                if master in (pid, parent) and name == process
+                if name == "postgres" and (pid == master or (parent == master and process == name))
             ]
         else:
             doomed = [pid for pid, (_parent, name, _state) in processes.items() if name == process]

@@ -55,11 +55,14 @@ class Cascading(HostPowerOff):
     params = (Param("gap_s", 2.0, "s", "between one host and the next"),)
     on = "majority"
 
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse a negative gap."""
+        number(params, "gap_s")
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Choose the order."""
-        number(params, "gap_s")
         return Injection(self.name, tuple(rng.sample(targets, len(targets))), params)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:

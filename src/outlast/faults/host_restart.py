@@ -26,11 +26,15 @@ class HostRestart(Fault):
     params: tuple[Param, ...] = (_OFF,)
     lasts = False
 
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """All its parameters are times."""
+        for param in self.params:
+            number(params, param.name)
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Note when each host was booted."""
-        number(params, "off_s")
         ticks: dict[str, JSON] = {target: await booted(cluster.lab.hosts[target]) for target in targets}
         return Injection(self.name, targets, params, {"booted": ticks})
 

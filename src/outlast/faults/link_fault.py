@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import random
+import re
 from abc import abstractmethod
 from collections.abc import Mapping
 from typing import Final
@@ -31,6 +32,7 @@ LINK_PARAMS: Final = (
 )
 DIRECTIONS: Final = ("both", "in", "out")
 
+_AMOUNT: Final = re.compile(r"-?[0-9]+(\.[0-9]*)?(e-[0-9]+)?")
 _SHOWING: Final = 12  # packets that must be hit, so that a share shows
 _COUNT_MIN, _COUNT_MAX = 200, 4000
 _SIGMAS: Final = 5
@@ -49,16 +51,30 @@ class LinkFault(NetFault):
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> list[Rule]:
         """Return one rule out of the targets and one into them."""
+        conditions = self._checked_conditions(params)
+        peers = far_ends(cluster, str(params["peers"]))
+        return around(
+            targets, peers, str(params["direction"]), conditions, ports_of(params["ports"]), self.packets
+        )
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse bad amounts and ports, and amounts that change nothing."""
+        for param in self.params:
+            if param.unit and not _AMOUNT.fullmatch(str(params[param.name])):
+                raise ConfigError(
+                    f"{param.name} must be a number of {param.unit}, got {params[param.name]!r}"
+                )
+        self._checked_conditions(params)
+        ports_of(params["ports"])
+
+    def _checked_conditions(self, params: Mapping[str, JSON]) -> Conditions:
         try:
             conditions = self.conditions(params)
         except ValueError as error:
             raise ConfigError(f"{self.name}: {error}") from error
         if conditions == Conditions():
             raise ConfigError(f"{self.name}: these parameters change nothing")
-        peers = far_ends(cluster, str(params["peers"]))
-        return around(
-            targets, peers, str(params["direction"]), conditions, ports_of(params["ports"]), self.packets
-        )
+        return conditions
 
 
 def far_ends(cluster: Cluster, peers: str) -> tuple[str, ...]:

@@ -8,6 +8,7 @@ from typing import Final
 
 from outlast.errors import HostError
 from outlast.faults.base import Effect, End, Fault, Injection
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import SqlFault, rows
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Program
@@ -28,6 +29,7 @@ class LongTransaction(SqlFault):
     probe_s = 1.0
     about = "a transaction with a snapshot stays open, and vacuum can clean nothing that died since"
     hold = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT txid_current(); SELECT pg_sleep(86400)"
+    scope = Scope.PRIMARY
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

@@ -13,6 +13,7 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.faults.agent_fault import AgentFault
 from outlast.faults.base import Effect, Fault, Injection, Param, number
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import one_row
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster, HasServers
@@ -29,6 +30,7 @@ class MemoryLimit(AgentFault):
     name = "memory_limit"
     about = "programs of a host get hardly more memory than they have: allocation fails"
     params = (Param("headroom_bytes", 32 * MIB, "bytes", "that each program may still map"),)
+    scope = Scope.SERVERS
 
     def available(self, cluster: Cluster) -> str | None:
         """Its proof is a statement."""
@@ -38,11 +40,14 @@ class MemoryLimit(AgentFault):
         """Say how much they may still take."""
         return ["limit_memory", str(int(number(params, "headroom_bytes")))]
 
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse what the agent cannot be started with."""
+        self.words(params)
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Name the agent."""
-        self.words(params)
         return Injection(self.name, targets, params, {"agent": f"fault:mem{rng.getrandbits(16):04x}"})
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:

@@ -15,6 +15,7 @@ from typing import Final
 from outlast.clock import now_ns
 from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, Fault, Injection, Param
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import SqlFault, one_row, rows
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster
@@ -39,6 +40,7 @@ class Mistake(SqlFault):
         Param("statement", "delete", "", "delete, truncate or drop"),
     )
     lasts = False
+    scope = Scope.PRIMARY
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs something that can bring the rows back."""
@@ -46,15 +48,19 @@ class Mistake(SqlFault):
             return "nothing could bring the rows back: it needs a lab with backup=on"
         return super().available(cluster)
 
-    async def prepare(
-        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
-    ) -> Injection:
-        """Note the instant, and how many rows there are to lose."""
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse an unknown statement, and a table name that would need quoting."""
         table, statement = str(params["table"]), str(params["statement"])
         if not _TABLE.fullmatch(table):
             raise ConfigError(f"{table!r} is not the name of a table", key="table")
         if statement not in STATEMENTS:
             raise ConfigError(f"must be one of {', '.join(STATEMENTS)}, got {statement!r}", key="statement")
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Note the instant, and how many rows there are to lose."""
+        table = str(params["table"])
         before = now_ns()
         instant, horizon = await one_row(cluster, targets[0], _INSTANT)
         after = now_ns()

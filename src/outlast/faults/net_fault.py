@@ -14,6 +14,7 @@ from typing import Final, TypeVar
 
 from outlast.errors import HostError
 from outlast.faults.base import Effect, End, Fault, Injection
+from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.net.base import CUT, Conditions, Link, Rule
 from outlast.systems.base import Cluster
@@ -33,6 +34,7 @@ class NetFault(Fault):
     """A fault that is rules on links. needs: conditions whose mechanisms the kernel must have."""
 
     needs: Conditions = CUT
+    scope = Scope.HOSTS
 
     @abstractmethod
     def rules(
@@ -47,6 +49,10 @@ class NetFault(Fault):
     def available(self, cluster: Cluster) -> str | None:
         """Ask the lab, which has tried it on its kernel."""
         return cluster.lab.net.unavailable(self.needs)
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Refuse unknown peers, and rules that would match no link."""
+        self.rules(cluster, targets, params, random.Random(0))
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

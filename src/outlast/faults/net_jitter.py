@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, Mechanism, Param
 from outlast.faults.link_fault import LINK_PARAMS, LinkFault
 from outlast.faults.net_fault import was
@@ -11,6 +12,8 @@ from outlast.history.history import JSON
 from outlast.net.base import Conditions, Link, Rule
 from outlast.systems.base import Cluster
 
+_ON = (True, "true", "on", "yes")
+_OFF = (False, "false", "off", "no")
 _COUNT = 100
 _SPAN_JITTERS = 24  # how long to look: the delay turns twelve times
 _INTERVAL_MS_MIN, _INTERVAL_MS_MAX = 1.0, 30.0
@@ -36,7 +39,7 @@ class NetJitter(LinkFault):
         return Conditions(
             delay_ms=float(str(params["delay_ms"])),
             jitter_ms=float(str(params["jitter_ms"])),
-            reorder=params["reorder"] in (True, "true", "on", "yes"),
+            reorder=params["reorder"] in _ON,
         )
 
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
@@ -63,6 +66,12 @@ class NetJitter(LinkFault):
         return Effect(
             overtakes if varies else False, f"{evidence}, {measured.overtaken} of {measured.sent} overtaken"
         )
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse a reorder that is neither on nor off, too."""
+        super().check_params(params)
+        if params["reorder"] not in (*_ON, *_OFF):
+            raise ConfigError(f"reorder must be true or false, got {params['reorder']!r}")
 
 
 FAULTS: tuple[Fault, ...] = (NetJitter(),)

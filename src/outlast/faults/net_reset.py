@@ -5,8 +5,10 @@ from __future__ import annotations
 import random
 from collections.abc import Mapping
 
+from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param
 from outlast.faults.link_fault import far_ends, ports_of
+from outlast.faults.scope import Scope
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster
 
@@ -22,10 +24,23 @@ class NetReset(Fault):
         Param("peers", "all", "", "with whom: all, nodes, dcs, clients, zone:NAME, or names with commas"),
         Param("ports", "", "", "only connections from or to these ports, with commas; empty for all"),
     )
+    scope = Scope.HOSTS
 
     def available(self, cluster: Cluster) -> str | None:
         """Ask the lab, which has tried it on its kernel."""
         return cluster.lab.net.unavailable_reset()
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse bad ports."""
+        ports_of(params["ports"])
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Refuse unknown peers, and peers that this cluster does not have."""
+        peers = far_ends(cluster, str(params["peers"]))
+        if not any(peer != target for peer in peers for target in targets):
+            raise ConfigError(
+                f"{', '.join(targets)} has no links to {params['peers']}", hint="choose other peers"
+            )
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

@@ -15,7 +15,8 @@ from typing import Final
 from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, pids_of
 from outlast.faults.host_state import bring_back
-from outlast.faults.process_signal import find
+from outlast.faults.process_signal import POSTMASTER, find
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import rows
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Ability
@@ -44,6 +45,7 @@ class OomKill(Fault):
             "limit_bytes", 256 * MIB, "bytes", "that the server's processes may take beyond what they have"
         ),
     )
+    scope = Scope.SERVERS
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs a control group for memory, and a server that can be asked to grow."""
@@ -59,11 +61,14 @@ class OomKill(Fault):
         """Return the pids that get the limit, and among which the kernel chooses."""
         return await find(cluster, target, "postgres")
 
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse a limit that one statement cannot outgrow."""
+        self.limit_bytes(params)
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Note who runs. Raises HostError where no server does."""
-        self.limit_bytes(params)
         pids: dict[str, JSON] = {}
         for target in targets:
             pids[target] = list(await self.limited(cluster, target))
@@ -142,9 +147,7 @@ class PostmasterOomKill(OomKill):
 
     async def limited(self, cluster: Cluster, target: str) -> list[int]:
         """Return the postmaster's pid: no other process of the server is its parent."""
-        server = await super().limited(cluster, target)
-        running = await cluster.lab.hosts[target].processes()
-        return [process.pid for process in running if process.pid in server and process.parent not in server]
+        return await find(cluster, target, POSTMASTER)
 
 
 def limit_of(params: Mapping[str, JSON]) -> int:

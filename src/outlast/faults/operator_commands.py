@@ -6,8 +6,9 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.errors import ClusterError, HostError, StalledError
+from outlast.errors import ClusterError, ConfigError, HostError, StalledError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, of_target
+from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster, HasPrimary, Restartable, Switchable
 
@@ -31,6 +32,7 @@ class MovePrimary(Operation):
     """The manager is asked to move the primary; it goes to the manager's choice unless ``to`` names a node."""
 
     params = (Param("to", None, "", "the node to lead; the manager's choice by default"),)
+    scope = Scope.PRIMARY
 
     def __init__(self, name: str, about: str) -> None:
         self.name = name
@@ -41,11 +43,27 @@ class MovePrimary(Operation):
         able = isinstance(cluster, Switchable) and isinstance(cluster, HasPrimary)
         return None if able else f"{cluster.spec.system} cannot move its primary on demand"
 
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Refuse a move to a node that can never be the primary, or with no node to move to."""
+        candidates = [node.name for node in cluster.spec.nodes if node.role != "read-only"]
+        if len(candidates) < 2:
+            raise ConfigError(f"{self.name} needs a standby that can be promoted", hint="--set nodes=3")
+        if params["to"] is not None and params["to"] not in candidates:
+            raise ConfigError(
+                f"to: {params['to']!r} is not a node that can be promoted",
+                hint=f"choose from: {', '.join(candidates)}",
+            )
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Note who is primary now."""
-        return Injection(self.name, targets, params, {"old": await _primary(cluster)})
+        """Note who is primary now. Raises HostError when the target is neither that nor the node to lead."""
+        old = await _primary(cluster)
+        if old is not None and old not in targets and params.get("to") not in targets:
+            raise HostError(
+                f"{', '.join(targets)} is not the primary: {old} is", hint="name the new one with to"
+            )
+        return Injection(self.name, targets, params, {"old": old})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Ask, and wait until another node leads."""
@@ -70,6 +88,7 @@ class Restart(Operation):
     name = "restart"
     about = "the manager restarts a node's server in order"
     on = "one-standby"
+    scope = Scope.NODES
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs a manager that restarts servers."""

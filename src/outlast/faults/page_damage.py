@@ -50,12 +50,15 @@ class PageDamage(SqlFault):
         self.about = about
         self._torn = torn
 
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse an unknown file."""
+        if params["file"] not in ("data", "table", "wal"):
+            raise ConfigError(f"file must be data, table or wal, got {params['file']!r}")
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Choose a page, read it, and decide what it becomes."""
-        if params["file"] not in ("data", "table", "wal"):
-            raise ConfigError(f"file must be data, table or wal, got {params['file']!r}")
         chosen: dict[str, JSON] = {}
         for target in targets:
             is_table = params["file"] == "table"

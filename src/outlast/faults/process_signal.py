@@ -25,13 +25,19 @@ MANAGER: Final = "manager"
 SERVER: Final = "server"
 """A word for whatever serves a node: postgres, raftlog, etcd."""
 
+POSTMASTER: Final = "postmaster"
+"""PostgreSQL's parent process alone: it accepts connections, and open sessions do not depend on it."""
+
+POSTGRES: Final = "postgres"
+PGPOOL: Final = "pgpool"
 END_TIMEOUT_S: Final = 20.0
 
 _WHICH = Param(
     "process",
     "postgres",
     "",
-    "which: postgres with its backends, manager (patroni, pg_autoctl), etcd, or server: what serves the node",
+    "which: postgres with its backends, postmaster alone, manager (patroni, pg_autoctl), etcd, "
+    "or server: what serves the node",
 )
 
 
@@ -50,6 +56,19 @@ class ProcessSignal(Fault):
     def available(self, cluster: Cluster) -> str | None:
         """Needs a system that can tell its processes apart."""
         return None if isinstance(cluster, Killable) else f"{cluster.spec.system} has no process to name"
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Refuse a process that a target does not have."""
+        process = str(params.get("process", SERVER))
+        if self.number is signal.SIGTERM and process == POSTMASTER:
+            raise ConfigError(
+                "SIGTERM to the postmaster alone waits for every client to leave, so it would not stop",
+                hint="use process: postgres, or process_kill or process_pause",
+            )
+        for target in targets:
+            # Stopping the manager is the clean way to stop a node; without a manager, that is stopping its server.
+            is_clean_stop = self.number is signal.SIGTERM and len(process_names(cluster, target)) == 1
+            check_process(cluster, target, SERVER if is_clean_stop and process == MANAGER else process)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -78,6 +97,8 @@ class ProcessSignal(Fault):
                 return Effect(False, f"{target}: pids {spared} still run")
             count += len(pids)
         ended = "stopped" if self.number is signal.SIGSTOP else "gone"
+        if injection.params["process"] == POSTMASTER:
+            return Effect(True, f"the postmaster is {ended}; its child processes got no signal")
         return Effect(True, f"{count} processes of {injection.params['process']} are {ended}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
@@ -111,7 +132,23 @@ class ProcessSignal(Fault):
 async def find(cluster: Cluster, node: str, process: str) -> list[int]:
     """Return the pids of a named process on a node. Raises ConfigError for a name the system does not know."""
     name = process_name(cluster, node, process)
-    return await process_ids(cluster, node, name)
+    if name != POSTMASTER:
+        return await process_ids(cluster, node, name)
+    server = await process_ids(cluster, node, POSTGRES)
+    running = await cluster.lab.hosts[node].processes()
+    return [info.pid for info in running if info.pid in server and info.parent not in server]
+
+
+def check_process(cluster: Cluster, node: str, process: str) -> None:
+    """Raise ConfigError for a process that a node does not have, and for a manager where there is none."""
+    process_name(cluster, node, process)
+    if process == MANAGER and not has_manager(cluster, node):
+        raise ConfigError(f"{node} has no manager", hint=f"use process: {SERVER}")
+
+
+def has_manager(cluster: Cluster, node: str) -> bool:
+    """Return whether a manager runs PostgreSQL on a host."""
+    return POSTGRES in process_names(cluster, node)[1:]
 
 
 def process_name(cluster: Cluster, node: str, process: str) -> str:
@@ -123,7 +160,10 @@ def process_name(cluster: Cluster, node: str, process: str) -> str:
     if process == MANAGER and names:
         return names[0]
     if process == SERVER and names:
-        return names[-1]  # a manager is named before what it manages
+        # A manager is named before what it manages, but Pgpool-II before its REST API.
+        return PGPOOL if PGPOOL in names else names[-1]
+    if POSTGRES in names:
+        names = (*names, POSTMASTER)
     if process not in names:
         has = f"it has: {', '.join(names)}" if names else None
         raise ConfigError(f"{node} has no process {process}", hint=has)

@@ -9,6 +9,7 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.faults.base import Effect, End, Fault, Injection, of_target
 from outlast.faults.host_state import bring_back
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import SqlError, SqlFault, one_row, rows
 from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
@@ -22,6 +23,7 @@ class PromoteBehindManager(SqlFault):
     on = "one-standby"
     lasts = False
     probe_s = 1.0
+    scope = Scope.STANDBY
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

@@ -11,6 +11,7 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection
 from outlast.faults.long_transaction import LongTransaction
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import rows
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
@@ -35,6 +36,7 @@ class RecoveryConflict(LongTransaction):
     about = "an open transaction on a standby blocks replay until the server cancels it"
     on = "one-standby"
     hold = f"BEGIN; LOCK TABLE {_TABLE} IN ACCESS SHARE MODE; SELECT pg_sleep(86400)"
+    scope = Scope.STANDBY
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Lock the table on the standbys, then on the primary, as DDL would."""

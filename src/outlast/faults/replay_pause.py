@@ -19,6 +19,7 @@ import psycopg
 from outlast.errors import HostError
 from outlast.faults.agent_fault import LOG, agents, end_agent
 from outlast.faults.base import Effect, End, Fault, Injection, of_target, pids_of
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import SqlError, SqlFault, one_row, rows
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Host, Program
@@ -50,6 +51,7 @@ class ReplayPause(SqlFault):
     about = "a standby keeps receiving WAL but replays none of it, even if its manager resumes replay"
     on = "one-standby"
     probe_s = 1.0
+    scope = Scope.STANDBY
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

@@ -9,6 +9,7 @@ import psycopg
 
 from outlast.errors import HostError
 from outlast.faults.base import Fault, Mechanism
+from outlast.faults.scope import Scope
 from outlast.pace import scaled
 from outlast.systems.base import Cluster, HasServers
 
@@ -27,6 +28,7 @@ class SqlFault(Fault):
     """A fault that is asked of a server, in SQL."""
 
     mechanism = Mechanism.SQL
+    scope = Scope.NODES
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs servers to connect to."""

@@ -10,6 +10,7 @@ from typing import Final
 from outlast.clusters.service_registry import process_ids, process_names
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, flag, number, pids_of
 from outlast.faults.host_state import bring_back, end_in_order
+from outlast.faults.process_signal import SERVER, has_manager, process_name
 from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster, Killable
 from outlast.systems.wait import wait_for
@@ -31,11 +32,20 @@ class StopAll(Fault):
         """Needs a system that can tell its processes apart."""
         return None if isinstance(cluster, Killable) else f"{cluster.spec.system} has no process to name"
 
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse a timeout below one second."""
+        flag(params, "dcs")
+        number(params, "stop_s", 1)
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Refuse a host without a process to stop."""
+        for target in targets:
+            process_name(cluster, target, SERVER)
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Note all that runs on the targets, the members of the DCS last."""
-        number(params, "stop_s", 1)
         dcs = [member.name for member in cluster.spec.dcs] if flag(params, "dcs") else []
         everyone = (*targets, *(name for name in dcs if name not in targets))
         pids: dict[str, JSON] = {name: list(await _all_pids(cluster, name)) for name in everyone}
@@ -87,6 +97,8 @@ def by_need(cluster: Cluster, injection: Injection) -> tuple[list[str], list[str
 
 
 async def _manager_pids(cluster: Cluster, node: str) -> list[int]:
+    if not has_manager(cluster, node):
+        return await _all_pids(cluster, node)
     return await process_ids(cluster, node, process_names(cluster, node)[0])
 
 

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from outlast.clusters.zone_links import zone_hosts
 from outlast.config import SYMBOLIC_TARGETS
 from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast.config.target_lists import split_targets
 from outlast.config.zones import LINK, ZONE, zones_of
 from outlast.errors import ClusterError, ConfigError
 from outlast.history.history import JSON
@@ -18,8 +19,18 @@ async def resolve(target: str, cluster: Cluster, rng: random.Random) -> tuple[st
     """Return the nodes that a target means now; a choice among several is rng's.
 
     Raises ConfigError for a name that is neither symbolic nor a host of the lab, ClusterError when there is no
-    such node now (no primary during an election, say).
+    such node now (no primary during an election, say). target may be several, with commas between them.
     """
+    hosts: list[str] = []
+    for one in split_targets(target):
+        hosts += await _resolve_one(one, cluster, rng, hosts)
+    return tuple(dict.fromkeys(hosts))
+
+
+async def _resolve_one(
+    target: str, cluster: Cluster, rng: random.Random, taken: list[str]
+) -> tuple[str, ...]:
+    """Return the hosts of one target. taken: hosts that are not drawn again."""
     if target.startswith((ZONE, LINK)):
         return _some(zone_hosts(cluster, zones_of(target, cluster.spec.zones)[0]), target)
     if target not in SYMBOLIC_TARGETS:
@@ -42,7 +53,8 @@ async def resolve(target: str, cluster: Cluster, rng: random.Random) -> tuple[st
         case "majority":
             return tuple(sorted(rng.sample(names, len(names) // 2 + 1)))
         case "dcs-member":
-            return _some(tuple(rng.sample(dcs, 1)) if dcs else (), target)
+            free = [name for name in dcs if name not in taken]
+            return _some(tuple(rng.sample(free, 1)) if free else (), target)
         case "dcs-majority":
             return _some(tuple(sorted(rng.sample(dcs, len(dcs) // 2 + 1))) if dcs else (), target)
         case "dcs-all":
@@ -56,9 +68,15 @@ async def resolve(target: str, cluster: Cluster, rng: random.Random) -> tuple[st
     if target == "primary":
         return _some((view.primary,) if view.primary else (), target)
     if target in (WATCHDOG_LEADER, WATCHDOG_STANDBY):
-        balancers = [node.name for node in view.nodes if node.state == target]
+        balancers = [
+            node.name
+            for node in view.nodes
+            if node.state == target and (target == WATCHDOG_LEADER or node.name not in taken)
+        ]
         return _some(tuple(rng.sample(balancers, 1)) if balancers else (), target)
-    standbys = [node for node in view.nodes if node.role in (Role.STANDBY, Role.READ_ONLY)]
+    standbys = [
+        node for node in view.nodes if node.role in (Role.STANDBY, Role.READ_ONLY) and node.name not in taken
+    ]
     # One that is down already is no target while others are up; without a leader nobody is healthy.
     up = [node for node in standbys if node.state != "unreachable"]
     standbys = [node for node in standbys if node.healthy] or up or standbys

@@ -13,6 +13,7 @@ from outlast.clusters.lookup import write_spec
 from outlast.config import ClusterSpec
 from outlast.errors import HostError, UnavailableError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, flag, number
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import one_row
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster
@@ -30,6 +31,7 @@ class Upgrade(Fault):
 
     mechanism = Mechanism.UPGRADE
     lasts = False
+    scope = Scope.PRIMARY
 
     @abstractmethod
     def refusal(self, spec: ClusterSpec) -> str | None:
@@ -156,11 +158,6 @@ class LogicalUpgrade(MajorUpgrade):
             return "it needs a standby that commits can do without: --set nodes=3"
         return super().refusal(spec)
 
-    def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
-        """Take the newest version, unless it is rolled back."""
-        number(params, "trial_s")
-        return super().outcome(spec, params)
-
     async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
         """Switch, try the new version, and perhaps switch back."""
         able, old, new = _upgradable(cluster), cluster.spec, _installed(cluster.spec, None, "postgres")
@@ -176,6 +173,11 @@ class LogicalUpgrade(MajorUpgrade):
         """Upgrade, and return once all nodes run the same version."""
         await super().act(cluster, injection)
         await wait_until_ready(cluster, CLONE_TIMEOUT_S)
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse a negative trial."""
+        super().check_params(params)
+        number(params, "trial_s")
 
 
 def _upgradable(cluster: Cluster) -> Upgradable:

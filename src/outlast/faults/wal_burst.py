@@ -10,6 +10,7 @@ from typing import Final
 from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, Injection, Param, number, of_target
 from outlast.faults.disk_full import free_bytes
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import SqlError, SqlFault, one_row, rows
 from outlast.history.history import JSON
 from outlast.pace import scaled
@@ -38,14 +39,18 @@ class WalBurst(SqlFault):
         Param("rounds", 1, "", "how often, half a second apart"),
     )
     lasts = False
+    scope = Scope.PRIMARY
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse counts that are not whole or too large."""
+        for name in ("segments", "rounds"):
+            if number(params, name, least=1) not in range(COUNT_MAX + 1):
+                raise ConfigError(f"{name} must be a whole number up to {COUNT_MAX}, got {params[name]}")
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Note the segment of each target's last checkpoint."""
-        for name in ("segments", "rounds"):
-            if number(params, name, least=1) not in range(COUNT_MAX + 1):
-                raise ConfigError(f"{name} must be a whole number up to {COUNT_MAX}, got {params[name]}")
         before: dict[str, JSON] = {}
         for target in targets:
             (before[target],) = await one_row(cluster, target, _REDO_SEGMENT)

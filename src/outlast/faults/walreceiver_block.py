@@ -16,6 +16,7 @@ from typing import Final
 from outlast.errors import HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target, pids_of
 from outlast.faults.probes import pause_ended
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import SqlFault, rows
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster, HasLogs, Role
@@ -35,6 +36,7 @@ class WalReceiverBlock(SqlFault):
     about = "a standby's WAL receiver hangs: connected, but it takes and confirms nothing"
     mechanism = Mechanism.SIGNAL
     on = "one-standby"
+    scope = Scope.STANDBY
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -83,6 +85,7 @@ class StatementCancelInSyncWait(WalReceiverBlock):
     )
     on = "primary"
     lasts = False  # what was reported stays reported
+    scope = Scope.PRIMARY
 
     def available(self, cluster: Cluster) -> str | None:
         """Needs synchronous replication, and logs in which the server says what it did."""
@@ -90,12 +93,15 @@ class StatementCancelInSyncWait(WalReceiverBlock):
             return "no commit waits for a standby while sync is off"
         return super().available(cluster) if isinstance(cluster, HasLogs) else "the server's log is needed"
 
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse a negative wait, and fewer than one commit."""
+        number(params, "wait_s")
+        number(params, "commits", least=1)
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Find the standbys' receivers and where the targets' logs end."""
-        number(params, "wait_s")
-        number(params, "commits", least=1)
         view = await cluster.view()
         standbys = [
             node.name

@@ -18,8 +18,6 @@ from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.config.document import did_you_mean
 from outlast.config.drill import check_targets
 from outlast.errors import ConfigError, UnavailableError
-from outlast.faults.attached import adapted
-from outlast.faults.registry import fault
 from outlast.routes.registry import check_route, own_route
 from outlast.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
 from outlast.run.plan import PlannedInjection, make_plan
@@ -27,6 +25,7 @@ from outlast.run.restored_final_read import check_restorable
 from outlast.run.routed_load import load_route
 from outlast.run.safety_limits import limited
 from outlast.run.stated_limits import check_limits_on
+from outlast.run.timeline_fit import check_timeline_fits
 from outlast.systems.base import CAPABILITIES, Cluster, HasServers
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import Restricted, Workload, with_defaults
@@ -102,11 +101,13 @@ def _no_servers(workload: str, spec: ClusterSpec) -> UnavailableError:
     )
 
 
-def prepare_drill(planned: PlannedDrill, cluster: Cluster) -> PreparedDrill:
+def prepare_drill(
+    planned: PlannedDrill, cluster: Cluster, *, first_primary: str | None = None
+) -> PreparedDrill:
     """Return the drill ready to run on this cluster, or say why it can't be, before anything is touched.
 
     Raises UnavailableError for a fault, capability or route that this cluster lacks, ConfigError for a restore that
-    would prove nothing.
+    would prove nothing. first_primary: the node that is the primary when the load starts, if that is known.
     """
     drill = (
         limited(planned.drill, cluster.attached) if isinstance(cluster, AttachedCluster) else planned.drill
@@ -119,10 +120,7 @@ def prepare_drill(planned: PlannedDrill, cluster: Cluster) -> PreparedDrill:
         if not isinstance(cluster, CAPABILITIES[need]):
             raise UnavailableError(f"{drill.name} needs {need}, which {cluster.spec.system} lacks")
     check_restorable(drill, cluster)
-    for step in planned.plan:
-        reason = adapted(fault(step.fault), cluster).available(cluster)
-        if reason is not None:
-            raise UnavailableError(f"the fault {step.fault} cannot be injected here: {reason}")
+    check_timeline_fits(drill, cluster, first_primary)
     return PreparedDrill(
         drill, planned.plan, cluster.spec, cluster_checkers(drill, len(planned.plan), cluster), route
     )

@@ -43,11 +43,11 @@ from outlast.config import (
     DrillSpec,
     drill_suites,
     load_cluster,
-    load_drill,
     split_overrides,
 )
 from outlast.config.cluster import ATTACHED
 from outlast.config.document import did_you_mean
+from outlast.config.loader import load_drill_to_run
 from outlast.errors import ConfigError, UnavailableError
 from outlast.extras import MissingExtraError
 from outlast.history.history import JSON
@@ -61,7 +61,8 @@ from outlast.run.checks import missing_checker_extra
 from outlast.run.drill import run_drill
 from outlast.run.operator import operator
 from outlast.run.own_watch import OwnWatch
-from outlast.run.prepare import PlannedDrill, check_workloads, plan_drill, prepare_drill
+from outlast.run.preflight import preflight
+from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.run.unjudged import Unjudged, code_report, error_finding
 from outlast.suites.expected import Case, Expected, expected_of, judged
@@ -272,13 +273,13 @@ class _Member:
 
 
 def _member(name: str, suite: Suite, request: RunRequest) -> _Member:
-    drill = load_drill(name, request.drill_overrides)
+    drill = load_drill_to_run(name, request.drill_overrides)
     spec, elsewhere = _cluster(request, suite, drill), ""
     if request.lab is None:
         spec, elsewhere = _routed(spec, drill)
     elif spec.system == ATTACHED and "nodes" in drill.cluster.settings:
         elsewhere = "it needs a cluster with nodes of its own choosing"
-    planned = plan_drill(drill, None if elsewhere else spec)
+    planned = plan_drill(drill, None)
     sets = (*suite.settings, *request.cluster_overrides, *request.drill_overrides)
     source = request.system or suite.system or drill.cluster.preset or spec.system
     return _Member(name, drill.title, planned, spec, source, sets, expected_of(name, spec), elsewhere)
@@ -303,10 +304,10 @@ def _routed(spec: ClusterSpec, drill: DrillSpec) -> tuple[ClusterSpec, str]:
 
 def _of_case(case: Case, request: RunRequest) -> _Member:
     for_cluster, for_drill = split_overrides(case.sets)
-    drill = load_drill(case.drill, [*for_drill, *request.drill_overrides])
+    drill = load_drill_to_run(case.drill, [*for_drill, *request.drill_overrides])
     spec = load_cluster(case.system, [*for_cluster, *request.cluster_overrides], needs=drill.cluster)
     spec, elsewhere = _routed(spec, drill)
-    planned = plan_drill(drill, spec)
+    planned = plan_drill(drill, None)
     sets = (*case.sets, *request.cluster_overrides, *request.drill_overrides)
     if request.lab is not None:
         elsewhere = _OWN_CLUSTER
@@ -348,7 +349,7 @@ async def _drill(member: _Member, labs: SuiteLabs, request: RunRequest) -> Membe
     try:
         if member.elsewhere:
             raise UnavailableError(member.elsewhere)
-        check_workloads(member.planned.drill, member.spec)
+        preflight(member.planned, member.spec, is_up=request.lab is not None)
         async with watch.running():
             cluster = await labs.cluster(member.spec)
             before = cluster.spec

@@ -8,16 +8,15 @@ from dataclasses import dataclass
 
 from outlast.clusters import lookup
 from outlast.config import (
-    SYMBOLIC_TARGETS,
     drill_names,
     load_cluster,
-    load_drill,
     preset_names,
     split_overrides,
 )
-from outlast.config.zones import zone_targets
+from outlast.config.loader import load_drill_to_run
 from outlast.errors import ConfigError, OutlastError, UnavailableError
 from outlast.faults import journal
+from outlast.faults.aim import check_injection
 from outlast.faults.attached import adapted
 from outlast.faults.base import Fault, with_defaults
 from outlast.faults.registry import fault, faults
@@ -70,11 +69,7 @@ async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JS
     kind = adapted(fault(name), cluster)
     given = with_defaults(kind, params)
     check_link_target(on, given)
-    if on not in (*SYMBOLIC_TARGETS, *cluster.lab.hosts, *zone_targets(cluster.spec.zones)):
-        raise ConfigError(f"{on!r} is neither a node nor a symbolic target", key="on")
-    reason = kind.available(cluster)
-    if reason is not None:
-        raise UnavailableError(f"{name} cannot be injected here: {reason}")
+    check_injection(kind, on, given, cluster)
     try:
         hit = ", ".join(await resolve(on, cluster, random.Random(0)))
         chosen = on if hit == on else f"{on} (now {hit})"
@@ -129,7 +124,7 @@ def drill_intent(
     if system is not None and system not in preset_names():
         raise ConfigError(f"there is no preset {system}", hint=f"choose one of: {', '.join(preset_names())}")
     for_cluster, for_drill = split_overrides(list(sets))
-    drill = load_drill(name, for_drill)
+    drill = load_drill_to_run(name, for_drill)
     if lab is not None:
         where = f"on {lookup.attach(lab, 'load').lab.name}, which is up; it stays up"
     else:

@@ -24,6 +24,7 @@ class GuardedFault(Fault):
         assert isinstance(cluster, AttachedCluster)
         self.name, self.about, self.mechanism = kind.name, kind.about, kind.mechanism
         self.params, self.on, self.lasts = kind.params, kind.on, kind.lasts
+        self.scope, self._kind = kind.scope, kind
         self._cluster = cluster
         self._inner = _made_there(kind, cluster)
         self._breaks = isinstance(self._inner, SteppedFault)
@@ -37,6 +38,14 @@ class GuardedFault(Fault):
         if refusal := attached.refusal(self.name if self.name == "switchover" else f"faults={self.name}"):
             return f"it is not allowed ({refusal.hint})"
         return self._inner.available(cluster)
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """It takes the values that it takes in a lab."""
+        self._kind.check_params(params)
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Ask the fault that does the work there."""
+        self._inner.check_hosts(cluster, targets, params)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

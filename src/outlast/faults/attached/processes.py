@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Final
 
 from outlast.errors import ConfigError, HostError
 from outlast.faults.attached.steps import MachineAction, SteppedFault, actions_of
 from outlast.faults.base import Effect, End, Injection
 from outlast.faults.process_signal import MANAGER, SERVER
-from outlast.history.history import Ending
+from outlast.history.history import JSON, Ending
 from outlast.hosts.attached.transport import DOCKER
 from outlast.net.ruleset import silence_table
 from outlast.systems.base import Cluster
@@ -51,10 +52,8 @@ class CarriedSignal(SteppedFault):
         if self._whole_host:
             chosen = list(dict.fromkeys(known.values()))
             action.filter(silence_table(action.key, {SSH_PORT, *facts.ssh_ports}), "all TCP and UDP but SSH")
-        elif (process := str(injection.params["process"])) in known:
-            chosen = [known[process]]
         else:
-            raise ConfigError(f"{target} has no process {process}", hint=f"it has: {', '.join(known)}")
+            chosen = [known[str(injection.params["process"])]]
         in_container = str(self.attached.node(target).via).startswith(DOCKER)
         if self._kills and in_container and (manager or facts.data_directory) in chosen:
             raise ConfigError(f"{target}: that would end its container, and the agent that is to undo it")
@@ -117,3 +116,12 @@ class CarriedSignal(SteppedFault):
             if states and states.keys().isdisjoint(before) and not self._whole_host:
                 return End(Ending.RECOVERED, f"{what} was restarted")
         return None
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Refuse a process that cannot be signalled on an attached cluster."""
+        manager = _MANAGERS.get(self.attached.manager)
+        known = (*((MANAGER, manager) if manager else ()), SERVER, "postgres")
+        if not self._whole_host and params["process"] not in known:
+            raise ConfigError(
+                f"{targets[0]} has no process {params['process']}", hint=f"it has: {', '.join(known)}"
+            )

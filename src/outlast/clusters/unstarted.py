@@ -1,0 +1,76 @@
+"""A cluster that has not been started, to ask what it will be able to do.
+
+It is the system's own cluster class on a lab that only knows its hosts' names. Whatever is decided from a spec (its
+capabilities, routes and process names) is therefore decided by the code that decides it in a running lab.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import cast
+
+from outlast.clusters.service_registry import OWNERS, find_service
+from outlast.clusters.system_registry import system
+from outlast.config import ClusterSpec
+from outlast.config.cluster import ServiceSpec
+from outlast.hosts import runtimes
+from outlast.hosts.base import Ability, Lab, PublishedPort
+from outlast.net.base import Conditions
+from outlast.systems import credentials
+from outlast.systems.base import Cluster
+
+
+@dataclass(frozen=True, slots=True)
+class PlannedHost:
+    """A host that a lab will have."""
+
+    name: str
+    address: str
+    folder: Path
+
+
+class PlannedNet:
+    """The network of a lab that does not exist yet. Only a running lab can test what the kernel supports."""
+
+    def unavailable(self, conditions: Conditions) -> None:
+        """Refuse nothing yet."""
+
+    def unavailable_reset(self) -> None:
+        """Refuse nothing yet."""
+
+
+class PlannedLab:
+    """The part of a Lab that is known from the spec. hosts: by name."""
+
+    def __init__(self, folder: Path, spec: ClusterSpec, hosts: Mapping[str, PlannedHost]) -> None:
+        self.name, self.runtime, self.folder, self.hosts = spec.name, spec.runtime, folder, hosts
+        self.published: Mapping[str, PublishedPort] = {}
+        self.net = PlannedNet()
+
+    def lacks(self, ability: Ability) -> str | None:
+        """Return why its hosts will not have something on this machine, None when they will."""
+        return runtimes.runtime(self.runtime).lacks(ability)
+
+
+def unstarted(spec: ClusterSpec, client_host: str) -> Cluster:
+    """Return the cluster of a spec, with a host for clients, without starting anything. Do not call its coroutines."""
+    left_out = {service.name for service in spec.services if not _will_start(service, spec)}
+    with TemporaryDirectory(prefix="outlast-unstarted-") as name:
+        folder = Path(name)
+        credentials.generate(folder, ())  # a system reads this file when it attaches
+        hosts = {
+            member.name: PlannedHost(member.name, member.address, folder / member.name)
+            for member in spec.members()
+            if member.name not in left_out
+        }
+        hosts[client_host] = PlannedHost(client_host, "", folder / client_host)
+        cluster: Cluster = system(spec.system).attach(cast(Lab, PlannedLab(folder, spec, hosts)), spec)
+    return cluster
+
+
+def _will_start(service: ServiceSpec, spec: ClusterSpec) -> bool:
+    kind = find_service(service.kind)
+    return OWNERS.get(service.kind) == spec.system if kind is None else kind.available(spec) is None

@@ -1,0 +1,34 @@
+"""Several targets for one fault. A list is kept as one text with commas, which is also how ``--on`` takes it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from outlast.errors import ConfigError
+
+DRAWN: Final = ("sync-standby", "one-standby", "dcs-member", "watchdog-standby")
+"""Targets that are one host drawn from several. In a list, each is drawn from the hosts that are not in it yet."""
+
+
+def split_targets(on: str) -> tuple[str, ...]:
+    """Return the targets in a text, in the order in which they are resolved: those that are drawn come last.
+
+    Raises ConfigError for an empty or repeated target, and for a link among others.
+    """
+    targets = [target.strip() for target in on.split(",")]
+    for place, target in enumerate(targets):
+        if not target:
+            raise ConfigError("a target is empty", key="on", hint="name a node, or primary, one-standby, …")
+        if target in targets[:place] and target not in DRAWN:
+            raise ConfigError(f"{target} is listed twice", key="on", hint="list it once")
+        if target.startswith("link:") and len(targets) > 1:
+            raise ConfigError(f"{target} cannot be in a list", key="on", hint="give it an entry of its own")
+    return tuple(sorted(targets, key=lambda target: DRAWN.index(target) if target in DRAWN else -1))
+
+
+def join_targets(on: str | Sequence[str]) -> str:
+    """Return one target or a list of them as one text. Raises ConfigError as ``split_targets`` does."""
+    text = on if isinstance(on, str) else ",".join(on)
+    split_targets(text)
+    return text

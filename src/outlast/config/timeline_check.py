@@ -1,0 +1,46 @@
+"""Refuses keys of a timeline that a run would ignore.
+
+This applies to what is about to run. Stored drills are not checked, so that every stored run still opens.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from outlast.config.document import Document
+from outlast.config.drill import DrillSpec, TimelineEntry
+
+_ROUNDING_S = 1e-6
+
+
+def check_timeline(drill: DrillSpec, document: Document) -> None:
+    """Raise ConfigError for a ``heal`` that cannot take effect. document: what the drill was read from."""
+    ends_where = document.place(("duration",)).file
+    for index, entry in enumerate(drill.timeline):
+        path = ("timeline", index, "heal")
+        if entry.action is not None and entry.heal != "end":
+            raise document.error(
+                f"the action {entry.action} has nothing to heal", path, hint="leave heal out"
+            )
+        if not _heals_late(entry, drill):
+            continue
+        # A duration from the command line is a request to cut the file's timeline short.
+        if ends_where == document.place(()).file or document.place(path).file != document.place(()).file:
+            raise document.error(
+                f"the fault would be healed at {entry.at_s + float(entry.heal):g} s, "
+                f"after the drill's end at {drill.duration_s:g} s",
+                path,
+                hint="use a longer duration, or heal: end",
+            )
+
+
+def with_late_heals_at_end(drill: DrillSpec) -> DrillSpec:
+    """Return a drill that was cut short as a file must state it: faults that outlast it have ``heal: end``."""
+    timeline = (
+        replace(entry, heal="end") if _heals_late(entry, drill) else entry for entry in drill.timeline
+    )
+    return replace(drill, timeline=tuple(timeline))
+
+
+def _heals_late(entry: TimelineEntry, drill: DrillSpec) -> bool:
+    return not isinstance(entry.heal, str) and entry.at_s + entry.heal > drill.duration_s + _ROUNDING_S

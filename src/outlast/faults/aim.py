@@ -1,0 +1,205 @@
+"""Whether a fault can be aimed at a target, decided without asking any host.
+
+Drills, ``outlast inject``, the live page and the API all ask here. ``targets.py`` finds the hosts when the time comes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from outlast.config import SYMBOLIC_TARGETS, ClusterSpec
+from outlast.config.cluster import ATTACHED, WITHOUT_SERVERS
+from outlast.config.document import did_you_mean
+from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast.config.target_lists import DRAWN, split_targets
+from outlast.config.zones import LINK, ZONE, zone_targets, zones_of
+from outlast.errors import ConfigError, UnavailableError, UnsuitableError
+from outlast.faults.base import Fault, Mechanism
+from outlast.faults.net_fault import CLIENT_PREFIX
+from outlast.faults.scope import Scope
+from outlast.faults.targets import aimed_params
+from outlast.history.history import JSON
+from outlast.systems.base import Cluster, HasConsensus, HasMonitor
+
+_ETCD_QUOTA: Final = (
+    "to make etcd run out of space, set its quota: cluster: {etcd: {quota-backend-bytes: 1048576}}"
+)
+_NOT_THE_LEADER: Final = ("one-standby", "sync-standby", WATCHDOG_STANDBY)
+_EXAMPLES: Final = {
+    Scope.PRIMARY: "primary",
+    Scope.STANDBY: "one-standby",
+    Scope.DCS: "dcs-leader",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Candidates:
+    """The hosts that one target may turn out to be.
+
+    count: how many of the hosts it means. kinds: what the fault must apply to, whichever hosts are drawn. An item with
+    several kinds is a named node, whose role may have changed by then: one of the kinds is enough.
+    """
+
+    target: str
+    hosts: tuple[str, ...]
+    count: int
+    kinds: tuple[Scope, ...]
+
+
+def check_injection(
+    kind: Fault, on: str, params: Mapping[str, JSON], cluster: Cluster, *, primary: str | None = None
+) -> list[Candidates]:
+    """Refuse a fault that can never be injected as asked, and return what each target may be.
+
+    Args:
+        kind: The fault, adapted to the cluster.
+        on: A target, or several with commas between them.
+        params: Its parameters, with their defaults.
+        cluster: Running or not started yet.
+        primary: The node that will be the primary at that time, if that is known.
+
+    Raises:
+        UnavailableError: The cluster or this machine cannot have the fault at all.
+        UnsuitableError: The target or a parameter does not fit; its key is ``on`` or ``params``.
+    """
+    if (reason := kind.available(cluster)) is not None:
+        raise UnavailableError(f"the fault {kind.name} cannot be injected here: {reason}")
+    found = [_candidates(target, cluster, primary) for target in split_targets(on)]
+    selections = list(_selections(found))
+    if not selections:
+        raise UnsuitableError(
+            f"the cluster has too few hosts for {on}", key="on", hint="add nodes, or name fewer"
+        )
+    if on != params.get("to"):  # a switchover may be written as aimed at its new primary
+        _check_scope(kind, found, cluster)
+    if primary is not None and params.get("to") == primary:
+        raise UnsuitableError(f"to: {primary} is the primary already", key="params", hint="name a standby")
+    refusals = []
+    for hosts in selections:
+        try:
+            kind.check_hosts(cluster, hosts, aimed_params(on, params, cluster))
+        except ConfigError as error:
+            refusals.append(error)
+        else:
+            return found
+    raise UnsuitableError(refusals[0].reason, key="params", hint=refusals[0].hint)
+
+
+def _check_scope(kind: Fault, found: Sequence[Candidates], cluster: Cluster) -> None:
+    scope = kind.scope_in(cluster)
+    example = next((name for kinds, name in _EXAMPLES.items() if kinds in scope), kind.on)
+    for candidates in found:
+        for wrong in (kinds for kinds in candidates.kinds if not kinds & scope):
+            verb = "is" if len(candidates.kinds) == 1 else "can include"
+            raise UnsuitableError(
+                f"{kind.name} applies to {scope.describe()}, and {candidates.target} {verb} {wrong.describe()}",
+                key="on",
+                hint=_ETCD_QUOTA
+                if wrong is Scope.DCS and kind.mechanism is Mechanism.DISK
+                else f"aim it at {example}",
+            )
+    if scope is Scope.PRIMARY and sum(candidates.count for candidates in found) > 1:
+        raise UnsuitableError(f"{kind.name} applies to the primary alone", key="on", hint="aim it at primary")
+
+
+def _selections(found: Sequence[Candidates]) -> Iterator[tuple[str, ...]]:
+    """Yield some of the sets of hosts that the targets may resolve to; each candidate is in at least one."""
+    for turn in range(max(len(candidates.hosts) for candidates in found)):
+        chosen: list[str] = []
+        for candidates in found:
+            start = turn % len(candidates.hosts)
+            hosts = [*candidates.hosts[start:], *candidates.hosts[:start]]
+            if candidates.target in _NOT_THE_LEADER:
+                hosts = hosts[1:]
+            if candidates.target in DRAWN and not (hosts := [host for host in hosts if host not in chosen]):
+                break
+            chosen += hosts[: candidates.count]
+        else:
+            yield tuple(dict.fromkeys(chosen))
+
+
+def _candidates(target: str, cluster: Cluster, primary: str | None) -> Candidates:
+    spec = cluster.spec
+    if target in SYMBOLIC_TARGETS:
+        found, needs = _symbolic(target, cluster)
+        if not found.hosts or not found.count:
+            raise UnsuitableError(
+                f"this {spec.system} cluster has no {target}", key="on", hint=f"it needs {needs}"
+            )
+        return found
+    if target.startswith((ZONE, LINK)):
+        try:
+            members = spec.zones[zones_of(target, spec.zones)[0]]
+        except ConfigError as error:
+            raise UnsuitableError(error.reason, key="on", hint=error.hint) from error
+        hosts = tuple(name for name in members if name in cluster.lab.hosts)
+    else:
+        hosts = (target,) if target in cluster.lab.hosts else ()
+    if not hosts:
+        if target.startswith((ZONE, LINK)) or any(member.name == target for member in spec.members()):
+            raise UnsuitableError(
+                f"{target} does not run in this lab", key="on", hint="outlast doctor says why"
+            )
+        hint = did_you_mean(target, (*SYMBOLIC_TARGETS, *cluster.lab.hosts, *zone_targets(spec.zones)))
+        raise UnsuitableError(f"{target} is neither a node nor a symbolic target", key="on", hint=hint)
+    return Candidates(target, hosts, len(hosts), tuple(_kind_of(host, spec, primary) for host in hosts))
+
+
+def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
+    """Return what a symbolic target may be (no hosts: nothing), and what a cluster needs in order to have it."""
+    spec = cluster.spec
+    nodes = tuple(node.name for node in spec.nodes)
+    dcs = tuple(member.name for member in spec.dcs)
+    roles = (Scope.PRIMARY, Scope.STANDBY)[: len(nodes)]
+    standby = Candidates(target, nodes if len(nodes) > 1 else (), 1, (Scope.STANDBY,))
+    match target:
+        case "primary":
+            return Candidates(target, nodes, 1, (Scope.PRIMARY,)), "a node"
+        case "one-standby":
+            return standby, "two nodes or more: --set nodes=3"
+        case "sync-standby":
+            found = standby if _is_synchronous(spec) else replace(standby, hosts=())
+            return found, "a standby and synchronous replication: --set sync=on"
+        case "minority" | "majority" | "all":
+            count = {"minority": (len(nodes) - 1) // 2, "majority": len(nodes) // 2 + 1}.get(
+                target, len(nodes)
+            )
+            return Candidates(target, nodes, count, roles), "three nodes or more: --set nodes=3"
+        case "dcs-leader" if not dcs and isinstance(cluster, HasConsensus) and spec.system != ATTACHED:
+            return Candidates(target, nodes, 1, (Scope.PRIMARY,)), "a node"  # the nodes are the store
+        case "dcs-leader" | "dcs-member" | "dcs-majority" | "dcs-all":
+            count = {"dcs-majority": len(dcs) // 2 + 1, "dcs-all": len(dcs)}.get(target, 1)
+            return Candidates(
+                target, dcs, count, (Scope.DCS,)
+            ), "a DCS, as in a Patroni lab: --system patroni"
+        case "monitor":
+            monitor = (cluster.monitor_node,) if isinstance(cluster, HasMonitor) else ()
+            return Candidates(target, monitor, 1, (Scope.MONITOR,)), "a monitor: --system pg_auto_failover"
+        case "client":
+            clients = tuple(name for name in cluster.lab.hosts if name.startswith(CLIENT_PREFIX))
+            return Candidates(target, clients, len(clients), (Scope.CLIENT,)), "a load that runs in the lab"
+    assert target in (WATCHDOG_LEADER, WATCHDOG_STANDBY), target
+    balancers = tuple(service.name for service in spec.services if service.kind == "pgpool")
+    found = Candidates(target, balancers if spec.virtual_address() else (), 1, (Scope.SERVICE,))
+    return found, "Pgpool-II's watchdog: --system pgpool-watchdog"
+
+
+def _is_synchronous(spec: ClusterSpec) -> bool:
+    """Whether a standby may be synchronous. Raft followers always are; an attached cluster's settings are unknown."""
+    by_hand = "synchronous_standby_names" in spec.postgresql.parameters or "synchronous_mode" in spec.patroni
+    return spec.sync != "off" or by_hand or spec.system in (*WITHOUT_SERVERS, ATTACHED)
+
+
+def _kind_of(host: str, spec: ClusterSpec, primary: str | None) -> Scope:
+    for node in spec.nodes:
+        if node.name == host:
+            if host == primary or len(spec.nodes) == 1:
+                return Scope.PRIMARY
+            return Scope.STANDBY if primary or node.role == "read-only" else Scope.NODES
+    if any(member.name == host for member in spec.dcs):
+        return Scope.DCS
+    if any(service.name == host and service.kind in ("monitor", "witness") for service in spec.services):
+        return Scope.MONITOR
+    return Scope.CLIENT if host.startswith(CLIENT_PREFIX) else Scope.SERVICE

@@ -1,0 +1,42 @@
+"""The kinds of host that a fault can be aimed at."""
+
+from __future__ import annotations
+
+from enum import Flag, auto
+
+
+class Scope(Flag):
+    """Kinds of host. A fault declares those that it applies to in ``Fault.scope``."""
+
+    PRIMARY = auto()
+    STANDBY = auto()
+    MONITOR = auto()  # a PostgreSQL server without the data: pg_auto_failover's monitor, repmgr's witness
+    DCS = auto()
+    SERVICE = auto()  # a proxy, an exporter, a name server
+    CLIENT = auto()
+
+    NODES = PRIMARY | STANDBY
+    SERVERS = NODES | MONITOR
+    MEMBERS = SERVERS | DCS | SERVICE
+    HOSTS = MEMBERS | CLIENT
+
+    def describe(self) -> str:
+        """Return these kinds in words, for a message."""
+        names, left = [], self
+        for kinds, name in _NAMES.items():
+            if kinds in left:
+                names.append(name)
+                left &= ~kinds
+        return " or ".join(names)
+
+
+_NAMES = {
+    Scope.MEMBERS: "a member of the cluster",
+    Scope.NODES: "a node",
+    Scope.PRIMARY: "the primary",
+    Scope.STANDBY: "a standby",
+    Scope.MONITOR: "a monitor or witness",
+    Scope.DCS: "a member of the DCS",
+    Scope.SERVICE: "a proxy or another service",
+    Scope.CLIENT: "the clients' host",
+}

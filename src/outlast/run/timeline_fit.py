@@ -1,0 +1,47 @@
+"""Whether each entry of a drill's timeline can be carried out on a cluster."""
+
+from __future__ import annotations
+
+from outlast.config import DrillSpec, TimelineEntry
+from outlast.errors import UnavailableError, UnsuitableError
+from outlast.faults.aim import check_injection
+from outlast.faults.attached import adapted
+from outlast.faults.base import with_defaults
+from outlast.faults.registry import fault
+from outlast.faults.scope import Scope
+from outlast.systems.base import Cluster
+
+
+def check_timeline_fits(drill: DrillSpec, cluster: Cluster, first_primary: str | None) -> None:
+    """Raise UnsuitableError, with the entry's key, for the first entry that cannot be carried out.
+
+    first_primary: the primary when the load starts, if that is known. It still is until something has happened.
+    """
+    first_s = min((entry.at_s for entry in drill.timeline), default=0.0)
+    for index, entry in enumerate(drill.timeline):
+        try:
+            _check_entry(entry, cluster, first_primary if entry.at_s == first_s else None)
+        except UnavailableError as error:
+            if isinstance(error, UnsuitableError):
+                reason, key = error.reason, error.key
+            else:
+                reason, key = error.message, "fault" if entry.fault else "action"
+            raise UnsuitableError(
+                reason, file=f"drill {drill.name}", key=f"timeline.{index}.{key}", hint=error.hint
+            ) from error
+
+
+def _check_entry(entry: TimelineEntry, cluster: Cluster, primary: str | None) -> None:
+    kind = fault(entry.fault or str(entry.action))
+    params, on = with_defaults(kind, entry.params), entry.on or "primary"
+    found = check_injection(adapted(kind, cluster), on, params, cluster, primary=primary)
+    if entry.heal != "after_failover":
+        return
+    # The fault is healed as soon as the primary is not among its targets.
+    if not any(kinds & Scope.PRIMARY for candidates in found for kinds in candidates.kinds):
+        reason = f"{on} is not the primary, so the fault would be healed at once"
+    elif on == "all" or len(cluster.spec.nodes) == 1:
+        reason = "no other node is left to take over"
+    else:
+        return
+    raise UnsuitableError(f"after_failover: {reason}", key="heal", hint="give heal a duration, or end")
