@@ -45,6 +45,11 @@ def scaled(timeout_s: float) -> float:
     return timeout_s * factor()
 
 
+def unscaled(timeout_s: float) -> float:
+    """Return what to pass to a wait that scales its bound, so that it lasts exactly timeout_s: a user's own limit."""
+    return timeout_s / factor()
+
+
 def scaled_deadline_ns(timeout_s: float) -> int:
     """Return the monotonic time, in ns, at which a wait of scaled(timeout_s) that starts now must end."""
     return deadline_ns(scaled(timeout_s))

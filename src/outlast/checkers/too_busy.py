@@ -1,6 +1,7 @@
 """Was this machine too busy to judge by time? A verdict that our own slowness may have made is none.
 
-It is never an excuse for what no slowness can do: a lost write, two writers, tables that differ.
+It is never an excuse for what no slowness can do: a lost write, two writers, tables that differ. Nor does it excuse
+a limit that was missed by more than the measured delays account for (``overload_delay``).
 """
 
 from __future__ import annotations
@@ -11,11 +12,12 @@ from typing import ClassVar, Final
 import numpy as np
 
 from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.overload_delay import OUTAGE_DELAY_S_MAX, Overload, unexplained
 from outlast.checkers.rejoin import HELD_S
 from outlast.checkers.windows import fault_windows, outside
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.lateness import Lateness
-from outlast.history.op import NEVER, UNSENT, Outcome
+from outlast.history.op import NEVER, UNSENT, Mask, Ops, Outcome
 from outlast.units import NS_PER_S
 
 WANTED_SHARE_MAX: Final = 0.5
@@ -28,6 +30,8 @@ UNSENT_SHARE_MAX: Final = 0.25
 the one asked for."""
 PAD_NS: Final = NS_PER_S
 ANSWERED_NS: Final = NS_PER_S // 4
+HUNG_NS: Final = 2 * NS_PER_S
+"""An op that takes longer while others are answered waits for the database, not for a core."""
 TOO_BUSY: Final = "this machine was too busy"
 """How every reason begins, by which whoever repeats runs knows it."""
 
@@ -46,6 +50,7 @@ BY_TIME: Final = frozenset(
         "recovery",
         "rejoin",
         "replay_lag",
+        "stale_reads",
         "success",
         "throughput",
         "promotions",
@@ -80,12 +85,8 @@ def too_busy(
     if end_ns - start_ns > 2 * margin_ns:
         wanted, _ = lateness.shares(start_ns + margin_ns, end_ns - margin_ns)
     lag_s = lateness.lag_s(start_ns, end_ns)
-    starved = any(
-        fault.fault == _STARVING and fault.started_ns < end_ns and start_ns < (fault.healed_ns or NEVER)
-        for fault in faults
-    )
     reasons = []
-    if wanted > WANTED_SHARE_MAX and not starved:
+    if wanted > WANTED_SHARE_MAX and not _is_starved(faults, start_ns, end_ns):
         reasons.append(
             f"programs waited for a core in {wanted:.0%} of the time, at most {WANTED_SHARE_MAX:.0%}"
         )
@@ -96,12 +97,34 @@ def too_busy(
     return f"{TOO_BUSY} ({'; '.join(reasons)})" if reasons else ""
 
 
+def _is_starved(faults: tuple[FaultRecord, ...], start_ns: int, end_ns: int) -> bool:
+    return any(
+        fault.fault == _STARVING and fault.started_ns < end_ns and start_ns < (fault.healed_ns or NEVER)
+        for fault in faults
+    )
+
+
+def outage_grace_s(lateness: Lateness, faults: tuple[FaultRecord, ...], since_ns: int, now_ns: int) -> float:
+    """Return how much longer than its limit to watch an outage that began at since_ns.
+
+    An outage that never ends is never excused, so one that overload prolongs must get the time to end.
+    """
+    if not too_busy(lateness, faults, since_ns - PAD_NS, now_ns, 2 * PAD_NS):
+        return 0.0
+    return OUTAGE_DELAY_S_MAX + Overload(lateness, since_ns, now_ns).stalled_s()
+
+
 def excused(
-    finding: Finding, lateness: Lateness | None, faults: tuple[FaultRecord, ...], start_ns: int
+    finding: Finding,
+    lateness: Lateness | None,
+    faults: tuple[FaultRecord, ...],
+    start_ns: int,
+    history: History | None = None,
 ) -> Finding:
-    """Return a finding as it is, or ``invalid`` when it does not pass, is on time, and the machine was too busy then.
+    """Return ``invalid`` for a finding on time that does not pass, if overload can have caused that; else the finding.
 
     start_ns: of the load, from which a finding that names a time counts; any other is on the whole time watched.
+    history: of the run, to weigh failed ops and the wait for recovery.
     """
     if lateness is None or not lateness.samples or finding.verdict not in (Verdict.FAIL, Verdict.UNKNOWN):
         return finding
@@ -121,26 +144,47 @@ def excused(
     # across its edges would excuse every short one.
     margin_ns = 2 * PAD_NS if finding.name == "outage" else 0
     reason = too_busy(lateness, faults, since_ns, until_ns, margin_ns)
-    return (
-        replace(finding, verdict=Verdict.INVALID, summary=f"{reason}: {finding.summary}")
-        if reason
-        else finding
-    )
+    if not reason:
+        return finding
+    if finding.verdict is Verdict.FAIL:
+        overload = Overload(lateness, since_ns, until_ns, _is_starved(faults, since_ns, until_ns))
+        if why := unexplained(finding, overload, history, 0.0 if history is None else unsent_share(history)):
+            return replace(finding, summary=f"{finding.summary}; overload is not the cause: {why}")
+    return replace(finding, verdict=Verdict.INVALID, summary=f"{reason}: {finding.summary}")
 
 
 def unsent_share(history: History) -> float:
-    """Return the share of ops that no client was free to send, among those due in the load, outside faults, and while
-    others were acknowledged: in an outage every client waits for the database. O(n log n).
+    """Return the share of ops that no client was free to send although the database was serving.
+
+    Only ops count that were due in the load, outside faults, while ops of the same function were acknowledged and no
+    client hung: otherwise the clients wait for the database. O(n log n).
     """
     ops = history.ops
-    acks = np.sort(ops.complete_ns[ops.outcome_is(Outcome.OK)])
-    near = np.searchsorted(acks, ops.invoke_ns + ANSWERED_NS) - np.searchsorted(
-        acks, ops.invoke_ns - ANSWERED_NS
-    )
-    due = outside(ops.invoke_ns, fault_windows(history)) & (ops.invoke_ns >= history.start_ns) & (near > 0)
+    due = outside(ops.invoke_ns, fault_windows(history)) & (ops.invoke_ns >= history.start_ns)
+    due &= _while_answered(ops) & ~_while_hung(ops)
     count = int(due.sum())
     unsent = due & ops.error_is(UNSENT) & ops.outcome_is(Outcome.FAIL)
     return int(np.count_nonzero(unsent)) / count if count else 0.0
+
+
+def _while_answered(ops: Ops) -> Mask:
+    """Return the mask of ops that were due at about the time of an ack of the same function."""
+    answered = np.zeros(len(ops), dtype=np.bool_)
+    for name in ops.f_names:
+        same = ops.f_is(name)
+        acks, due_ns = np.sort(ops.complete_ns[same & ops.outcome_is(Outcome.OK)]), ops.invoke_ns[same]
+        answered[same] = np.searchsorted(acks, due_ns + ANSWERED_NS) > np.searchsorted(
+            acks, due_ns - ANSWERED_NS
+        )
+    return answered
+
+
+def _while_hung(ops: Ops) -> Mask:
+    """Return the mask of ops that were due while an op was open that took longer than HUNG_NS."""
+    hung = ops.complete_ns - HUNG_NS > ops.invoke_ns
+    hung &= ~ops.error_is(UNSENT)
+    begun = np.searchsorted(np.sort(ops.invoke_ns[hung]), ops.invoke_ns)
+    return np.greater(begun, np.searchsorted(np.sort(ops.complete_ns[hung]), ops.invoke_ns))
 
 
 def figures(

@@ -1,0 +1,125 @@
+"""How much of a missed limit an overloaded machine can account for.
+
+Overload slows down work and leaves timers alone. If programs waited for a core in a share p of the time, work takes at
+most 1 / (1 - p) times as long. A limit is missed by overload only if the work within it, slowed down so much, and the
+measured stalls of Outlast's own loop add up to the margin.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.checkers.base import Finding
+from outlast.history.history import History
+from outlast.history.lateness import Lateness
+from outlast.units import NS_PER_S
+
+SLOWDOWN_MAX: Final = 16.0
+"""For programs that compute all the time. The share saturates, so beyond this it measures nothing."""
+WAKING_SLOWDOWN_MAX: Final = 6.0
+"""For programs that mostly sleep, such as a manager's loop: the scheduler runs them first."""
+FAILOVER_WORK_S: Final = 2.0
+"""The work in a failover on a quiet machine: election, promotion, reconnecting. The rest of an outage is timers."""
+RECOVERY_WORK_S: Final = 10.0
+"""The work in bringing a node back on a quiet machine: start, rewind, replay."""
+WORK_S_MIN: Final = 0.25
+"""Even a limit of zero leaves some work that can be slowed down."""
+OUTAGE_DELAY_S_MAX: Final = FAILOVER_WORK_S * (WAKING_SLOWDOWN_MAX - 1)
+
+_SPANS_MAX: Final = 200
+_MOSTLY_TIMERS: Final = frozenset({"outage", "command_outage", "reconnect", "stale_reads"})
+_MOSTLY_WORK: Final = frozenset({"rejoin", "replay_lag", "writable_again"})
+_SHARES: Final = frozenset({"availability", "success"})
+_COUNTS: Final = frozenset({"read_errors", "write_errors"})
+_AWAITED: Final = frozenset({"recovery", "rejoin", "replicas_equal"})
+"""Findings that fail without a figure when a node has not come back by the end of the wait."""
+
+
+@dataclass(frozen=True, slots=True)
+class Overload:
+    """The delays that were measured from since_ns to until_ns. starved: a fault took the cores, on purpose."""
+
+    lateness: Lateness
+    since_ns: int
+    until_ns: int
+    starved: bool = False
+
+    def slowdown(self, span_s: float | None = None) -> float:
+        """Return how many times as long work took: in the worst span_s seconds, or over the whole time. O(samples)."""
+        spans = [(self.since_ns, self.until_ns)]
+        if span_s is not None:
+            span_ns = int(span_s * NS_PER_S)
+            starts = [at_ns for at_ns, _, _ in self.lateness.samples]
+            starts = [at_ns for at_ns in starts if self.since_ns <= at_ns <= self.until_ns - span_ns]
+            spans += [(at_ns, at_ns + span_ns) for at_ns in starts[:: len(starts) // _SPANS_MAX + 1]]
+        shares = (self.lateness.shares(*span) for span in spans)
+        running = min((1 if self.starved else 1 - wanted) * (1 - stolen) for wanted, stolen in shares)
+        return 1 / max(running, 1 / SLOWDOWN_MAX)
+
+    def stalled_s(self) -> float:
+        """Return for how long Outlast's own loop stood still: the whole machine may have."""
+        return sum(
+            lag_s
+            for at_ns, lag_s in self.lateness.lags
+            if self.since_ns <= at_ns and at_ns - lag_s * NS_PER_S <= self.until_ns
+        )
+
+    def delay_s(self, work_s: float, took_s: float, slowdown_max: float) -> float:
+        """Return by how much overload can have prolonged something that took took_s and holds work_s of work."""
+        slowdown = min(self.slowdown(took_s), slowdown_max)
+        return max(work_s, WORK_S_MIN) * (slowdown - 1) + self.stalled_s()
+
+
+def unexplained(finding: Finding, overload: Overload, history: History | None, unsent: float = 0.0) -> str:
+    """Return why overload cannot have caused a failed finding; "" if it can, or if the margin is not known.
+
+    history: of the run, without which only times and throughput are weighed. unsent: the share of ops that overload
+    kept from being sent.
+    """
+    name, margin = finding.name, finding.margin
+    if finding.evidence and finding.evidence[0].details.get("ended") is False:
+        return "the outage never ended"
+    if margin is None or not isinstance(finding.limit, int | float):
+        return _never_back(overload, history) if name in _AWAITED and history is not None else ""
+    missed, limit = -margin, float(finding.limit)
+    if name == "throughput":
+        slowdown = overload.slowdown()
+        return (
+            f"it explains a slowdown of at most {slowdown:.1f}×"
+            if (limit - missed) * slowdown < limit
+            else ""
+        )
+    if name in _SHARES | _COUNTS:
+        return "" if history is None else _too_many_failed(finding, missed, overload, history, unsent)
+    if name in _MOSTLY_TIMERS:
+        delay_s = overload.delay_s(min(limit, FAILOVER_WORK_S), limit + missed, WAKING_SLOWDOWN_MAX)
+    elif name in _MOSTLY_WORK or name.endswith("_s"):
+        delay_s = overload.delay_s(min(limit, RECOVERY_WORK_S), limit + missed, SLOWDOWN_MAX)
+    else:
+        return ""
+    return f"it explains at most {delay_s:.1f} s of the excess of {missed:.1f} s" if missed > delay_s else ""
+
+
+def _too_many_failed(
+    finding: Finding, missed: float, overload: Overload, history: History, unsent: float
+) -> str:
+    """Weigh failed ops against those that went unsent, and those that fall into one prolonged outage per fault."""
+    load_s = (history.end_ns - history.start_ns) / NS_PER_S
+    if load_s <= 0 or not len(history.ops):
+        return ""
+    work_s = FAILOVER_WORK_S
+    if finding.name == "availability" and isinstance(finding.limit, int | float):
+        work_s = min(work_s * max(1, len(history.faults)), (1 - finding.limit) * load_s)
+    during = Overload(overload.lateness, history.start_ns, history.end_ns, overload.starved)
+    share = unsent + during.delay_s(work_s, FAILOVER_WORK_S, WAKING_SLOWDOWN_MAX) / load_s
+    missed_share = missed / len(history.ops) if finding.name in _COUNTS else missed
+    return f"it explains the failure of at most {share:.1%} of the ops" if missed_share > share else ""
+
+
+def _never_back(overload: Overload, history: History) -> str:
+    """Weigh the wait after the load against the time that a recovery takes on a machine so slow."""
+    waiting = Overload(overload.lateness, history.end_ns, overload.until_ns)
+    waited_s = (waiting.until_ns - waiting.since_ns) / NS_PER_S
+    needed_s = RECOVERY_WORK_S + waiting.delay_s(RECOVERY_WORK_S, waited_s, WAKING_SLOWDOWN_MAX)
+    return f"it explains a recovery of at most {needed_s:.0f} s" if waited_s > needed_s else ""

@@ -1,0 +1,135 @@
+"""Overload excuses a missed limit only when the measured delays can account for the margin."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from histories import Story, fault, refused, s, steady
+
+from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.outage import Outage
+from outlast.checkers.too_busy import TOO_BUSY, excused, outage_grace_s, unsent_share
+from outlast.history.history import History
+from outlast.history.lateness import Lateness
+from outlast.history.op import UNSENT
+
+FAIL, INVALID = Verdict.FAIL, Verdict.INVALID
+RUN = Story(steady(0, 40), faults=[fault(3)], end=40).history()
+
+
+def busy(share: float, until_s: int = 60) -> Lateness:
+    """Return samples of a machine on which programs waited for a core in this share of the time."""
+    return Lateness(tuple((s(at), share * (at + 1), 0.0) for at in range(-1, until_s + 1)))
+
+
+def judged(finding: Finding, lateness: Lateness, history: History = RUN) -> Finding:
+    return excused(finding, lateness, history.faults, history.start_ns, history)
+
+
+def outage(seconds: float, limit: float, *, ends: bool = True) -> Finding:
+    after = steady(3 + seconds, 4 + seconds, start=1000) if ends else []
+    rows = [*steady(0, 3), *refused(3, 3 + seconds), *after]
+    history = Story(rows, faults=[fault(3)], end=3 + seconds + ends).history()
+    finding = Outage(limit=limit).check(history, 0)
+    assert finding.verdict is FAIL
+    return finding
+
+
+@pytest.mark.parametrize(
+    ("seconds", "limit", "share", "verdict"),
+    [
+        (28, 26, 0.6, INVALID),
+        (33, 26, 0.6, FAIL),
+        (33, 26, 0.95, INVALID),
+        (45, 26, 1.0, FAIL),
+        (2.8, 0.5, 0.88, INVALID),
+        (8, 1, 1.0, FAIL),
+    ],
+)
+def test_an_outage_is_excused_as_far_as_the_work_in_it_can_be_slowed(
+    seconds: float, limit: float, share: float, verdict: Verdict
+) -> None:
+    assert judged(outage(seconds, limit), busy(share)).verdict is verdict
+
+
+def test_a_failure_on_a_busy_machine_says_how_much_overload_explains() -> None:
+    summary = judged(outage(36, 26), busy(0.6)).summary
+    assert "overload is not the cause: it explains at most 3.0 s of the excess of 10." in summary
+    assert TOO_BUSY not in summary
+
+
+def test_an_outage_that_never_ended_fails_on_the_busiest_machine() -> None:
+    found = judged(outage(36, 32, ends=False), busy(1.0))
+    assert found.verdict is FAIL
+    assert found.summary.endswith("the outage never ended")
+
+
+def test_an_outage_on_a_busy_machine_is_watched_for_as_long_as_it_could_be_excused() -> None:
+    assert outage_grace_s(busy(0.2), (), s(3), s(30)) == 0
+    grace_s = outage_grace_s(busy(1.0), (), s(3), s(30))
+    assert judged(outage(26 + grace_s - 0.5, 26), busy(1.0)).verdict is INVALID
+    assert judged(outage(26 + grace_s + 0.5, 26), busy(1.0)).verdict is FAIL
+
+
+def test_a_stall_of_the_whole_machine_excuses_its_own_length() -> None:
+    stalled = replace(busy(0.0), lags=((s(20), 12.0),))
+    assert judged(outage(37, 26), stalled).verdict is INVALID
+    assert judged(outage(40, 26), stalled).verdict is FAIL
+
+
+@pytest.mark.parametrize(
+    ("name", "limit", "near", "far"),
+    [
+        ("rejoin", 5, 16, 50),
+        ("replay_lag", 1, 3, 20),
+        ("stale_reads", 1, 3, 20),
+        ("detected_s", 2, 6, 30),
+        ("throughput", 1000, 300, 20),
+        ("availability", 0.99, 0.97, 0.6),
+        ("success", 0.999, 0.95, 0.5),
+        ("write_errors", 0, 10, 300),
+    ],
+)
+def test_a_near_miss_is_excused_and_a_far_one_fails(name: str, limit: float, near: float, far: float) -> None:
+    def verdict(value: float) -> Verdict:
+        return judged(Finding(name, FAIL, "missed", value, limit, at_least=far < limit), busy(0.75)).verdict
+
+    assert (verdict(near), verdict(far)) == (INVALID, FAIL)
+
+
+@pytest.mark.parametrize(
+    "finding",
+    [
+        Finding("recovery", FAIL, "pg-node-2 is starting"),
+        Finding("rejoin", FAIL, "pg-node-2 did not rejoin", limit=30),
+        Finding("replicas_equal", FAIL, "1 missing", False, True, anomalies={"missing": 1}),
+    ],
+    ids=lambda finding: finding.name,
+)
+def test_a_node_that_never_came_back_is_excused_only_after_a_short_wait(finding: Finding) -> None:
+    assert judged(finding, busy(0.75, until_s=40 + 20)).verdict is INVALID
+    assert judged(finding, busy(1.0, until_s=40 + 120)).verdict is FAIL
+
+
+def without_free_clients() -> History:
+    """Return a run in which every other op found no client free."""
+    history = Story([*steady(0, 10), *refused(0, 10)]).history()
+    errors = np.where(history.ops.outcome == 0, -1, 0).astype(np.int32)
+    return replace(history, ops=replace(history.ops, error=errors, error_names=(UNSENT,)))
+
+
+def test_writes_that_find_no_client_free_while_only_reads_are_answered_wait_for_the_database() -> None:
+    history = without_free_clients()
+    assert unsent_share(history) > 0.4
+    reads = replace(history.ops, f=(history.ops.outcome == 0).astype(np.int16), f_names=("append", "read"))
+    assert unsent_share(replace(history, ops=reads)) == 0
+
+
+def test_ops_that_find_no_client_free_while_a_client_hangs_wait_for_the_database() -> None:
+    history = without_free_clients()
+    ops = history.ops
+    first = int(np.flatnonzero(ops.outcome == 0)[0])
+    ops.invoke_ns[first], ops.complete_ns[first] = s(-1), s(11)
+    assert unsent_share(history) == 0
