@@ -17,7 +17,7 @@ from outlast.checkers.combined import innermost
 from outlast.checkers.growth import Growth
 from outlast.checkers.outage import Outage
 from outlast.checkers.rejoin import follows_again
-from outlast.checkers.too_busy import excused
+from outlast.checkers.too_busy import excused, outage_grace_s
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters import lookup
 from outlast.clusters.observation import Observer
@@ -28,6 +28,7 @@ from outlast.faults.registry import fault
 from outlast.history.history import JSON, FaultRecord
 from outlast.history.store import RECORDINGS
 from outlast.notify.notifier import notifying
+from outlast.pace import unscaled
 from outlast.run.by_hand import BY_HAND, Bystander
 from outlast.run.conclude import RunRecord, RunResult, RunStart, conclude, recover
 from outlast.run.live_feed import LiveFeed, announced
@@ -100,13 +101,18 @@ SEEN_TIMEOUT_S: Final = 3.0
 
 
 async def outlast_outage(
-    load: Load, checkers: Sequence[Checker], faults: Sequence[FaultRecord], usual_s: float
+    load: Load,
+    checkers: Sequence[Checker],
+    faults: Sequence[FaultRecord],
+    usual_s: float,
+    watch: OwnWatch | None = None,
 ) -> None:
     """Have a load go on until its writes are acknowledged again, or for longer than any outage may last.
 
     An acknowledgement counts that comes a while after the last healing: an old primary that is healed may still give
     one before it steps down. usual_s: what the system promises, for an outage that is measured without a limit. Where
-    none is measured there is nothing to wait for.
+    none is measured there is nothing to wait for. watch: on an overloaded machine the wait is longer by what overload
+    can explain, since an outage that never ends is a failure.
     """
     limits = [
         usual_s if checker.limit is None else checker.limit
@@ -120,8 +126,16 @@ async def outlast_outage(
     wanted_ns = max(healed) + STEP_DOWN_NS
     acks = load.last_acks()
     # An outage that is longer than it may be needs no end. The limit is the database's: no pace makes it longer.
-    until_ns = min(acks.values(), default=0) + int((max(limits) + OUTLAST_S) * NS_PER_S)
-    while any(at_ns < wanted_ns for at_ns in acks.values()) and now_ns() < until_ns:
+    since_ns = min(acks.values(), default=0)
+    until_ns = since_ns + int((max(limits) + OUTLAST_S) * NS_PER_S)
+
+    def has_time() -> bool:
+        late_s = seconds_between(until_ns, now_ns())
+        if late_s < 0 or watch is None:
+            return late_s < 0
+        return late_s < outage_grace_s(watch.lateness(), tuple(faults), since_ns, until_ns)
+
+    while any(at_ns < wanted_ns for at_ns in acks.values()) and has_time():
         await asyncio.sleep(ACK_POLL_S)
         acks = load.last_acks()
 
@@ -185,7 +199,7 @@ class _DrillRun:
         drill = prepared.drill
         say("waiting for a healthy cluster")
         async with self._watch.running():
-            await wait_until_ready(cluster, drill.settle_s)
+            await wait_until_ready(cluster, unscaled(drill.settle_s))
         load = Load(cluster, self._start.folder / RECORDINGS, self._request.seed)
         observer = self._observer
         nemesis: Nemesis | ManualNemesis | Bystander
@@ -211,7 +225,9 @@ class _DrillRun:
                 say(f"load for {drill.duration_s:g} s")
                 async with self._sampled(load):
                     await within_limits(cluster, self._start.folder / RECORDINGS, nemesis.run(end_ns))
-                overtime = outlast_outage(load, prepared.checkers, nemesis.records, cluster.model.outage_s)
+                overtime = outlast_outage(
+                    load, prepared.checkers, nemesis.records, cluster.model.outage_s, self._watch
+                )
                 await within_limits(cluster, self._start.folder / RECORDINGS, overtime)
                 complete = True
             finally:
@@ -221,7 +237,7 @@ class _DrillRun:
             say("waiting for every node to be back")
             cluster = lookup.reload(cluster)  # a node may have been added, or removed, under load
             observer.look_closely()
-            rejoin_s, trouble = await recover(cluster, drill.recovery_s, nemesis.records)
+            rejoin_s, trouble = await recover(cluster, unscaled(drill.recovery_s), nemesis.records)
             if not trouble:
                 await _seen_whole(observer, nemesis.records)
         record = RunRecord(

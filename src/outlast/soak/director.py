@@ -18,7 +18,7 @@ from outlast.errors import ClusterError, OutlastError
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.soak_rows import INSERT
 from outlast.history.store import RECORDINGS
-from outlast.pace import scaled
+from outlast.pace import scaled, unscaled
 from outlast.run.conclude import RunRecord, RunResult, RunStart, conclude, recover
 from outlast.run.live_feed import LiveFeed, announced
 from outlast.run.load import Load
@@ -157,7 +157,7 @@ class Director:
             feed.end(end_ns)
             await self._stop()
             rejoin_s, trouble = await recover(
-                cluster, EARLY_RECOVERY_S if ended else drill.recovery_s, self._faults
+                cluster, EARLY_RECOVERY_S if ended else unscaled(drill.recovery_s), self._faults
             )
         if not ended and not trouble:
             await self._last_look()

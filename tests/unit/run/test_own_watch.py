@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 from typing import cast
+from unittest.mock import Mock
 
 import pytest
 from histories import fault
@@ -14,6 +15,7 @@ from outlast.checkers.outage import Outage
 from outlast.clock import now_ns
 from outlast.config import load_drill
 from outlast.history.history import FaultRecord
+from outlast.history.lateness import Lateness
 from outlast.run.checks import Terms, make_checkers
 from outlast.run.drill import OUTLAST_S, STEP_DOWN_NS, outlast_outage
 from outlast.run.load import Load
@@ -100,6 +102,16 @@ async def test_a_load_ends_when_the_outage_is_longer_than_it_may_be() -> None:
     load = Acks(now - int((1 + OUTLAST_S) * NS_PER_S))
     await outlast_outage(cast(Load, load), (Outage(limit=1.0),), healed(now), 30.0)
     assert load.asked == 1
+
+
+@pytest.mark.parametrize(("share", "waits"), [(0.1, False), (0.9, True)])
+async def test_on_an_overloaded_machine_an_outage_gets_more_time_to_end(share: float, waits: bool) -> None:
+    now = now_ns()
+    load = Acks(now - int((1 + OUTLAST_S) * NS_PER_S), now + STEP_DOWN_NS)
+    samples = tuple((now + at * NS_PER_S, share * (at + 10), 0.0) for at in range(-10, 1))
+    watch = Mock(OwnWatch, lateness=lambda: Lateness(samples))
+    await outlast_outage(cast(Load, load), (Outage(limit=1.0),), healed(now), 30.0, watch)
+    assert (load.asked > 1) is waits
 
 
 async def test_where_no_outage_is_judged_or_none_was_healed_a_load_ends_at_its_time() -> None:
