@@ -118,6 +118,16 @@ WEAKNESSES: Final[tuple[Weakness, ...]] = (
         lambda spec: not spec.watchdog,
     ),
     Weakness(
+        "quorum-orphan",
+        ("patroni",),
+        Expected(
+            ("lost_writes", "split_brain", "replicas_equal", "outage", "recovery"),
+            "a standby that is cut off from etcd lets another be promoted, yet confirms the old primary's commits",
+            must=True,
+        ),
+        lambda spec: not spec.watchdog,
+    ),
+    Weakness(
         "archive-gap",
         _SERVERS,
         Expected(

@@ -58,6 +58,13 @@ CASES: Final = (
         ("profile=fast", "sync=on", "watchdog=on", _SHORT),
     ),
     Case(
+        "quorum-orphan-control",
+        "Quorum commit with a watchdog: a primary without its Patroni is reset, and nothing is lost",
+        "quorum-orphan",
+        "patroni",
+        ("watchdog=on",),
+    ),
+    Case(
         "patroni-no-lag-allowed",
         "Patroni with maximum_lag_on_failover 0: nobody leads after a primary whose last WAL nobody confirmed",
         "unconfirmed-wal",
