@@ -218,7 +218,7 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
     judged = [
         each
         if each.cause is not None and each.cause.permanent
-        else excused(each, history.lateness, history.faults, history.start_ns)
+        else excused(each, history.lateness, history.faults, history.start_ns, history)
         for each in (diagnostician.explained(finding, history) for finding in findings)
     ]
     return judged if planned.verdict is Verdict.PASS else [*judged, diagnostician.explained(planned, history)]
