@@ -43,6 +43,7 @@ nav:
       - soak.md
       - campaigns.md
       - tuning.md
+      - lab-settings.md
       - workloads.md
       - datasets.md
       - monitoring.md
