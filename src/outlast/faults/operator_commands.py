@@ -73,7 +73,7 @@ class MovePrimary(Operation):
         move = cluster.switchover if self.name == "switchover" else cluster.failover
         try:
             await move(None if to is None else str(to))
-        except ClusterError as error:
+        except (ClusterError, TimeoutError) as error:
             raise _failure(error) from error
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
@@ -109,7 +109,7 @@ class Restart(Operation):
         for target in injection.targets:
             try:
                 await cluster.restart(target)
-            except ClusterError as error:
+            except (ClusterError, TimeoutError) as error:
                 raise _failure(error) from error
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
@@ -121,8 +121,10 @@ class Restart(Operation):
         return Effect(True, f"{', '.join(injection.targets)} started again")
 
 
-def _failure(error: ClusterError) -> StalledError | HostError:
+def _failure(error: ClusterError | TimeoutError) -> StalledError | HostError:
     """Return the error to raise: an operation that stalled counts against the cluster, and a refusal does not."""
+    if isinstance(error, TimeoutError):  # a command on a host ran and did not end
+        return StalledError(str(error) or "its command timed out")
     cause: BaseException | None = error
     while isinstance(cause, ClusterError) and not isinstance(cause, StalledError):
         cause = cause.__cause__

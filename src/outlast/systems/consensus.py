@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import ClusterError
+from outlast.errors import ClusterError, StalledError
 from outlast.history.history import NodeContent
 from outlast.hosts.base import Lab
 from outlast.systems.base import ClusterView, NodeView, OutageModel, Role, RouteView
@@ -201,6 +201,9 @@ class ConsensusCluster(ABC):
         try:
             await self.transfer(self.node(leader), self.node(to))
         except OSError as error:
+            # A leader that is alive answers only once the transfer has finished.
+            if isinstance(error, TimeoutError) and await self._look(self.node(leader)) is not None:
+                raise StalledError(f"{leader} did not finish handing over to {to}") from error
             raise ClusterError(f"{leader} did not answer: {error}") from error
         return await self._until_leads(to, leader)
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+import contextlib
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 
 from outlast.clock import deadline_ns, now_ns, seconds_between
 from outlast.errors import ClusterError, StalledError
@@ -33,6 +34,15 @@ async def wait_for(unmet: Unmet, timeout_s: float, what: str) -> float:
             raise StalledError(f"waited {bound_s:g} s for {what}; last seen: {last}")
         await asyncio.sleep(max(POLL_S, POLL_SHARE * seconds_between(start, now_ns())))
     return seconds_between(start, now_ns())
+
+
+@contextlib.contextmanager
+def accepted() -> Iterator[None]:
+    """Mark the part of an operation that comes after its last refusal: a failure in it raises StalledError."""
+    try:
+        yield
+    except ClusterError as error:
+        raise StalledError(error.message, hint=error.hint) from error
 
 
 async def wait_for_with_logs(

@@ -16,6 +16,7 @@ from outlast.config.attached import AttachedSpec, as_name
 from outlast.config.pg_auto_failover import MONITOR_DEFAULTS
 from outlast.errors import ClusterError
 from outlast.systems import http
+from outlast.systems.patroni.replies import raise_if_unfinished
 from outlast.systems.pg_auto_failover.monitor import WRITES, Monitor
 from outlast.systems.pg_auto_failover.settings import FORMATION, GROUP
 from outlast.systems.postgres.views import Connection
@@ -129,6 +130,7 @@ class PatroniManager:
                 raise ClusterError(f"Patroni on {name} did not answer: {error}") from error
             if answer.status == 200:
                 return
+            raise_if_unfinished(answer, "switchover")
             hint = (
                 "set PATRONI_RESTAPI_USERNAME and PATRONI_RESTAPI_PASSWORD" if answer.status == 401 else None
             )

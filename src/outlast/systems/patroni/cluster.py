@@ -22,15 +22,11 @@ from outlast.pace import scaled
 from outlast.systems.base import Role
 from outlast.systems.etcd import member as etcd
 from outlast.systems.patroni import settings
+from outlast.systems.patroni.replies import raise_if_unfinished
 from outlast.systems.patroni.servers import MEMBER_FILE, PatroniServers
 from outlast.systems.patroni.sites import Site, site_of, sites
 from outlast.systems.postgres.views import slot_names
 from outlast.systems.wait import wait_for, wait_for_with_logs
-
-_ACCEPTED: Final = ("over status unknown", "over failed")
-"""How Patroni's reply ends when it wrote the request to the DCS and saw no new leader (poll_failover_result)."""
-_RESTART_BEGUN: Final = ("restart failed", "postgres is still starting")
-"""How its reply starts when it stopped the server, which did not come back (ha.py, restart)."""
 
 MOVE_TIMEOUT_S: Final = 90.0
 SYNC_TIMEOUT_S: Final = 10.0
@@ -144,9 +140,9 @@ class PatroniCluster(PatroniServers):
             is_stuck = isinstance(error, TimeoutError) and await self.manager(node) is not None
             kind = StalledError if is_stuck else ClusterError
             raise kind(f"Patroni on {node} did not answer the request to restart: {error!r}") from error
+        raise_if_unfinished(answer, "restart")
         if answer.status != 200:
-            kind = StalledError if str(answer.body).startswith(_RESTART_BEGUN) else ClusterError
-            raise kind(f"Patroni did not restart {node}: {answer.status} {answer.body}")
+            raise ClusterError(f"Patroni did not restart {node}: {answer.status} {answer.body}")
 
     async def started_at(self, node: str) -> str | None:
         """Return when a node's server started; None when its manager or it does not answer."""
@@ -309,8 +305,7 @@ class PatroniCluster(PatroniServers):
             answer = await self.rest(asked, "POST", path, wanted, timeout_s=MOVE_TIMEOUT_S)
         except OSError as error:
             raise ClusterError(f"Patroni on {asked} did not answer: {error}") from error
-        if answer.status == 503 and str(answer.body).strip().endswith(_ACCEPTED):
-            raise StalledError(f"Patroni accepted the {path[1:]} and then reported: {answer.body}")
+        raise_if_unfinished(answer, path[1:])
         if answer.status != 200:
             raise ClusterError(
                 f"Patroni refused the {path[1:]}: {answer.status} {answer.body}",

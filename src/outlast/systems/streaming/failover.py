@@ -21,7 +21,7 @@ from outlast.systems.streaming import settings
 from outlast.systems.streaming.leadership import Record
 from outlast.systems.streaming.promotion import HELD_TIMELINE, Held, choose, needs_catch_up
 from outlast.systems.streaming.replication import ReplicationCluster
-from outlast.systems.wait import wait_for
+from outlast.systems.wait import accepted, wait_for
 from outlast.units import parse_lsn
 
 FENCE_TIMEOUT_S: Final = 5.0
@@ -53,16 +53,17 @@ async def failover(
         candidates = settings.candidates(cluster.spec, record.primary)
         caught_up = standbys if target else dict.fromkeys(standbys, Held(0, 0))
         choose(caught_up, record.waits_for, list(candidates), target)  # refuse before fencing
-        await fence(cluster, record.primary)
-        # What the old primary still sent before its end has arrived; nothing more can.
-        standbys = await _held(cluster, list(standbys))
-        if target is None and (behind := needs_catch_up(standbys, candidates)):
-            await _catch_up(cluster, *behind, standbys[behind[1]])
+        with accepted():
+            await fence(cluster, record.primary)
+            # What the old primary still sent before its end has arrived; nothing more can.
             standbys = await _held(cluster, list(standbys))
-        new = choose(standbys, record.waits_for, list(candidates), target)
-        await _promote(cluster, record, new)
-        if comes_back and cluster.lab.hosts[record.primary].is_on:
-            await cluster.resume(record.primary)
+            if target is None and (behind := needs_catch_up(standbys, candidates)):
+                await _catch_up(cluster, *behind, standbys[behind[1]])
+                standbys = await _held(cluster, list(standbys))
+            new = choose(standbys, record.waits_for, list(candidates), target)
+            await _promote(cluster, record, new)
+            if comes_back and cluster.lab.hosts[record.primary].is_on:
+                await cluster.resume(record.primary)
         return new
 
 
@@ -91,17 +92,18 @@ async def switchover(cluster: ReplicationCluster, target: str | None) -> str:
             "127.0.0.1", "CHECKPOINT", standby_server.REWIND_TIMEOUT_S
         )  # so that the stop is short
         cluster.say(f"switchover: {old} is stopped in order")
-        await server.stop(standby_server.STOP_TIMEOUT_S)
-        try:
-            await _has_all(
-                cluster, target, parse_lsn((await server.control_data())["Latest checkpoint location"])
-            )
-        except ClusterError:
-            cluster.say(f"switchover given up: {target} does not hold all of it; {old} leads again")
+        with accepted():
+            await server.stop(standby_server.STOP_TIMEOUT_S)
+            try:
+                await _has_all(
+                    cluster, target, parse_lsn((await server.control_data())["Latest checkpoint location"])
+                )
+            except ClusterError:
+                cluster.say(f"switchover given up: {target} does not hold all of it; {old} leads again")
+                await cluster.resume(old)
+                raise
+            await _promote(cluster, record, target)
             await cluster.resume(old)
-            raise
-        await _promote(cluster, record, target)
-        await cluster.resume(old)
         return target
 
 

@@ -1,0 +1,17 @@
+"""Patroni answers 503 both when it refuses a request and when it accepted one that then hung."""
+
+from __future__ import annotations
+
+import pytest
+
+from outlast.errors import StalledError
+from outlast.systems import http
+from outlast.systems.patroni.replies import raise_if_unfinished
+
+
+@pytest.mark.parametrize("body", ["Switchover status unknown", "Failover failed", "restart failed"])
+def test_only_an_accepted_request_counts_as_stalled(body: str) -> None:
+    raise_if_unfinished(http.Answer(503, "failed to write failover key into DCS"), "switchover")
+    raise_if_unfinished(http.Answer(412, "switchover is not possible: no good candidates"), "switchover")
+    with pytest.raises(StalledError, match=body):
+        raise_if_unfinished(http.Answer(503, body), "switchover")
