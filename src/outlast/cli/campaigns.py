@@ -201,6 +201,8 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> CampaignPlan:
     system = systems[0] if len(systems) == 1 else None
     command += [*given(("--system", system), ("--route", options.route)), *set_words(fixed)]
 
+    refused: list[Sequence[str]] = []
+
     def resolve(cell: Sequence[str]) -> object:
         own = dict(text.split("=", 1) for text in cell)
         name, where = own.pop(DRILL, names[0]), replace(options, system=own.pop(SYSTEM, system))
@@ -210,7 +212,8 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> CampaignPlan:
                 return to_document(chaos.plan(name, duration_s, where, overrides)[1])
             planned, spec = drills.plan(name, where, overrides)
         except UnavailableError:
-            if len(cells) == 1:
+            refused.append(cell)
+            if len(refused) == len(cells):
                 raise
             return None  # its first run is refused too, which leaves the cell out with the reason
         return to_document(planned.drill), to_document(spec)

@@ -11,6 +11,7 @@ from dataclasses import replace
 from outlast.clusters import lifecycle
 from outlast.clusters.unstarted import unstarted
 from outlast.config import ClusterSpec, check_targets
+from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.errors import UnavailableError
 from outlast.faults.base import Mechanism
 from outlast.faults.registry import fault
@@ -35,7 +36,9 @@ def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) 
     ):
         # Bring-up offers to fetch the missing PostgreSQL. Only then can the versions be compared.
         planned = replace(planned, drill=replace(planned.drill, timeline=()), plan=())
-    prepare_drill(planned, unstarted(spec, CLIENT_HOST), first_primary=spec.primary().name)
+    # The members of a Raft group elect their first leader themselves.
+    first_primary = None if spec.system in WITHOUT_SERVERS else spec.primary().name
+    prepare_drill(planned, unstarted(spec, CLIENT_HOST), first_primary=first_primary)
 
 
 def _is_installed(spec: ClusterSpec) -> bool:

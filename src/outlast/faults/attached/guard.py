@@ -53,6 +53,7 @@ class GuardedFault(Fault):
         """Decide what to do. Raises UnavailableError when it may not be done."""
         if reason := self.available(cluster):
             raise UnavailableError(f"the fault {self.name} cannot be injected here: {reason}")
+        self.check_hosts(cluster, targets, params)
         if self._breaks:
             self._hold_quorum(
                 targets, [node.name for node in (await cluster.view()).nodes if not node.healthy]
