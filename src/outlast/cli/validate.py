@@ -25,6 +25,7 @@ from outlast.config import DrillSpec, load_any
 from outlast.datasets.load import check_dataset
 from outlast.errors import ConfigError
 from outlast.routes.registry import refused as refused_routes
+from outlast.systems.postgres.backup_options import refused_backup
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
@@ -72,7 +73,7 @@ def validate(file: str, options: ValidateOptions) -> None:
             raise ConfigError("is for drills, and this describes a cluster", file=file, key="--system")
         for spec in loaded:
             check_dataset(spec)
-            if illegal := system(spec.system).illegal(spec) or refused_routes(spec):
+            if illegal := system(spec.system).illegal(spec) or refused_routes(spec) or refused_backup(spec):
                 raise ConfigError(illegal, file=file)
         described = {
             "kind": "cluster",

@@ -39,6 +39,7 @@ from outlast.systems.base import Cluster, Progress
 from outlast.systems.builds import build_folders
 from outlast.systems.postgres.backup import FOLDER as ARCHIVE
 from outlast.systems.postgres.backup import prepare_archive, with_archive
+from outlast.systems.postgres.backup_options import refused_backup
 from outlast.systems.postgres.wal_disk import volume_name
 
 
@@ -77,7 +78,7 @@ def check_spec(spec: ClusterSpec) -> None:
     _runtime_for(spec)
     if spec.system in WITHOUT_SERVERS:
         with_archive(spec, labs_folder())  # refuses backup=on
-    if illegal := system(spec.system).illegal(spec) or refused_routes(spec):
+    if illegal := system(spec.system).illegal(spec) or refused_routes(spec) or refused_backup(spec):
         raise UnsuitableError(illegal, key="cluster")
 
 

@@ -26,7 +26,7 @@ from outlast.hosts.state import runs_folder
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.routes.registry import carries_prepared, route
 from outlast.run.cdc_load import CdcLoad
-from outlast.run.client_timeouts import check_relayed, check_timeouts, with_timeouts
+from outlast.run.client_timeouts import check_relayed, with_timeouts
 from outlast.run.driver_load import driver_configs
 from outlast.run.program_files import stage_program
 from outlast.run.routed_load import routed_configs
@@ -108,8 +108,6 @@ class Load:
         pinned to a node. Raises ClusterError with a worker's own words when one gets none, HarnessError when it ended.
         """
         self._route = route
-        for spec in workloads:
-            check_timeouts(spec)
         if not self._ops_folder.is_relative_to(runs_folder()):
             raise HarnessError(
                 f"hosts of a lab cannot write to {self._ops_folder}, only below {runs_folder()}"

@@ -20,6 +20,7 @@ from outlast.config.drill import check_targets
 from outlast.errors import ConfigError, UnavailableError
 from outlast.routes.registry import check_route, own_route
 from outlast.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
+from outlast.run.client_timeouts import check_timeouts
 from outlast.run.plan import PlannedInjection, make_plan
 from outlast.run.restored_final_read import check_restorable
 from outlast.run.routed_load import load_route
@@ -66,6 +67,7 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
                 hint=did_you_mean(name, sorted(WORKLOADS)),
             )
         with_defaults(WORKLOADS[name], workload.params)
+        check_timeouts(workload)
     for need in drill.needs:
         if need not in CAPABILITIES:
             raise ConfigError(

@@ -272,7 +272,7 @@ def with_defaults(workload: Workload, given: Mapping[str, object]) -> dict[str, 
     for name, value in given.items():
         key = f"workload.{workload.name}.{name}"
         if name not in workload.params:
-            known = ", ".join(("clients", "rate", *workload.params))
+            known = ", ".join(("clients", "rate", "timeouts", *workload.params))
             raise ConfigError("is not a setting of this workload", key=key, hint=f"choose one of: {known}")
         if type(value) is not int or not 0 <= value <= _PARAM_MAX:
             raise ConfigError(f"must be a whole number from 0 to {_PARAM_MAX}, got {value!r}", key=key)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from program import outlast_in_process
 
 from outlast.clusters.compose.project import compose_project
 from outlast.clusters.exports import configurations
@@ -125,3 +126,10 @@ def test_a_conninfo_that_would_break_the_lab_is_refused(options: str, message: s
     refusal = str(repmgr.illegal(load_cluster("repmgr", [f"repmgr.conninfo={options}"])))
     assert message in refusal
     assert "hunter2" not in refusal
+
+
+@pytest.mark.parametrize("source", ["patroni", "primary-power-off"])
+def test_validate_refuses_a_cluster_or_drill_that_would_make_no_backup(source: str) -> None:
+    done = outlast_in_process("validate", source, "--set", "backup=on", "--set", ALWAYS)
+    assert done.code != 0
+    assert "archive-mode-check" in done.err
