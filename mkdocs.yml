@@ -39,6 +39,7 @@ nav:
       - postgresql-versions.md
       - Words of other tools: words.md
       - suites.md
+      - operator.md
       - attach.md
       - soak.md
       - campaigns.md

@@ -26,7 +26,7 @@ class FaultEffects:
         """Judge the records of the faults. O(faults)."""
         faults = history.faults
         hung = [fault for fault in faults if fault.ending == Ending.HUNG]
-        unhealed = [fault for fault in faults if fault.healed_ns is None]
+        unhealed = [fault for fault in faults if fault.healed_ns is None and not fault.permanent]
         ineffective = [fault for fault in faults if fault.effective is False]
         leaked = [fault for fault in faults if fault.ending == Ending.LEAKED]
         unseen = [fault for fault in faults if fault.effective is None]
@@ -52,6 +52,8 @@ class FaultEffects:
         summary = {0: "no fault was planned", 1: "the fault took effect and was healed"}.get(
             count, f"all {count} faults took effect and were healed"
         )
+        if kept := sum(fault.permanent for fault in faults):
+            summary = f"{count} of {count} faults took effect; {kept} never healed, as the drill asks"
         return Finding(self.name, Verdict.PASS, summary + _shortened(faults), value=count)
 
 

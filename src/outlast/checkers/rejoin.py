@@ -1,13 +1,14 @@
-"""Rejoin: a node that a fault took comes back by itself once the fault is healed."""
+"""Rejoin: a node that a fault took comes back once the fault is healed, and whether Outlast had to help."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
 from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.history.history import FaultRecord, History, NodeObservation
+from outlast.checkers.writes import seconds_in
+from outlast.history.history import FaultRecord, History, NodeObservation, excused_nodes
 from outlast.history.op import NEVER
 from outlast.units import NS_PER_S
 
@@ -15,6 +16,8 @@ WIRES: Final = "net_"
 """How the names of faults of the wires begin."""
 HELD_S: Final = "held_s"
 """The detail that says how much of a time our own faults took: no slowness made that."""
+HELP_SHOWN: Final = 4
+_REJOIN_ACTIONS: Final = ("start", "rejoin", "attach", "follow_script", "lease")
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,8 +27,8 @@ class Rejoin:
     relink_s: how long the system, by its own documentation, may take to notice after a partition that a peer's
     connection is dead and to dial anew. Faults of the wires are given that much more, and the finding says so.
 
-    A target has rejoined when ``follows_again`` says so. A fault that the next one on the same target overtook is
-    judged by that one.
+    A target has rejoined when it follows again and no balancer has it detached. A fault that the next one on the same
+    target overtook is judged by that one. A node with a fault that is never healed is not judged.
     """
 
     limit: float
@@ -39,6 +42,7 @@ class Rejoin:
         UNKNOWN when no healed fault had a node for a target.
         """
         shown = {seen.node for seen in history.observations if seen.source == "node"}
+        shown -= excused_nodes(history.faults)
         times: dict[str, float | None] = {}
         held_s = 0.0
         wires = False
@@ -58,9 +62,7 @@ class Rejoin:
             return Finding(self.name, Verdict.UNKNOWN, "no fault took a node that could rejoin", limit=limit)
         absent = sorted(node for node, seconds in times.items() if seconds is None)
         if absent:
-            evidence = tuple(
-                Evidence(f"{node} was not seen to rejoin", (), {"node": node}) for node in absent
-            )
+            evidence = tuple(_not_back(history, node) for node in absent)
             summary = f"{', '.join(absent)} did not rejoin while it was watched"
             return Finding(self.name, Verdict.FAIL, summary, limit=limit, evidence=evidence)
         longest = max(seconds for seconds in times.values() if seconds is not None)
@@ -70,11 +72,51 @@ class Rejoin:
             summary += (
                 f" (asked: {self.limit:g} s; the system may take {self.relink_s:g} s more to dial its peers)"
             )
+        if helped := operator_help(history, times):
+            summary += f", with Outlast's help as operator: {helped}"
         evidence = ()
         if held_s > limit:
             message = f"for {held_s:.3f} s of it another fault kept a node away"
             evidence = (Evidence(message, (), {HELD_S: round(held_s, 6)}),)
         return Finding(self.name, verdict, summary, value=round(longest, 6), limit=limit, evidence=evidence)
+
+
+def operator_help(history: History, nodes: Collection[str]) -> str:
+    """Return the operator actions that brought nodes back, as a clause; "" if they came back by themselves."""
+    actions = [one for one in history.operator_actions if one.node in nodes and one.action in _REJOIN_ACTIONS]
+    listed = [
+        f"{one.action} on {one.node} at {seconds_in(history, one.at_ns):.1f} s"
+        for one in actions[:HELP_SHOWN]
+    ]
+    more = [f"{len(actions) - HELP_SHOWN} more"] if len(actions) > HELP_SHOWN else []
+    return ", ".join(listed + more)
+
+
+def _not_back(history: History, node: str) -> Evidence:
+    detached = _attached_again(history.observations, node, NEVER - 1) is None
+    why = ": the balancer still has it detached" if detached else ""
+    return Evidence(f"{node} was not seen to rejoin{why}", (), {"node": node})
+
+
+def back_in_service(
+    observations: Sequence[NodeObservation], node: str, since_ns: int, until_ns: int = NEVER
+) -> int | None:
+    """Return when a node first followed again and was attached to its balancer; None if not before until_ns."""
+    follows_ns = follows_again(observations, node, since_ns, until_ns)
+    return None if follows_ns is None else _attached_again(observations, node, follows_ns, until_ns)
+
+
+def _attached_again(
+    observations: Iterable[NodeObservation], node: str, since_ns: int, until_ns: int = NEVER
+) -> int | None:
+    """Return the first moment from since_ns on at which no balancer had a node detached."""
+    back_ns: int | None = since_ns
+    changes = (seen for seen in observations if seen.source == "balancer" and seen.node == node)
+    for seen in sorted(changes, key=lambda seen: seen.at_ns):
+        if seen.at_ns >= until_ns or (back_ns is not None and seen.at_ns > since_ns):
+            break
+        back_ns = None if seen.state == "detached" else max(since_ns, seen.at_ns)
+    return back_ns
 
 
 def follows_again(
@@ -125,9 +167,10 @@ def whole_again_s(history: History) -> float | None:
     healed_ns = last_healing_ns(history.faults)
     gone = history.final.removed if history.final is not None else ()
     nodes = {seen.node for seen in history.observations if seen.source == "node"} - set(gone)
+    nodes -= excused_nodes(history.faults)
     if healed_ns is None or not nodes:
         return None
-    back = [follows_again(history.observations, node, healed_ns) for node in nodes]
+    back = [back_in_service(history.observations, node, healed_ns) for node in nodes]
     found = [at_ns for at_ns in back if at_ns is not None]
     return (max(found) - healed_ns) / NS_PER_S if len(found) == len(back) else None
 
@@ -136,7 +179,7 @@ def _seconds(history: History, fault: FaultRecord, node: str) -> float | None:
     healed = fault.healed_ns
     assert healed is not None
     until_ns = min((other.started_ns for other in _later(history, fault, node)), default=NEVER)
-    back = follows_again(history.observations, node, healed, until_ns)
+    back = back_in_service(history.observations, node, healed, until_ns)
     return None if back is None else (back - healed) / NS_PER_S
 
 

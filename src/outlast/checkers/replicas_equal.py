@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.writes import no_final_read, nothing_acknowledged
-from outlast.history.history import NO_TABLE, FinalRead, History, NodeContent
+from outlast.history.history import NO_TABLE, FinalRead, History, NodeContent, excused_nodes
 from outlast.history.op import Outcome
 from outlast.units import format_lsn
 
@@ -26,7 +26,7 @@ class ReplicasEqual:
         """Return whether all are equal as value. O(nodes · tables).
 
         UNKNOWN without a final read, INVALID with fewer than two nodes, without any table that one of them has, or when
-        nothing was acknowledged.
+        nothing was acknowledged. A node whose fault is never healed is compared only if it was read.
         """
         final = history.final
         if final is None:
@@ -42,6 +42,13 @@ class ReplicasEqual:
             return Finding(
                 self.name, Verdict.FAIL, f"the nodes do not agree: {said}", False, True, anomalies, evidence
             )
+        read = {content.node for content in final.contents}
+        left_out = ", ".join(sorted(_observed(history, final) - read))
+        if len(final.contents) < 2 and left_out:
+            summary = (
+                f"nothing to compare, as the fault on {left_out} is never healed; set replicas_equal: false"
+            )
+            return Finding(self.name, Verdict.UNKNOWN, summary, limit=True)
         if len(final.contents) < 2:
             return Finding(self.name, Verdict.INVALID, "fewer than two nodes to compare", limit=True)
         if all(told == NO_TABLE for content in final.contents for told in content.table_hashes.values()):
@@ -50,12 +57,17 @@ class ReplicasEqual:
             return nothing_acknowledged(self.name, True)
         rows = sum(final.contents[0].row_counts.values())
         said = f"{len(final.contents)} nodes hold the same {rows} rows at {format_lsn(final.lsn)}"
+        said += f"; not compared, because of heal: never: {left_out}" if left_out else ""
         return Finding(self.name, Verdict.PASS, said, value=True, limit=True)
+
+
+def _observed(history: History, final: FinalRead) -> set[str]:
+    return {seen.node for seen in history.observations if seen.source == "node"} - set(final.removed)
 
 
 def _absent(history: History, final: FinalRead) -> list[str]:
     """Return the nodes that should have been read and were not: named as missing, the primary, or seen in the run."""
-    seen = {seen.node for seen in history.observations if seen.source == "node"} - set(final.removed)
+    seen = _observed(history, final) - excused_nodes(history.faults)
     read = {content.node for content in final.contents}
     return [*final.missing, *sorted((seen | {final.primary}) - read - set(final.missing))]
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from functools import partial
-from typing import Final
+from typing import Final, Protocol, runtime_checkable
 
 import psycopg
 
@@ -46,6 +46,15 @@ _STANDBY_NAMES: Final = "SELECT current_setting('synchronous_standby_names')"
 _FSYNC: Final = "SELECT current_setting('fsync')"
 
 
+@runtime_checkable
+class DetachesNodes(Protocol):
+    """Has a balancer that may stop sending clients to a node, even one that streams."""
+
+    def attached_nodes(self) -> Mapping[str, bool]:
+        """Return for each node whether the balancer sends clients to it."""
+        ...
+
+
 class Observer:
     """Collects observations while it runs. keep_s: how often a state that does not change is kept."""
 
@@ -71,6 +80,8 @@ class Observer:
             watches.append(partial(self._watch_store, cluster))
         if isinstance(cluster, HasConsensus) and len(cluster.spec.dcs) > 1:
             watches.append(partial(self._watch_members, cluster))
+        if isinstance(cluster, DetachesNodes):
+            watches.append(partial(self._watch_balancer, cluster))
         tasks = [asyncio.create_task(_poll(watch)) for watch in watches]
         try:
             yield
@@ -210,6 +221,17 @@ class Observer:
                     self._note(NodeObservation(now_ns(), holder, "dcs", "primary", 0, 0, "held"))
                 last = holder
             await asyncio.sleep(max(SAMPLE_S, LOOK_SHARE * seconds_between(start, now_ns())))
+
+    async def _watch_balancer(self, cluster: DetachesNodes) -> None:
+        """Note each change of a node between the states ``attached`` and ``detached``."""
+        last: dict[str, bool] = {}
+        while True:
+            for node, attached in cluster.attached_nodes().items():
+                if attached != last.get(node, True):
+                    state = "attached" if attached else "detached"
+                    self._note(NodeObservation(now_ns(), node, "balancer", "", 0, 0, state))
+                last[node] = attached
+            await asyncio.sleep(SAMPLE_S)
 
     async def _watch_members(self, store: HasConsensus) -> None:
         """Note which member leads the consensus store, role ``leader``; "" while none does."""

@@ -7,6 +7,8 @@ cluster is whole when its view is ready and a record that the primary writes the
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Collection
+from dataclasses import replace
 from typing import Final, cast
 
 import psycopg
@@ -14,6 +16,7 @@ import psycopg
 from outlast.clock import now_ns
 from outlast.pace import scaled_deadline_ns
 from outlast.systems.base import Cluster, ClusterView, HasServers, NodeView, Role
+from outlast.systems.postgres.server_group import leadership_trouble
 from outlast.systems.postgres.views import TIMELINE, fetch_within
 from outlast.systems.wait import wait_for
 from outlast.units import parse_lsn
@@ -38,16 +41,21 @@ SELECT ({TIMELINE})::int,
 """
 
 
-async def wait_until_whole(cluster: Cluster, timeout_s: float) -> float:
-    """Wait until the cluster is whole; returns the seconds it took. Raises ClusterError at the time-out."""
+async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collection[str] = ()) -> float:
+    """Wait until the cluster is whole; returns the seconds it took. Raises ClusterError at the time-out.
+
+    without: members that need not be back, because a fault on them is never healed.
+    """
     held = 0
 
     async def unmet() -> str:
         nonlocal held
         view = await cluster.view()
+        if without and view.missing:
+            view = remaining(view, without)
         missing = view.missing
         if not missing and isinstance(cluster, HasServers):
-            missing = await _not_following(cluster, view)
+            missing = await _not_following(cluster, view, without)
         held = 0 if missing else held + 1
         if not missing and held < LOOKS:
             await asyncio.sleep(APART_S)
@@ -57,7 +65,25 @@ async def wait_until_whole(cluster: Cluster, timeout_s: float) -> float:
     return await wait_for(unmet, timeout_s, f"cluster {cluster.spec.name} to be whole")
 
 
-async def _not_following(cluster: HasServers, view: ClusterView) -> str:
+def remaining(view: ClusterView, without: Collection[str]) -> ClusterView:
+    """Return a view of the members other than those in without, ready if they are healthy and have one primary.
+
+    A primary that is among those in without stays in the view: the others must then follow it.
+    """
+    nodes = tuple(node for node in view.nodes if node.name not in without or node.name == view.primary)
+    troubles = [leadership_trouble(nodes, view.primary)]
+    for node in nodes:
+        if node.name in without or node.state == "maintenance":
+            continue
+        if not node.healthy:
+            troubles.append(f"{node.name} is {node.state}")
+        elif node.assigned_state == "down":
+            troubles.append(f"the balancer has {node.name} down")
+    missing = next(filter(None, troubles), "")
+    return replace(view, ready=not missing, nodes=nodes, missing=missing)
+
+
+async def _not_following(cluster: HasServers, view: ClusterView, without: Collection[str] = ()) -> str:
     """Return which server does not get what the primary writes now; "" when all do."""
     if view.primary is None:
         return "no primary"
@@ -66,7 +92,9 @@ async def _not_following(cluster: HasServers, view: ClusterView) -> str:
         goal = await _position(cluster, view.primary)
     except (psycopg.Error, OSError, TimeoutError) as error:
         return f"{view.primary} does not write: {str(error).strip()}"
-    others = [node for node in view.nodes if node.name != view.primary and _should_follow(node)]
+    others = [
+        node for node in view.nodes if node.name not in (view.primary, *without) and _should_follow(node)
+    ]
     told = await asyncio.gather(*(_behind(cluster, node.name, goal) for node in others))
     return "; ".join(filter(None, told))
 

@@ -25,6 +25,7 @@ from outlast.config.fields import (
     whole,
 )
 from outlast.config.limits import Limit, parse_limit
+from outlast.config.operator import OperatorSwitches
 from outlast.config.target_lists import split_targets
 from outlast.config.timeouts import TimeoutsSetting
 from outlast.config.zones import zone_targets
@@ -143,7 +144,7 @@ def _workloads_document(workload: Mapping[str, WorkloadSpec]) -> dict[str, JsonV
 
 
 def _heal(value: object) -> str | float:
-    if value in ("after_failover", "end"):
+    if value in ("after_failover", "end", "never"):
         return str(value)
     if isinstance(value, str | int | float) and not isinstance(value, bool):
         try:
@@ -152,7 +153,7 @@ def _heal(value: object) -> str | float:
             seconds = math.inf
         if math.isfinite(seconds):
             return seconds
-    raise ValueError(f"must be after_failover, end or a duration, got {kind_of(value)}")
+    raise ValueError(f"must be after_failover, end, never or a duration, got {kind_of(value)}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
@@ -161,7 +162,7 @@ class TimelineEntry:
 
     at_s: seconds from the start of the load. every_s: repeats it until the drill ends. on: a symbolic target
     or a node's name, or several of them with commas between.
-    heal: ``after_failover`` (at the latest when the drill ends), ``end``, or seconds after
+    heal: ``after_failover`` (at the latest when the drill ends), ``end``, ``never``, or seconds after
     the injection. params: what only this fault or action knows; it checks them itself.
     """
 
@@ -170,7 +171,7 @@ class TimelineEntry:
     fault: Identifier | None = None
     action: Action | None = None
     on: TargetName | None = None
-    heal: Annotated[Literal["after_failover", "end"] | float, PlainValidator(_heal)] = "end"
+    heal: Annotated[Literal["after_failover", "end", "never"] | float, PlainValidator(_heal)] = "end"
     params: Mapping[str, JsonValue] = Field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -278,6 +279,10 @@ class DrillSpec:
         validation_alias="recovery",
         serialization_alias="recovery",
         description="longest wait, once all is healed, until every node is back and has replayed",
+    )
+    operator: OperatorSwitches = Field(
+        default_factory=dict,
+        description="Outlast's own help to the cluster: off, or by name, as {attach: off}",
     )
 
     def __post_init__(self) -> None:

@@ -8,9 +8,11 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 from outlast.clusters.service_registry import start_member
+from outlast.clusters.stopped_members import start_stopped
 from outlast.errors import HostError
 from outlast.files import exclusive_lock
 from outlast.hosts.base import Host, Program
+from outlast.systems import operator_log
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
 
@@ -66,18 +68,25 @@ async def power_back(cluster: Cluster, targets: Sequence[str]) -> None:
 
 
 async def bring_back(cluster: Cluster, targets: Sequence[str]) -> None:
-    """Switch on those hosts that are off, and start what belongs on them and does not run."""
+    """Switch on those hosts that are off, and start what belongs on them and does not run.
+
+    What starts on a host that boots is its init's work. On any other host it is the operator action ``start``.
+    """
     members = {member.name for member in cluster.spec.members()}
+    restrictions = operator_log.restrictions_in(cluster.lab.folder)
     for target in targets:
+        if target in restrictions.powered_off:
+            continue
         host = cluster.lab.hosts[target]
-        if not host.is_on:
+        boots = not host.is_on
+        if boots:
             # Two faults of a host may be healed at once, and a container that is switched on twice goes off again.
             lock = cluster.lab.folder / f"power-{target}.lock"
             async with exclusive_lock(lock, POWER_TIMEOUT_S, f"{target} is still being switched on"):
                 if not host.is_on:
                     await host.power_on()
-        if target in members:
-            await start_member(cluster, target)
+        if target in members and target not in restrictions.stopped:
+            await (start_member if boots else start_stopped)(cluster, target)
 
 
 async def end_in_order(

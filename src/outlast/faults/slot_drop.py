@@ -10,6 +10,7 @@ from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection, of_target
 from outlast.faults.sql_fault import SqlError, SqlFault, one_row, rows
 from outlast.history.history import JSON
+from outlast.systems import operator_log
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
 
@@ -75,6 +76,9 @@ class SlotDrop(SqlFault):
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Make the slot again where nobody has and the server is still a primary."""
+        folder = cluster.lab.folder
+        if not operator_log.allows(folder, "create_slot"):
+            return
         for target in injection.targets:
             slot, _sender = _slot(injection, target)
             try:
@@ -84,6 +88,7 @@ class SlotDrop(SqlFault):
                 )
                 if not standby and not there:
                     await rows(cluster, target, "SELECT pg_create_physical_replication_slot(%s)", (slot,))
+                    operator_log.record(folder, "create_slot", target, f"created the slot {slot} again")
             except SqlError as error:
                 if error.sqlstate != DUPLICATE_OBJECT and cluster.lab.hosts[target].is_on:
                     raise

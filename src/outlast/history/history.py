@@ -5,7 +5,7 @@ Frozen, and free of any live thing: it is read from a store and can be judged ye
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
@@ -14,6 +14,7 @@ if TYPE_CHECKING:  # numpy: most commands look at no op
     from outlast.history.changes import StreamEvent
     from outlast.history.lateness import Lateness
     from outlast.history.op import I64, Ops
+    from outlast.history.operator_actions import OperatorAction
 
 JSON = str | int | float | bool | None | list["JSON"] | dict[str, "JSON"]
 """Any JSON value."""
@@ -63,6 +64,8 @@ class FaultRecord:
     ended_ns: int | None = None
     ending: str = ""
     ending_evidence: str = ""
+    permanent: bool = False
+    """Whether the drill said ``heal: never``, so that it stayed through the final read."""
 
     @property
     def end_ns(self) -> int | None:
@@ -73,6 +76,11 @@ class FaultRecord:
     def means(self) -> tuple[str, ...]:
         """By what it was done, where kernels differ in what they have."""
         return means(self.details)
+
+
+def excused_nodes(faults: Iterable[FaultRecord]) -> frozenset[str]:
+    """Return the members that need not be back at the end of a run, because a fault on them is never healed."""
+    return frozenset(target for fault in faults if fault.permanent for target in fault.targets)
 
 
 def means(details: Mapping[str, JSON]) -> tuple[str, ...]:
@@ -227,3 +235,4 @@ class History:
     said: tuple[Said, ...] = ()
     changes: tuple[StreamEvent, ...] = ()
     resources: tuple[ResourceSample, ...] = ()
+    operator_actions: tuple[OperatorAction, ...] = ()

@@ -39,6 +39,7 @@ from outlast.history.history import (
 )
 from outlast.history.lateness import Lateness
 from outlast.history.op import I64, Ops
+from outlast.history.operator_actions import OperatorAction
 from outlast.history.ops_file import load_ops, write_ops
 from outlast.history.reading import read_ops
 
@@ -133,6 +134,7 @@ def load_run(folder: Path) -> tuple[History, RunDocument]:
             said=tuple(Said(**entry) for entry in run.get("said", ())),
             changes=read_changes(folder),
             resources=tuple(ResourceSample(*row) for row in run.get("resources", ())),
+            operator_actions=tuple(OperatorAction(**entry) for entry in run.get("operator_actions", ())),
         )
         document = run["document"]
         return history, RunDocument(
@@ -170,6 +172,7 @@ def _to_json(history: History, document: RunDocument) -> dict[str, Any]:
         "said": [_plain(entry) for entry in history.said],
         "resources": [list(_plain(sample).values()) for sample in history.resources],
         "probes": list(history.ops.probes),
+        "operator_actions": [_plain(action) for action in history.operator_actions],
         "restored": None if restored is None else _plain(restored) | {"values": sorted(restored.values)},
     }
 

@@ -10,7 +10,8 @@ answers:
 right: 2
 drill: [primary-partition, --profile, fast, --set, sync=off]
 explanation: >
-  Look at the row "writes". The primary took writes until its lock expired. By then the others had elected a new primary from what
-  they had, and the old one had to discard its own history to follow it. With synchronous replication a commit waits for a standby,
-  so a primary on its own acknowledges nothing.
+  Look at the row "writes". The primary went on taking writes for a few seconds ("!"), until Patroni gave up renewing its lock and
+  stopped it. Then comes a gap with no primary at all: the others had to wait for that lock to expire before they could promote a
+  standby, which had none of those writes. To follow it, the old primary must discard them. With synchronous replication a commit
+  waits for a standby, so a primary on its own acknowledges nothing.
 next: outlast drill primary-partition --profile fast --set sync=strict

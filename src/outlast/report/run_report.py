@@ -21,10 +21,12 @@ from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
 from outlast.report.fault_report import ending_note, span
 from outlast.report.findings import CheckResult
+from outlast.report.operator_actions import OperatorReport
 from outlast.report.picture import picture
 from outlast.report.postgresql_version import PostgresqlVersion
 from outlast.report.refusals import Refusal, refusals
 from outlast.report.transitions import transitions
+from outlast.report.two_primaries import TwoPrimaries, two_primaries
 from outlast.units import NS_PER_S
 
 Number = int | float
@@ -103,6 +105,7 @@ class FaultReport:
     end_s: float | None = None
     ending: str = ""
     ending_evidence: str = ""
+    permanent: bool = False
 
     @property
     def when(self) -> str:
@@ -126,6 +129,7 @@ class FaultReport:
             "effective": self.effective,
             "evidence": self.evidence,
             "means": list(self.means),
+            "permanent": self.permanent,
             "start_s": self.start_s,
             "end_s": self.end_s,
             "ending": self.ending or None,
@@ -196,6 +200,9 @@ class RunReport:
     picture: tuple[str, ...] = ()
     transitions: tuple[Mapping[str, JSON], ...] = ()
     postgresql: PostgresqlVersion = field(default_factory=PostgresqlVersion)
+    load_s: float | None = None
+    operator: OperatorReport = field(default_factory=OperatorReport)
+    two_primaries: tuple[TwoPrimaries, ...] = ()
     differences: tuple[SettingDifference, ...] | None = None
 
     @property
@@ -227,6 +234,7 @@ class RunReport:
             "store": self.store,
             "started": self.started,
             "duration_s": self.duration_s,
+            "load_s": self.load_s,
             "ops": self.ops.to_document(),
             "acked": self.acked,
             "acked_writes": self.acked_writes,
@@ -240,6 +248,8 @@ class RunReport:
             "rejoin_s": self.rejoin_s,
             "plan": [dict(step) for step in self.plan],
             "faults": [fault.to_document() for fault in self.faults],
+            "operator": self.operator.to_document(),
+            "two_primaries": [period.to_document() for period in self.two_primaries],
             "transitions": [dict(change) for change in self.transitions],
             "differences": None
             if self.differences is None
@@ -305,6 +315,9 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         differences=stored_differences(notes),
         picture=picture(history),
         postgresql=PostgresqlVersion.of(document.versions, document.cluster),
+        load_s=round((history.end_ns - history.start_ns) / NS_PER_S, 3) if history.end_ns else None,
+        operator=OperatorReport.of(history, document),
+        two_primaries=two_primaries(history),
     )
 
 
@@ -337,6 +350,7 @@ def _fault(fault: FaultRecord, history: History) -> FaultReport:
         None if fault.end_ns is None else since_start(fault.end_ns),
         fault.ending,
         fault.ending_evidence,
+        fault.permanent,
     )
 
 

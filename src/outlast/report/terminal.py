@@ -63,6 +63,8 @@ def print_run(console: Console, run: RunReport) -> None:
                 + "".join(f"; by {means}" for means in fault.means)
             )
         )
+    for line in _remarks(run):
+        console.print(literal_text(f"  {line}"))
     for check in run.checks:
         _print_check(console, check)
     for line in difference_lines(run.differences or ()):
@@ -93,6 +95,8 @@ def print_brief(console: Console, member: MemberReport) -> None:
         console.print(literal_text(f"  {member.postgresql.warning}", "bold yellow"))
     if member.expectation is not None:
         console.print(literal_text(f"  {member.expectation.outcome}"))
+    for line in [] if run is None else _remarks(run):
+        console.print(literal_text(f"  {line}", "dim"))
     if member.verdict is Verdict.PASS:
         return
     for check in member.checks:
@@ -100,6 +104,14 @@ def print_brief(console: Console, member: MemberReport) -> None:
             _print_check(console, check)
     console.print(literal_text(f"  store  {member.store or None}"))
     console.print(literal_text(f"  repeat {member.replay}"))
+
+
+def _remarks(run: RunReport) -> list[str]:
+    """Return what the verdict alone would hide: Outlast's own help, and second primaries."""
+    lines = [f"operator  at {one.at_s:.1f} s, {one.summary}" for one in run.operator.actions]
+    if run.operator.off:
+        lines.append(f"operator  turned off: {', '.join(run.operator.off)}")
+    return lines + [f"note   {period.summary}" for period in run.two_primaries]
 
 
 def _brief_figures(run: RunReport) -> list[str]:

@@ -17,7 +17,7 @@ from outlast.checkers.base import Checker, Finding, Verdict, run_checker, worst
 from outlast.checkers.rejoin import last_healing_ns, whole_again_s
 from outlast.checkers.too_busy import AsPlanned, excused
 from outlast.clock import now_ns, seconds_between, timestamp
-from outlast.clusters.service_registry import start_member
+from outlast.clusters.stopped_members import start_stopped
 from outlast.clusters.versions import postgres_version, versions
 from outlast.clusters.wholeness import wait_until_whole
 from outlast.config import DrillSpec, stored_cluster, to_document
@@ -32,6 +32,7 @@ from outlast.history.history import (
     NodeObservation,
     ResourceSample,
     Said,
+    excused_nodes,
 )
 from outlast.history.lateness import Lateness
 from outlast.history.reading import read_ops
@@ -45,6 +46,7 @@ from outlast.run.checks import Terms, make_checkers, measured_availability
 from outlast.run.differences import differences
 from outlast.run.final_read import final_reader
 from outlast.run.node_logs import store_logs
+from outlast.run.operator import operator_actions
 from outlast.run.prepare import PreparedDrill, prepared_again, priorities
 from outlast.run.request import RunRequest
 from outlast.run.restored_final_read import restored_final_read
@@ -144,6 +146,7 @@ async def conclude(
         said=said,
         changes=await asyncio.to_thread(read_changes, start.folder),
         resources=record.resources,
+        operator_actions=operator_actions(cluster, record.start_ns),
     )
     model = cluster.model
     document = RunDocument(
@@ -265,15 +268,16 @@ async def recover(
     """Wait until the cluster is whole; returns the seconds from the last healing to its end, and what is missing.
 
     First every host starts what belongs on it and does not run, as a machine does that boots: a watchdog may have
-    reset one, and nothing else restarts what a fault has killed, even by way of another.
+    reset one, and nothing else restarts what a fault has killed, even by way of another. That is the operator
+    action ``start``. Members with a fault that is never healed are left as they are, and are not waited for.
     """
-    healed_ns = last_healing_ns(faults)
+    healed_ns, excused_members = last_healing_ns(faults), excused_nodes(faults)
     try:
         for member in cluster.spec.members():
             host = cluster.lab.hosts.get(member.name)
-            if host is not None and host.is_on:
-                await start_member(cluster, member.name)
-        await wait_until_whole(cluster, timeout_s)
+            if host is not None and host.is_on and member.name not in excused_members:
+                await start_stopped(cluster, member.name)
+        await wait_until_whole(cluster, timeout_s, excused_members)
     except ClusterError as error:
         return None, error.message
     return (None if healed_ns is None else round(seconds_between(healed_ns, now_ns()), 3)), ""
@@ -284,7 +288,14 @@ async def _read(
 ) -> tuple[FinalRead | None, str]:
     """Return the final read, and what is wrong with the cluster: "" when nothing is."""
     try:
-        final = await final_reader(cluster, drill, record.routed, folder, recovered=not record.trouble).read()
+        final = await final_reader(
+            cluster,
+            drill,
+            record.routed,
+            folder,
+            recovered=not record.trouble,
+            excused=excused_nodes(record.faults),
+        ).read()
     except ClusterError as error:
         return None, record.trouble or error.message
     seen = {seen.node for seen in record.observations if seen.source == "node"}

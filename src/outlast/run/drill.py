@@ -16,7 +16,7 @@ from outlast.checkers.base import Checker, Finding, Verdict
 from outlast.checkers.combined import innermost
 from outlast.checkers.growth import Growth
 from outlast.checkers.outage import Outage
-from outlast.checkers.rejoin import follows_again
+from outlast.checkers.rejoin import back_in_service
 from outlast.checkers.too_busy import excused, outage_grace_s
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters import lookup
@@ -25,7 +25,7 @@ from outlast.config import to_document
 from outlast.errors import ClusterError, ConfigError, HistoryError, TooBusyError, UnavailableError
 from outlast.faults.base import Fault
 from outlast.faults.registry import fault
-from outlast.history.history import JSON, FaultRecord
+from outlast.history.history import JSON, FaultRecord, excused_nodes
 from outlast.history.store import RECORDINGS
 from outlast.notify.notifier import notifying
 from outlast.pace import unscaled
@@ -37,6 +37,7 @@ from outlast.run.manual_nemesis import ManualNemesis
 from outlast.run.nemesis import Nemesis
 from outlast.run.operator import operator
 from outlast.run.own_watch import OwnWatch
+from outlast.run.permanent_faults import PermanentFaults
 from outlast.run.prepare import PreparedDrill
 from outlast.run.process_watch import ProcessWatch
 from outlast.run.request import RunRequest
@@ -78,7 +79,8 @@ async def run_drill(
     async with feed.publishing(), notifying(cluster, about, request.say) as tell:
         run = _DrillRun(cluster, prepared, request, RunStart.now(folder), feed)
         try:
-            result = await run.run(nemesis, injector)
+            async with run.permanent.held():
+                result = await run.run(nemesis, injector)
         except (UnavailableError, ConfigError):
             raise
         except Exception as error:
@@ -121,6 +123,7 @@ async def outlast_outage(
         if isinstance(checker, Outage)
     ]
     healed = [fault.healed_ns for fault in faults if fault.healed_ns is not None]
+    healed += [now_ns() for fault in faults if fault.permanent]
     if not limits or not healed:
         return
     wanted_ns = max(healed) + STEP_DOWN_NS
@@ -148,8 +151,8 @@ async def _seen_whole(observer: Observer, faults: Sequence[FaultRecord]) -> None
 
     async def unseen() -> str:
         seen = observer.observations
-        nodes = {look.node for look in seen if look.source == "node" and look.role}
-        return ", ".join(node for node in nodes if follows_again(seen, node, max(healed)) is None)
+        nodes = {look.node for look in seen if look.source == "node" and look.role} - excused_nodes(faults)
+        return ", ".join(node for node in nodes if back_in_service(seen, node, max(healed)) is None)
 
     with contextlib.suppress(ClusterError):
         await wait_for(unseen, SEEN_TIMEOUT_S, "nodes to be seen following")
@@ -173,6 +176,7 @@ class _DrillRun:
         self._processes = ProcessWatch(cluster)
         self._nemesis: Nemesis | ManualNemesis | Bystander | None = None
         self._start_ns = 0
+        self.permanent = PermanentFaults(cluster, prepared.drill, request.say)
 
     async def store_error(self, error: Exception) -> Finding:
         """Store what there is of a run that ended with an error, and return the finding on it. Raises HistoryError."""
@@ -209,7 +213,7 @@ class _DrillRun:
         elif drill.name == BY_HAND and not prepared.plan:
             nemesis = Bystander(cluster, observer, load, say)
         else:
-            nemesis = Nemesis(cluster, prepared.plan, self._request.seed, say, injector)
+            nemesis = Nemesis(cluster, prepared.plan, self._request.seed, say, injector, self.permanent.keep)
         self._nemesis = nemesis
         start_ns = end_ns = 0
         complete = False

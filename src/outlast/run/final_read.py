@@ -11,7 +11,7 @@ A drill on backups also reads what was restored: restored_final_read.py.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Protocol
 
@@ -38,13 +38,21 @@ class FinalReader(Protocol):
 
 
 def final_reader(
-    cluster: Cluster, drill: DrillSpec, routed: Sequence[WorkerConfig], folder: Path, *, recovered: bool
+    cluster: Cluster,
+    drill: DrillSpec,
+    routed: Sequence[WorkerConfig],
+    folder: Path,
+    *,
+    recovered: bool,
+    excused: Collection[str] = (),
 ) -> FinalReader:
     """Return what reads a drill's writes back from its cluster.
 
     routed: the loads over routes of the system's own. folder: for what is read, below the folder of runs.
-    recovered: whether the cluster became whole again.
+    recovered: whether the cluster became whole again. excused: nodes with a fault that is never healed.
     """
     if isinstance(cluster, HasServers):
-        return SqlFinalRead(cluster, [WORKLOADS[name] for name in drill.workload], recovered=recovered)
-    return RoutedFinalRead(cluster, routed, cluster.lab.hosts[CLIENT_HOST], folder)
+        return SqlFinalRead(
+            cluster, [WORKLOADS[name] for name in drill.workload], recovered=recovered, excused=excused
+        )
+    return RoutedFinalRead(cluster, routed, cluster.lab.hosts[CLIENT_HOST], folder, excused)

@@ -15,7 +15,7 @@ from outlast.errors import OutlastError
 from outlast.faults.base import Fault
 from outlast.faults.journal import RETRY_S
 from outlast.faults.registry import fault
-from outlast.run.injections import Injections
+from outlast.run.injections import Injections, OpenInjection
 from outlast.run.plan import PlannedInjection, step_rng
 from outlast.systems.base import Cluster, HasPrimary
 from outlast.units import NS_PER_S
@@ -31,7 +31,8 @@ AIM_NS: Final = 150_000_000
 class Nemesis(Injections):
     """Runs a plan against a cluster, from the ``begin`` of its load on.
 
-    seed: behind every choice. injector: finds a fault by name. records: one a step that came to its time, in order
+    seed: behind every choice. injector: finds a fault by name. keep: takes over a fault with ``heal: never``;
+    without it such a fault is healed at the end. records: one a step that came to its time, in order
     of injection.
     """
 
@@ -42,11 +43,13 @@ class Nemesis(Injections):
         seed: int,
         say: Callable[[str], None],
         injector: Callable[[str], Fault] = fault,
+        keep: Callable[[OpenInjection], None] | None = None,
     ) -> None:
         super().__init__(cluster, 0, say)
         self._plan = plan
         self._seed = seed
         self._fault = injector
+        self._keep = keep
         self._tasks: list[asyncio.Task[None]] = []
         self._overdue: set[int] = set()  # steps whose time has come and that are not in force yet
         self._failovers: list[asyncio.Task[None]] = []
@@ -94,7 +97,11 @@ class Nemesis(Injections):
             return  # it is in the records, which make the run invalid
         finally:
             self._overdue.discard(place)
-        if step.heal == "end":
+        if step.heal == "never" and self._keep is not None:
+            self._open.remove(opened)
+            self._update(opened, permanent=True)
+            self._keep(opened)
+        if step.heal in ("end", "never"):
             return
         done = self.records[opened.place].at_ns
         if step.heal == "after_failover":

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -30,10 +30,19 @@ class RoutedFinalRead:
     """Reads everything back over the loads' own routes, and compares what the nodes hold.
 
     configs: of the loads. host: where to read from. folder: for what is read, below the folder of runs. Each node is
-    compared once it has applied all that was committed when the reading had ended.
+    compared once it has applied all that was committed when the reading had ended. excused: nodes with a fault
+    that is never healed, which are not compared.
     """
 
-    def __init__(self, cluster: Cluster, configs: Sequence[WorkerConfig], host: Host, folder: Path) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        configs: Sequence[WorkerConfig],
+        host: Host,
+        folder: Path,
+        excused: Collection[str] = (),
+    ) -> None:
+        self._excused = excused
         self._cluster = cluster
         self._configs = configs
         self._host = host
@@ -52,7 +61,9 @@ class RoutedFinalRead:
         if not isinstance(cluster, HasContents):
             return FinalRead(primary, 0, 0, now_ns(), values, ())
         position = await cluster.position()
-        names = [node.name for node in cluster.spec.nodes]
+        names = [
+            node.name for node in cluster.spec.nodes if node.name == primary or node.name not in self._excused
+        ]
         contents = await read_contents(cluster, names, position)
         return FinalRead(
             primary,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from functools import partial
 from typing import Final
 
@@ -26,6 +26,7 @@ from outlast.workloads.base import Audited, Workload, content_sql, text_content_
 READ_TIMEOUT_S: Final = 60.0
 CATCH_UP_TIMEOUT_S: Final = 60.0
 LAST_LOOK_S: Final = 10.0
+EXCUSED_S: Final = 2.0
 POLL_S: Final = 0.05
 # Transactions that began after this connection are not the load's: an attached cluster has other clients too.
 _WAITING: Final = """
@@ -42,9 +43,18 @@ class SqlFinalRead:
 
     The values come from the primary on the newest timeline; each node is compared once it has replayed that primary's
     last LSN. recovered: False when the cluster has been waited for in vain already, so a short wait will do.
+    excused: nodes with a fault that is never healed. They are compared if they keep up, and never count as missing.
     """
 
-    def __init__(self, cluster: Cluster, workloads: Sequence[Workload], *, recovered: bool = True) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        workloads: Sequence[Workload],
+        *,
+        recovered: bool = True,
+        excused: Collection[str] = (),
+    ) -> None:
+        self._excused = excused
         self._patience_s = CATCH_UP_TIMEOUT_S if recovered else LAST_LOOK_S
         assert isinstance(cluster, HasServers)
         self._cluster = cluster
@@ -95,7 +105,9 @@ class SqlFinalRead:
             at_ns=began_ns,
             values=values,
             contents=tuple(content for content in read if content is not None),
-            missing=tuple(name for name, content in contents.items() if content is None),
+            missing=tuple(
+                name for name, content in contents.items() if content is None and name not in self._excused
+            ),
             timeline_starts=starts,
             strays=await self._strays(primary, contents),
         )
@@ -121,11 +133,14 @@ class SqlFinalRead:
 
     async def _connect(self, node: str) -> Connection:
         cluster = self._cluster
+        if node in self._excused:  # it may be frozen, and the timeout below also bounds the login
+            await (await cluster.connect(node, timeout_s=scaled(EXCUSED_S))).close()
         return await cluster.connect(node, database=cluster.spec.database, timeout_s=scaled(READ_TIMEOUT_S))
 
     async def _content(self, node: str, lsn: int, timeline: int) -> NodeContent | None:
         """Return what a node holds once it has replayed up to lsn on timeline; None when it does not get there."""
-        deadline = scaled_deadline_ns(self._patience_s)
+        patience_s = EXCUSED_S if node in self._excused else self._patience_s
+        deadline = scaled_deadline_ns(patience_s)
         while now_ns() < deadline:
             try:
                 connection = await self._connect(node)

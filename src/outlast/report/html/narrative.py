@@ -13,6 +13,7 @@ from outlast.history.history import FaultRecord, History
 from outlast.report.fault_report import ending_note
 from outlast.report.html.losses import LossGroup
 from outlast.report.nodes import Stretch, lock_stretches, node_names, stretches
+from outlast.report.operator_actions import action_reports
 
 MOMENTS_MAX: Final = 80
 SAID_MAX: Final = 12
@@ -42,6 +43,10 @@ def story(
     told = [
         *_load(history),
         *(moment for fault in history.faults for moment in _fault(history, fault)),
+        *(
+            NarrativeEvent(one.at_s, "heal", f"Operator action {one.summary}.")
+            for one in action_reports(history)
+        ),
         *_losses(losses),
         *_writers(history, writers),
         *_outages(history),

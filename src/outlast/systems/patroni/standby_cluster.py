@@ -12,6 +12,7 @@ from typing import Final
 
 from outlast.errors import ClusterError
 from outlast.files import write_atomic
+from outlast.systems import operator_log
 from outlast.systems.builds import postgres_of
 from outlast.systems.etcd import member as etcd
 from outlast.systems.patroni.cluster import MOVE_TIMEOUT_S, SYNC_TIMEOUT_S, PatroniCluster
@@ -60,7 +61,8 @@ class TwoSiteCluster(PatroniCluster):
     async def start_node(self, node: str) -> None:
         """Start a member. Nodes of a fenced site start together, once its etcd is back and has taken the new role."""
         site, hosts = site_of(self.spec, node), self.lab.hosts
-        if site == self.site or not (self.lab.folder / FENCED).exists():
+        is_fenced = site != self.site and (self.lab.folder / FENCED).exists()
+        if not is_fenced or not operator_log.allows(self.lab.folder, "rejoin"):
             await super().start_node(node)
             return
         members = [member.name for member in site.dcs if hosts[member.name].is_on]
@@ -70,6 +72,9 @@ class TwoSiteCluster(PatroniCluster):
             await super().start_node(member)
         await self._set_upstream(self.site, None)  # in case the promotion was cut short
         await self._set_upstream(site, self.site)
+        for other in site.nodes:
+            detail = f"made its site a standby cluster of {self.site.scope}"
+            operator_log.record(self.lab.folder, "rejoin", other.name, detail)
         (self.lab.folder / FENCED).unlink(missing_ok=True)
         for other in site.nodes:
             if hosts[other.name].is_on:

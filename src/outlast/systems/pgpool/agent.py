@@ -7,6 +7,7 @@ state, fence, promote, follow, … All that it does unasked is to stop a primary
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import sys
 from collections.abc import Mapping
@@ -16,7 +17,7 @@ from typing import Any, Final
 from outlast.clock import timestamp
 from outlast.errors import ClusterError
 from outlast.hosts.runtimes import host_here
-from outlast.systems import maintenance
+from outlast.systems import maintenance, operator_log
 from outlast.systems.pgpool import lease, orders
 from outlast.systems.postgres import standby_server
 from outlast.systems.postgres.install import PostgresInstall
@@ -83,6 +84,11 @@ class Agent:
             await kill(server)
             self._lost_lease = True
             print(timestamp(), "the lease was not renewed: the server is stopped", flush=True)
+            self._record("stopped the primary, whose lease had run out")
+
+    def _record(self, detail: str) -> None:
+        with contextlib.suppress(OSError):  # a full disk must not end the agent
+            operator_log.record(self._folder, "lease", self._config().name, detail)
 
     async def _resume(self) -> None:
         """Start a server that was stopped for want of its lease: nobody has replaced it."""
@@ -90,6 +96,7 @@ class Agent:
             server, lost, self._lost_lease = self._config().server, self._lost_lease, False
             if lost and not await server.pids():
                 print(timestamp(), "the lease is renewed: the server is started", flush=True)
+                self._record("started the primary again, whose lease was renewed")
                 try:
                     await server.start(standby_server.START_TIMEOUT_S)
                 except (ClusterError, TimeoutError) as error:

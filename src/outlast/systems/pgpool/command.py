@@ -23,9 +23,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from outlast.errors import ClusterError
+from outlast.systems import operator_log
 from outlast.systems.pgpool import lease, orders, virtual_address
 from outlast.systems.pgpool.balancer_agent import exchange
 from outlast.systems.pgpool.orders import CommandError
@@ -92,7 +93,16 @@ class Commands:
             if old_primary not in (failed, UNKNOWN) or self._nodes[failed].name != record.primary:
                 self._standby_lost(failed)
                 return
-            self._primary_lost(record, failed, new_main)
+            if self._allows("failover_script"):
+                with operator_log.recording(self._folder, "failover_script", record.primary) as steps:
+                    steps.append("ran its script, called by Pgpool-II, to fence and replace this primary")
+                    self._primary_lost(record, failed, new_main)
+                    steps.append(f"promoted {self._leadership.read().primary}")
+
+    def _allows(self, action: Literal["failover_script", "follow_script"]) -> bool:
+        if not (allowed := operator_log.allows(self._folder, action)):
+            say(f"the drill has turned {action} off: nothing is done")
+        return allowed
 
     def _is_attached(self, number: int) -> bool:
         try:
@@ -175,22 +185,33 @@ class Commands:
 
     def promote(self, failed: int, new_main: int, old_primary: int) -> None:
         """Promote the new main node and do nothing else: no fence, no record, no choice."""
-        if failed == old_primary:
+        if failed == old_primary and self._allows("failover_script"):
             order = {"do": "promote", "old": self._nodes[failed].address}
-            self._tell(self._nodes[new_main], order, PROMOTE_TIMEOUT_S)
+            with operator_log.recording(self._folder, "failover_script", self._nodes[failed].name) as steps:
+                steps.append(f"ran its script, called by Pgpool-II, to promote {self._nodes[new_main].name}")
+                self._tell(self._nodes[new_main], order, PROMOTE_TIMEOUT_S)
             say(f"{self._nodes[new_main].name} is promoted; nobody has stopped {self._nodes[failed].name}")
 
     def follow(self, number: int, new_primary: int) -> None:
         """Have a node follow the new primary and attach it. Raises CommandError when it does not come to that."""
-        node = self._nodes[number]
-        try:
-            order = {"do": "follow", "primary": self._nodes[new_primary].address}
-            self._tell(node, order, FOLLOW_TIMEOUT_S)
-        except OSError as error:
-            say(f"{node.name} does not answer ({error}): left detached")
+        node, primary = self._nodes[number], self._nodes[new_primary]
+        if not self._allows("follow_script"):
             return
-        say(f"{node.name} follows {self._nodes[new_primary].name}")
-        self._wait_for(node, self._nodes[new_primary])
+        with operator_log.recording(self._folder, "follow_script", node.name) as steps:
+            steps.append(f"ran its script, called by Pgpool-II, to make it follow {primary.name}")
+            try:
+                self._tell(node, {"do": "follow", "primary": primary.address}, FOLLOW_TIMEOUT_S)
+            except OSError as error:
+                say(f"{node.name} does not answer ({error}): left detached")
+                steps.clear()
+                return
+            say(f"{node.name} follows {primary.name}")
+            self._wait_for(node, primary)
+            self._attach(number)
+            steps.append("attached it")
+
+    def _attach(self, number: int) -> None:
+        node = self._nodes[number]
         for attempt in range(ATTACH_TRIES):
             done = subprocess.run(
                 [self._pcp, "-h", "127.0.0.1", "-p", "9898", "-U", "pcpadmin", "-w", "-n", str(number)],

@@ -13,10 +13,11 @@ from outlast.clock import timestamp
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Lab, Program
-from outlast.systems import maintenance
+from outlast.systems import maintenance, operator_log
 from outlast.systems.base import ClusterView, NodeView, Role, RouteView
 from outlast.systems.credentials import Credentials
 from outlast.systems.pgpool import agent, command, orders, settings
+from outlast.systems.pgpool.attachment import attached_nodes
 from outlast.systems.pgpool.balancer import PROCESS
 from outlast.systems.pgpool.balancers import Balancers
 from outlast.systems.pgpool.pcp import NodeInfo
@@ -79,6 +80,10 @@ class BalancedServers(ReplicationCluster):
         )
         missing = next(filter(None, lacks), "")
         return ClusterView(not missing, view.primary, (*nodes, *balancers), missing)
+
+    def attached_nodes(self) -> Mapping[str, bool]:
+        """Return for each node whether Pgpool-II sends clients to it."""
+        return attached_nodes(self.balancers.hosts, settings.node_ids(self.spec))
 
     async def _serves(self, way: str) -> bool:
         """Return whether a query through a published port is answered; while it is not published nobody can ask."""
@@ -152,7 +157,7 @@ class BalancedServers(ReplicationCluster):
             # Somebody else's command moves the primary and keeps no record: a server starts as its files say.
             if not await self.server_pids(node):
                 await self.server_config(node).server.start(START_TIMEOUT_S)
-            await self._attach(node)
+            await self._attach_again(node)
             return
         async with self.leadership.held():
             record = self.leadership.read()
@@ -160,10 +165,26 @@ class BalancedServers(ReplicationCluster):
                 await self.resume(node)
         if node != record.primary:
             # Without the lock, which the failover command needs: as a standby it harms nobody.
-            await self.resume(node)
+            await self.bring_back(node)
             if await self._streams(node, record.primary):
-                await self.let_commits_wait_for(node)
-        await self._attach(node)
+                await self._wait_for_again(node)
+        await self._attach_again(node)
+
+    async def _wait_for_again(self, node: str) -> None:
+        """Make a node that is back a synchronous standby again: the operator action ``sync_standbys``."""
+        if not operator_log.allows(self.lab.folder, "sync_standbys"):
+            return
+        before = self.leadership.read().waits_for
+        await self.let_commits_wait_for(node)
+        record = self.leadership.read()
+        if node in record.waits_for and node not in before:
+            detail = f"made commits wait for {', '.join(record.waits_for)}"
+            operator_log.record(self.lab.folder, "sync_standbys", record.primary, detail)
+
+    async def _attach_again(self, node: str) -> None:
+        """Attach a node that Pgpool-II has detached: the operator action ``attach``."""
+        if operator_log.allows(self.lab.folder, "attach", node):
+            await self._attach(node)
 
     async def _start_balancer(self, host: Host) -> None:
         process, address = self.balancers.process(host), self.spec.virtual_address()
@@ -190,8 +211,10 @@ class BalancedServers(ReplicationCluster):
 
         try:
             await wait_for(unmet, ATTACH_TIMEOUT_S, f"{node} to be fit for clients")
-            await (await self.balancers.pcp()).attach(self.number(node))
-            await self._until_attached(node)
+            with operator_log.recording(self.lab.folder, "attach", node) as steps:
+                steps.append("attached it to Pgpool-II, as pcp_attach_node does")
+                await (await self.balancers.pcp()).attach(self.number(node))
+                await self._until_attached(node)
         except ClusterError as error:
             self.say(f"{node} is left detached: {error.message}")
 

@@ -136,7 +136,19 @@ async def _rejoin(config: ServerConfig, primary: str, say: Say) -> None:
         await configure(config, primary)
         await server.start(START_TIMEOUT_S)
         await streams(config)
-    say(f"{config.name} streams from {primary}")
+    say(streams_from(config.name, primary))
+
+
+def streams_from(name: str, primary: str) -> str:
+    """Return the message with which a successful rejoin ends."""
+    return f"{name} streams from {primary}"
+
+
+def upstream(server: PostgresServer) -> str | None:
+    """Return the address that ``configure`` last told a server to follow, None if there is none."""
+    lines = (server.data / "postgresql.conf").read_text()
+    hosts: list[str] = re.findall(r"^primary_conninfo = .*\bhost=([\w.]+)", lines, re.MULTILINE)
+    return hosts[-1] if hosts else None
 
 
 async def reseed(config: ServerConfig, primary: str, say: Say) -> None:

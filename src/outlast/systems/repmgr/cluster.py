@@ -21,7 +21,7 @@ from outlast.config.cluster import NodeSpec, with_parameters, without_node
 from outlast.errors import ClusterError, HostError
 from outlast.hosts.base import Host
 from outlast.pace import scaled
-from outlast.systems import maintenance
+from outlast.systems import maintenance, operator_log
 from outlast.systems.base import ClusterView, NodeView, OutageModel, Progress, Role
 from outlast.systems.builds import postgres_origin
 from outlast.systems.postgres import views
@@ -138,10 +138,19 @@ class RepmgrCluster(OperableServers):
     async def start_node(self, node: str) -> None:
         """Start a member's server and repmgrd. A former primary comes back as a standby, or stays stopped.
 
-        With a ``rejoin_delay`` it starts as the primary that its data say it is, as on a machine that starts
-        PostgreSQL at boot.
+        With a ``rejoin_delay``, or with the operator action ``rejoin`` turned off, it starts as the primary that its
+        data say it is, as on a machine that starts PostgreSQL at boot.
         """
-        await self._start(node, rejoin=not settings.rejoin_delay_s(self.spec))
+        await self._start(node, rejoin=self._may_rejoin(node) and not settings.rejoin_delay_s(self.spec))
+
+    def _may_rejoin(self, node: str) -> bool:
+        return operator_log.allows(self.lab.folder, "rejoin", node)
+
+    async def _rejoin(self, node: str, primary: str) -> None:
+        with operator_log.recording(self.lab.folder, "rejoin", node) as steps:
+            steps.append(f"ran repmgr node rejoin --force-rewind to make it a standby of {primary}")
+            if await self.member(node).rejoin(self.address(primary)):
+                steps.append("cloned it, because that failed")
 
     async def _start(self, node: str, *, rejoin: bool) -> None:
         if maintenance.is_out(self.lab.hosts[node]):
@@ -166,18 +175,21 @@ class RepmgrCluster(OperableServers):
         if primary in (None, node) or status is None or status.primary == primary:
             return
         assert primary is not None
-        if await self._reaches(node, primary):
+        if self._may_rejoin(node) and await self._reaches(node, primary):
             await member.stop()  # pg_rewind cannot recover a standby that was not shut down cleanly
-            await member.rejoin(self.address(primary))
+            await self._rejoin(node, primary)
 
     async def _start_primary(self, node: str) -> bool:
         """Start a node whose data are a primary's, as a standby if it was replaced; returns whether it runs."""
         member = self.member(node)
         primary = await self.primary()
         if primary is not None and primary != node and await self._reaches(node, primary):
-            await member.rejoin(self.address(primary))
+            await self._rejoin(node, primary)
         elif not await member.server.pids():
             if any(status.primary != node for status in (await self._statuses()).values()):
+                if not member.fence_mark.exists():
+                    detail = "kept the former primary stopped until it can rejoin"
+                    operator_log.record(self.lab.folder, "rejoin", node, detail)
                 member.fence_mark.touch()
                 return False
             await member.start_server()
@@ -200,7 +212,7 @@ class RepmgrCluster(OperableServers):
             for node in view.nodes:
                 deposed = node.role is Role.PRIMARY and node.name != view.primary
                 fenced = node.name in self.lab.hosts and self.member(node.name).fence_mark.exists()
-                if not (deposed or fenced):
+                if not (deposed or fenced) or not self._may_rejoin(node.name):
                     noticed_ns.pop(node.name, None)
                     continue
                 waited_s = seconds_between(noticed_ns.setdefault(node.name, now_ns()), now_ns())

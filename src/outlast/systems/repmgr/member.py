@@ -86,8 +86,8 @@ class RepmgrMember:
         if await self.server.pids():
             await self.server.stop(START_TIMEOUT_S, mode)
 
-    async def rejoin(self, primary: str) -> None:
-        """Make it a standby of the server at address primary: rewound where it must be, cloned where that fails."""
+    async def rejoin(self, primary: str) -> bool:
+        """Make it a standby of the server at address primary, by a rewind or a clone; returns True for a clone."""
         await self.stop("immediate")  # a fast shutdown would report commits that still wait as done
         (self.server.data / "postmaster.pid").unlink(missing_ok=True)
         await self._wait_until_registered(primary)
@@ -97,7 +97,9 @@ class RepmgrMember:
             await self.run("node", "rejoin", "-d", conninfo(primary), "--force-rewind")
         except ClusterError:
             await self.clone(primary)
+            return True
         self.fence_mark.unlink(missing_ok=True)
+        return False
 
     async def _wait_until_registered(self, primary: str) -> None:
         """A promoted server takes writes before repmgr records that; until then a rejoin looks for the old one."""

@@ -16,7 +16,9 @@ import contextlib
 from collections.abc import Callable, Coroutine
 from typing import Any, Final
 
+from outlast.clock import now_ns
 from outlast.errors import OutlastError
+from outlast.systems import operator_log
 from outlast.systems.base import ClusterView, Role
 from outlast.systems.streaming import failover, settings
 from outlast.systems.streaming.leadership import Record
@@ -33,6 +35,7 @@ class Operator:
         self._say = say
         self._pace = settings.PACES[cluster.spec.profile]
         self._bad = 0
+        self._failed_on = ""
         self._silent: dict[str, int] = {}
 
     async def watch(self) -> None:
@@ -50,16 +53,29 @@ class Operator:
         view, record = await cluster.view(), cluster.leadership.read()
         sign = trouble(view, record.primary)
         self._bad = self._bad + 1 if sign else 0
-        if self._bad >= self._pace.bad_looks:
+        if self._bad >= self._pace.bad_looks and operator_log.allows(cluster.lab.folder, "failover"):
             self._say(f"the operator sees that {sign} and has a standby promoted")
             cluster.say(f"seen in {self._bad} looks: {sign}")
-            await self._act(failover.failover(cluster, None, comes_back=False, seen=record))
+            await self._act(self._fail_over(record, sign))
             self._bad = 0
             self._silent.clear()
             self._say(f"the operator has promoted {cluster.leadership.read().primary}")
         elif not sign:
             await self._keep_list(view, record)
             await self._bring_back(view, record)
+
+    async def _fail_over(self, record: Record, sign: str) -> None:
+        cluster, at_ns = self._cluster, now_ns()
+        node, outcome = record.primary, "tried to fail over, which did not finish"
+        try:
+            node = await failover.failover(cluster, None, comes_back=False, seen=record)
+            outcome = f"fenced {record.primary}, promoted {node} and pointed the standbys at it"
+        finally:
+            if (
+                node != record.primary or sign != self._failed_on
+            ):  # a refused failover is retried at every sample
+                operator_log.record(cluster.lab.folder, "failover", node, f"{outcome} ({sign})", at_ns)
+            self._failed_on = sign if node == record.primary else ""
 
     async def _act(self, act: Coroutine[Any, Any, object]) -> None:
         """Carry an act to its end, also when the watch ends meanwhile: half a move helps nobody."""
@@ -76,7 +92,7 @@ class Operator:
         With ``on`` commits wait for nobody when no standby is left; with ``strict`` and ``quorum`` they wait.
         """
         cluster = self._cluster
-        if cluster.spec.sync == "off":
+        if cluster.spec.sync == "off" or not operator_log.allows(cluster.lab.folder, "sync_standbys"):
             return
         wanted = []
         for name in settings.eligible(cluster.spec, record.primary):
@@ -92,8 +108,11 @@ class Operator:
         async with cluster.leadership.held():
             if cluster.leadership.read() != record:
                 return
-            await cluster.set_waits_for(wanted)
-        self._say(f"the operator: commits on {record.primary} wait for {', '.join(wanted) or 'nobody'}")
+            names = ", ".join(wanted) or "nobody"
+            with operator_log.recording(cluster.lab.folder, "sync_standbys", record.primary) as steps:
+                steps.append(f"made commits wait for {names}")
+                await cluster.set_waits_for(wanted)
+        self._say(f"the operator: commits on {record.primary} wait for {names}")
 
     async def _bring_back(self, view: ClusterView, record: Record) -> None:
         """Start, as a standby, what does not run though its host is on and reaches the primary."""
@@ -105,7 +124,21 @@ class Operator:
                 await cluster.server_config(node.name).server.ask(
                     cluster.address(record.primary), "SELECT 1", TOLD_S
                 )
-                await self._act(cluster.start_node(node.name))
+                await self._act(self._start(node.name))
+
+    async def _start(self, node: str) -> None:
+        cluster, folder = self._cluster, self._cluster.lab.folder
+        server = cluster.server_config(node).server
+        async with cluster.leadership.held():
+            stopped = not await server.pids()
+            if stopped and not operator_log.allows(folder, "start", node):
+                return
+            if not server.is_standby and not operator_log.allows(folder, "rejoin", node):
+                return  # it would start as a second primary
+            with operator_log.recording(folder, "start", node) as steps:
+                await cluster.bring_back(node)
+                if stopped and await server.pids():
+                    steps.append("started postgres")
 
 
 def trouble(view: ClusterView, primary: str) -> str:

@@ -16,7 +16,7 @@ from outlast.clock import timestamp
 from outlast.config.cluster import ClusterSpec, NodeSpec, with_parameters, without_node
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Lab
-from outlast.systems import maintenance
+from outlast.systems import maintenance, operator_log
 from outlast.systems.base import ClusterView, OutageModel, Role
 from outlast.systems.builds import postgres_of
 from outlast.systems.credentials import Credentials
@@ -112,7 +112,37 @@ class ReplicationCluster(OperableServers):
     async def start_node(self, node: str) -> None:
         """Start a node's server in the role that the record gives it: only the recorded primary may lead."""
         async with self.leadership.held():
+            await self.bring_back(node)
+
+    async def bring_back(self, node: str) -> None:
+        """Resume a node on Outlast's own initiative: more than starting its server is the operator action ``rejoin``.
+
+        Where a drill has turned that off, the server starts as its files say, even as a second primary.
+        """
+        primary, server = self.leadership.read().primary, self.server_config(node).server
+        if node == primary or maintenance.is_out(server.host):
             await self.resume(node)
+            return
+        runs = bool(await server.pids())
+        if not operator_log.allows(self.lab.folder, "rejoin", node):
+            if not runs:
+                await server.start(START_TIMEOUT_S)
+            return
+        with operator_log.recording(self.lab.folder, "rejoin", node) as steps:
+            if not server.is_standby:
+                steps.append(f"made the former primary a standby of {primary}")
+            elif standby_server.upstream(server) != self.address(primary):
+                steps.append(f"pointed the standby at {primary}")
+
+            def report(message: str) -> None:
+                self.say(message)
+                # A stopped standby that streams as soon as it is started needed no help.
+                if runs or message != standby_server.streams_from(node, self.address(primary)):
+                    if not steps:
+                        steps.append(f"made it follow {primary} again")
+                    steps.append(message)
+
+            await self.resume(node, report)
 
     async def stop_node(self, node: str) -> None:
         """Stop a node's server in order; nothing where it does not run or its host is off. Raises ClusterError."""
@@ -120,8 +150,8 @@ class ReplicationCluster(OperableServers):
         if self.lab.hosts[node].is_on and await server.pids():
             await server.stop(standby_server.STOP_TIMEOUT_S)
 
-    async def resume(self, node: str) -> None:
-        """Do what start_node does; the lock is held. Nothing on a node in maintenance."""
+    async def resume(self, node: str, say: standby_server.Say | None = None) -> None:
+        """Start a node in its recorded role, unless in maintenance; the lock is held. say: gets a rejoin's steps."""
         if maintenance.is_out(self.lab.hosts[node]):
             return
         record = self.leadership.read()
@@ -139,7 +169,7 @@ class ReplicationCluster(OperableServers):
             return
         if (await self.look_inside(record.primary))[0] is not None:
             self.say(f"{node} is started as a standby of {record.primary}")
-            await standby_server.rejoin(config, self.address(record.primary), self.say)
+            await standby_server.rejoin(config, self.address(record.primary), say or self.say)
         elif not runs:
             # Nobody to follow yet. As a standby it cannot take writes, whatever it was before.
             self.say(

@@ -1,0 +1,30 @@
+"""The operator action ``start``: start the processes that are missing on a host that is on."""
+
+from __future__ import annotations
+
+from outlast.clusters.service_registry import process_ids, process_names, service_of, start_member
+from outlast.systems import maintenance, operator_log
+from outlast.systems.base import Cluster, OperatedByHand
+
+
+async def start_stopped(cluster: Cluster, member: str) -> None:
+    """Start what belongs on a member and does not run, unless a drill forbids that, and record what was started."""
+    folder = cluster.lab.folder
+    stopped = await _stopped(cluster, member)
+    if stopped and not operator_log.allows(folder, "start", member):
+        return
+    with operator_log.recording(folder, "start", member) as steps:
+        await start_member(cluster, member)
+        still = await _stopped(cluster, member) if stopped else []
+        if started := [name for name in stopped if name not in still]:
+            steps.append(f"started {' and '.join(started)}")
+
+
+async def _stopped(cluster: Cluster, member: str) -> list[str]:
+    """Return the processes that do not run on a member and that nothing but Outlast would start."""
+    if maintenance.is_out(cluster.lab.hosts[member]):
+        return []
+    names = process_names(cluster, member)
+    if service_of(cluster, member) is None and not isinstance(cluster, OperatedByHand):
+        names = names[:1]  # the manager, which starts the rest itself
+    return [name for name in names if not await process_ids(cluster, member, name)]

@@ -1,0 +1,57 @@
+"""Outlast's own actions on a cluster, as reports show them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from outlast.checkers.writes import seconds_in
+from outlast.history.history import JSON, History
+from outlast.history.store import RunDocument
+
+
+@dataclass(frozen=True, slots=True)
+class ActionReport:
+    """One operator action. at_s: when it began, in seconds from the start of the load."""
+
+    at_s: float
+    action: str
+    node: str
+    detail: str
+
+    @property
+    def summary(self) -> str:
+        """What was done and where, without the time."""
+        return f"{self.action} on {self.node}: Outlast {self.detail}"
+
+
+@dataclass(frozen=True, slots=True)
+class OperatorReport:
+    """What Outlast did for a cluster, and the names of the actions that the drill turned off."""
+
+    actions: tuple[ActionReport, ...] = ()
+    off: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, history: History, document: RunDocument) -> OperatorReport:
+        """Return the report of a stored run."""
+        switches = document.drill.get("operator")
+        off = tuple(name for name, on in switches.items() if not on) if isinstance(switches, dict) else ()
+        return cls(action_reports(history), off)
+
+    def to_document(self) -> dict[str, JSON]:
+        """Return it as it is printed."""
+        return {
+            "actions": [
+                {"at_s": one.at_s, "action": one.action, "node": one.node, "detail": one.detail}
+                for one in self.actions
+            ],
+            "off": list(self.off),
+        }
+
+
+def action_reports(history: History) -> tuple[ActionReport, ...]:
+    """Return a run's operator actions in order of time."""
+    return tuple(
+        ActionReport(round(seconds_in(history, one.at_ns), 3), one.action, one.node, one.detail)
+        for one in history.operator_actions
+    )

@@ -1,0 +1,116 @@
+"""Periods in which two servers were primary at once, and which of them committed.
+
+``split_brain`` fails a run only when both acknowledge writes. A second primary that committed nothing is still worth
+knowing of: it serves stale reads, and one setting may be all that stopped it.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from outlast.checkers.writes import seconds_in
+from outlast.history.access import writes
+from outlast.history.history import JSON, History, NodeObservation
+from outlast.history.op import Outcome
+from outlast.units import NS_PER_S
+
+SAMPLE_GAP_MAX_NS: Final = 5 * NS_PER_S
+"""Across a longer gap between two samples, a server's role is unknown."""
+
+
+@dataclass(frozen=True, slots=True)
+class TwoPrimaries:
+    """One period, in seconds from the start of the load. Sampling makes it shorter than it really was, never longer.
+
+    Attributes:
+        nodes: The two servers, the earlier primary first.
+        committed: Those that acknowledged a write sent in the period; None if the workload cannot show that.
+        synchronous: Those whose commits had to wait for a standby throughout.
+    """
+
+    nodes: tuple[str, str]
+    start_s: float
+    end_s: float
+    committed: tuple[str, ...] | None
+    synchronous: tuple[str, ...]
+
+    @property
+    def summary(self) -> str:
+        """What happened, in a sentence."""
+        text = f"{' and '.join(self.nodes)} were both primary from {self.start_s:.1f} s to {self.end_s:.1f} s"
+        if self.committed is None:
+            return f"{text}; this workload does not show which of them committed"
+        if len(self.committed) != 1:
+            return f"{text}; {'both' if self.committed else 'neither'} acknowledged writes"
+        (other,) = set(self.nodes) - set(self.committed)
+        if other in self.synchronous:
+            why = f"commits on {other} had to wait for a synchronous standby"
+        else:
+            why = (
+                f"{other} did not wait for a standby, so a client that reached it could have committed there"
+            )
+        return f"{text}; only {self.committed[0]} acknowledged writes; {why}"
+
+    def to_document(self) -> dict[str, JSON]:
+        """Return it as it is printed."""
+        return {
+            "nodes": list(self.nodes),
+            "start_s": self.start_s,
+            "end_s": self.end_s,
+            "committed": None if self.committed is None else list(self.committed),
+            "summary": self.summary,
+        }
+
+
+def two_primaries(history: History) -> tuple[TwoPrimaries, ...]:
+    """Return the periods in which the samples prove that two servers were primary, in order of time."""
+    periods = []
+    terms = sorted(_terms(history.observations), key=lambda term: term[0].at_ns)
+    for first, second in itertools.combinations(terms, 2):
+        # A sample is stamped when its answer arrives, which may be late. Only the next one, which was requested after
+        # that, proves that the role still held at the stamp. So a term is certain up to its last sample but one.
+        start_ns, end_ns = second[0].at_ns, min(first[-2].at_ns, second[-2].at_ns)
+        if start_ns >= end_ns:
+            continue
+        nodes = (first[0].node, second[0].node)
+        synchronous = tuple(
+            term[0].node
+            for term in (first, second)
+            if all(seen.durability == "sync" for seen in term if start_ns <= seen.at_ns <= end_ns)
+        )
+        start_s, end_s = (round(seconds_in(history, at_ns), 3) for at_ns in (start_ns, end_ns))
+        committed = _committed(history, nodes, start_ns, end_ns)
+        periods.append(TwoPrimaries(nodes, start_s, end_s, committed, synchronous))
+    return tuple(sorted(periods, key=lambda period: period.start_s))
+
+
+def _terms(observations: Sequence[NodeObservation]) -> Iterator[list[NodeObservation]]:
+    """Yield each unbroken series of two or more samples in which a server said that it was primary."""
+    samples = sorted((seen for seen in observations if seen.source == "node"), key=lambda seen: seen.at_ns)
+    open_terms: dict[str, list[NodeObservation]] = {}
+    terms = []
+    for seen in samples:
+        term = open_terms.pop(seen.node, [])
+        if seen.role != "primary":
+            continue
+        if not term or seen.at_ns - term[-1].at_ns > SAMPLE_GAP_MAX_NS:
+            term = []
+            terms.append(term)
+        term.append(seen)
+        open_terms[seen.node] = term
+    return (term for term in terms if len(term) > 1)
+
+
+def _committed(history: History, nodes: Sequence[str], start_ns: int, end_ns: int) -> tuple[str, ...] | None:
+    ops = history.ops
+    acked = writes(ops) & (ops.node >= 0) & (ops.outcome_is(Outcome.OK) | ops.outcome_is(Outcome.LOCAL))
+    if not acked.any():
+        return None
+    inside = acked & (ops.invoke_ns >= start_ns) & (ops.complete_ns <= end_ns)
+    names = {ops.node_names[code] for code in np.unique(ops.node[inside]).tolist()}
+    return tuple(node for node in nodes if node in names)

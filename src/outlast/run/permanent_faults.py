@@ -1,0 +1,115 @@
+"""Faults with ``heal: never``: they stay through recovery and the final read, and are undone once the run is stored."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Callable
+from typing import Final
+
+from outlast.clusters.service_registry import start_member
+from outlast.config import DrillSpec
+from outlast.config.operator import turned_off
+from outlast.errors import ConfigError, OutlastError
+from outlast.faults import journal
+from outlast.faults.base import Fault, Mechanism
+from outlast.faults.registry import fault
+from outlast.pace import scaled
+from outlast.run.injections import HEAL_TIMEOUT_S, OpenInjection
+from outlast.run.operator import script_folders
+from outlast.systems.base import Cluster
+from outlast.systems.operator_log import Restrictions, restricted
+
+_ENDS_PROCESSES: Final = frozenset({"process_kill", "process_stop"})
+"""Faults that are over at once, but whose process stays dead unless something starts it."""
+_MAY_END_PROCESSES: Final = frozenset(
+    {"crash_loop", "disk_full", "wal_full", "disk_read_only", "oom_kill", "postmaster_oom_kill", "power_loss"}
+)
+_NEEDS_A_HEAL: Final = ("rejoin_s", "writable_again_s")
+
+
+def check_permanent(drill: DrillSpec) -> None:
+    """Raise ConfigError for a ``heal: never`` that cannot be honoured, or that leaves a limit nothing to judge."""
+
+    def refusal(reason: str, key: str, hint: str) -> ConfigError:
+        return ConfigError(reason, file=f"drill {drill.name}", key=key, hint=hint)
+
+    for place, entry in enumerate(drill.timeline):
+        if entry.heal != "never":
+            continue
+        key, name = f"timeline.{place}.heal", entry.fault or str(entry.action)
+        if entry.fault is None or not (fault(name).lasts or name in _ENDS_PROCESSES):
+            hint = "remove heal: never, or use a fault that lasts, such as host_power_off"
+            raise refusal(f"{name} ends by itself, so it cannot stay", key, hint)
+        if "client" in ([entry.on] if isinstance(entry.on, str) else entry.on or ()):
+            raise refusal("the clients' host is needed to end the run", key, "use heal: end")
+    if drill.timeline and all(entry.heal == "never" for entry in drill.timeline):
+        for limit in _NEEDS_A_HEAL:
+            if limit in drill.checks:
+                reason = "cannot be judged, because no fault is ever healed"
+                raise refusal(reason, f"checks.{limit}", "remove this limit, or heal a fault")
+
+
+def needs_restrictions(drill: DrillSpec) -> str:
+    """Return what in a drill restricts Outlast's own actions, "" if nothing does."""
+    if any(entry.heal == "never" for entry in drill.timeline):
+        return "heal: never"
+    return "operator" if turned_off(drill.operator) else ""
+
+
+class PermanentFaults:
+    """Holds a drill's restrictions on the operator, and the faults that it never heals."""
+
+    def __init__(self, cluster: Cluster, drill: DrillSpec, say: Callable[[str], None]) -> None:
+        self._cluster = cluster
+        self._drill = drill
+        self._say = say
+        self._restrictions = Restrictions(list(turned_off(drill.operator)))
+        self._kept: list[OpenInjection] = []
+
+    @contextlib.asynccontextmanager
+    async def held(self) -> AsyncIterator[None]:
+        """Enforce the restrictions for a with block, and undo the kept faults however it ends."""
+        if not needs_restrictions(self._drill):
+            yield
+            return
+        try:
+            async with restricted(script_folders(self._cluster), self._restrictions):
+                yield
+        finally:
+            await asyncio.shield(self._undo())
+
+    def keep(self, opened: OpenInjection) -> None:
+        """Take over an injection, and keep the operator and other faults' heals from starting what it stopped."""
+        self._kept.append(opened)
+        if _stops_processes(opened.fault):
+            hosts, targets = self._cluster.lab.hosts, opened.injection.targets
+            self._restrictions.stopped += targets
+            self._restrictions.powered_off += [name for name in targets if not hosts[name].is_on]
+            self._restrictions.write(script_folders(self._cluster))
+
+    async def _undo(self) -> None:
+        cluster = self._cluster
+        for opened in reversed(self._kept):
+            if opened.watch is not None:
+                opened.watch.cancel()
+            what = f"{opened.injection.fault} on {', '.join(opened.injection.targets)}"
+            self._say(f"the run is over: undoing {what}")
+            try:
+                async with asyncio.timeout(scaled(HEAL_TIMEOUT_S)):
+                    await journal.heal(opened.fault, cluster, opened.injection)
+            except (OutlastError, OSError, TimeoutError) as error:
+                self._say(f"{what} could not be undone: {error}; on a kept lab, run outlast heal")
+            else:
+                opened.entry.remove()
+        members = {member.name for member in cluster.spec.members()} & cluster.lab.hosts.keys()
+        for name in sorted({name for opened in self._kept for name in opened.injection.targets} & members):
+            try:
+                async with asyncio.timeout(scaled(HEAL_TIMEOUT_S)):
+                    await start_member(cluster, name)  # a former primary may need a rejoin
+            except (OutlastError, OSError, TimeoutError) as error:
+                self._say(f"{name} could not be brought back: {error}; on a kept lab, run outlast heal")
+
+
+def _stops_processes(kind: Fault) -> bool:
+    return kind.mechanism in (Mechanism.POWER, Mechanism.SIGNAL) or kind.name in _MAY_END_PROCESSES

@@ -1,0 +1,126 @@
+"""Permits and records every action that Outlast takes for a cluster without being asked.
+
+Code that helps a cluster asks ``allows`` first and then calls ``record``. Both work on files in a folder: the lab's,
+or a host's for a script that runs there. So they also cover ``outlast heal`` in another terminal.
+
+A run's restrictions count only while it holds a lock beside them. A run that is killed leaves none behind.
+Pgpool-II's scripts import this module on every call, so it stays small.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import json
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, Literal
+
+from outlast.clock import now_ns
+from outlast.files import exclusive_lock, write_atomic
+from outlast.history.operator_actions import OperatorAction
+
+if TYPE_CHECKING:
+    from outlast.config.operator import OperatorActionName
+
+ACTIONS_FILE: Final = "operator-actions.jsonl"
+RESTRICTIONS_FILE: Final = "operator-restrictions.json"
+LOCK_FILE: Final = "operator-restrictions.lock"
+LOCK_TIMEOUT_S: Final = 2.0
+
+
+@dataclass(slots=True)
+class Restrictions:
+    """What a run forbids.
+
+    Attributes:
+        off: Actions that are turned off.
+        stopped: Members that a fault has stopped for good. Nothing is started on them or done for them.
+        powered_off: Those of them whose hosts also stay off.
+    """
+
+    off: list[str] = field(default_factory=list)
+    stopped: list[str] = field(default_factory=list)
+    powered_off: list[str] = field(default_factory=list)
+
+    def write(self, folders: Iterable[Path]) -> None:
+        """Publish the restrictions in folders that ``restricted`` holds."""
+        for folder in folders:
+            write_atomic(folder / RESTRICTIONS_FILE, json.dumps(asdict(self)))
+
+
+@contextlib.asynccontextmanager
+async def restricted(folders: Sequence[Path], restrictions: Restrictions) -> AsyncIterator[None]:
+    """Enforce restrictions for a with block. Raises ClusterError when another run already restricts the lab."""
+    taken = "another drill on this lab turns operator actions off or uses heal: never; wait for it to end"
+    async with contextlib.AsyncExitStack() as stack:
+        for folder in folders:
+            await stack.enter_async_context(exclusive_lock(folder / LOCK_FILE, LOCK_TIMEOUT_S, taken))
+            stack.callback((folder / RESTRICTIONS_FILE).unlink, missing_ok=True)
+        restrictions.write(folders)
+        yield
+
+
+def restrictions_in(folder: Path) -> Restrictions:
+    """Return the restrictions that are in force now."""
+    try:
+        text = (folder / RESTRICTIONS_FILE).read_text()
+        with (folder / LOCK_FILE).open() as lock:
+            fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return Restrictions(**json.loads(text))
+    except FileNotFoundError:
+        pass
+    return Restrictions()
+
+
+def allows(folder: Path, action: OperatorActionName, node: str = "") -> bool:
+    """Return whether an action may be taken now, for node if one is given."""
+    restrictions = restrictions_in(folder)
+    return action not in restrictions.off and node not in restrictions.stopped
+
+
+def record(
+    folder: Path,
+    action: OperatorActionName | Literal["lease"],
+    node: str,
+    detail: str,
+    at_ns: int | None = None,
+) -> None:
+    """Record an action that began at at_ns, by default now."""
+    entry = OperatorAction(now_ns() if at_ns is None else at_ns, action, node, detail)
+    with (folder / ACTIONS_FILE).open("a") as file:
+        file.write(json.dumps(asdict(entry)) + "\n")
+
+
+@contextlib.contextmanager
+def recording(folder: Path, action: OperatorActionName, node: str) -> Iterator[list[str]]:
+    """Record the steps that a with block appends to the yielded list as one action, even if the block fails.
+
+    A block that appends nothing did nothing, and leaves no record.
+    """
+    at_ns, steps = now_ns(), list[str]()
+    try:
+        yield steps
+    except BaseException:
+        if steps:
+            steps.append("did not finish")
+        raise
+    finally:
+        if steps:
+            record(folder, action, node, "; ".join(steps), at_ns)
+
+
+def recorded(folders: Iterable[Path], since_ns: int) -> tuple[OperatorAction, ...]:
+    """Return the actions recorded in folders that began at since_ns or later, in order of time."""
+    actions = []
+    for folder in folders:
+        with contextlib.suppress(OSError):  # no action yet, or a host's disk is gone
+            for line in (folder / ACTIONS_FILE).read_text(errors="replace").splitlines():
+                with contextlib.suppress(ValueError):  # cut short by a loss of power
+                    actions.append(OperatorAction(**json.loads(line)))
+    until_ns = now_ns()  # a later time is from before the machine's last boot
+    return tuple(
+        sorted((one for one in actions if since_ns <= one.at_ns <= until_ns), key=lambda one: one.at_ns)
+    )
