@@ -21,6 +21,7 @@ from outlast.errors import ConfigError, UnavailableError
 from outlast.routes.registry import check_route, own_route
 from outlast.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
 from outlast.run.client_timeouts import check_timeouts
+from outlast.run.permanent_faults import check_permanent, needs_restrictions
 from outlast.run.plan import PlannedInjection, make_plan
 from outlast.run.restored_final_read import check_restorable
 from outlast.run.routed_load import load_route
@@ -80,6 +81,7 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
         check_targets(drill, spec)
     plan = make_plan(drill)
     validate_checks(drill)
+    check_permanent(drill)
     return PlannedDrill(drill, plan)
 
 
@@ -114,6 +116,11 @@ def prepare_drill(
     drill = (
         limited(planned.drill, cluster.attached) if isinstance(cluster, AttachedCluster) else planned.drill
     )
+    if isinstance(cluster, AttachedCluster) and (key := needs_restrictions(drill)):
+        raise UnavailableError(
+            f"{drill.name} uses {key}, which is not offered on an attached cluster",
+            hint="there every fault is undone before the run ends; run this drill in a lab",
+        )
     check_workloads(drill, cluster.spec)
     route = drill.route or own_route(cluster)
     for name in drill.workload:
