@@ -22,6 +22,7 @@ from outlast.systems.postgres.settings import text
 from outlast.systems.postgres.views import Connection, server_view, timeline_starts
 from outlast.systems.wait import wait_for
 from outlast.workloads.base import Audited, Workload, content_sql, text_content_sql
+from outlast.workloads.traits import write_function
 
 READ_TIMEOUT_S: Final = 60.0
 CATCH_UP_TIMEOUT_S: Final = 60.0
@@ -59,7 +60,9 @@ class SqlFinalRead:
         assert isinstance(cluster, HasServers)
         self._cluster = cluster
         self._tables = [table for workload in workloads for table in workload.tables]
-        self._queries = {workload.name: workload.values_sql for workload in workloads if workload.values_sql}
+        self._queries = {
+            write_function(workload): workload.values_sql for workload in workloads if workload.values_sql
+        }
         self._queries |= {
             f"{workload.name}{ROWS}": workload.rows_sql
             for workload in workloads
