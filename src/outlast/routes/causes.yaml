@@ -45,6 +45,25 @@ rules:
       - *marked-up
     remedy: Raise haproxy.fall or haproxy.timeout_check. The check asks the manager, so it also fails while only that is down.
 
+  - id: proxy-down
+    explains: [outage]
+    facts: [primary-stayed]
+    settings: {route: 'haproxy|pgbouncer|pgpool'}
+    cause: The proxy or pooler that clients connect through was down, while {outcome}.
+    when:
+      - {log: fault, node: proxy, at: start, match: &down '^(host_|process_(kill|pause)|power_loss)'}
+      - {log: fault, node: proxy, at: second-half, match: *down}
+    remedy: Run a second one on another host, and give clients both addresses.
+
+  - id: clients-without-timeouts
+    explains: [outage]
+    facts: [clients-hung]
+    cause: Clients kept waiting for an answer from {node}, although {outcome}.
+    when:
+      - {log: fault, node: subject, at: second-half, match: '^(host_|net_|process_pause|power_loss)'}
+    remedy: Give clients tcp_user_timeout, TCP keepalives and a timeout for queries.
+    fallback: true
+
   - id: proxy-slow-to-switch
     explains: [outage]
     facts: [slow-route]

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 from importlib.resources import files
+from typing import Final
 
 from pydantic import TypeAdapter
 
@@ -21,6 +22,8 @@ from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
 from outlast.run.said import what_was_said
 from outlast.systems.base import Cluster
+
+_PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
 
 
 @cache
@@ -73,7 +76,8 @@ def _kinds(cluster: Mapping[str, JSON]) -> Iterator[tuple[str, str]]:
         members = cluster.get(key)
         for member in members if isinstance(members, list) else ():
             if isinstance(member, dict):
-                yield str(member.get("name")), "dcs" if key == "dcs" else str(member.get("kind"))
+                kind = "dcs" if key == "dcs" else str(member.get("kind"))
+                yield str(member.get("name")), "proxy" if kind in _PROXIES else kind
 
 
 def _read(*package: str) -> CauseFile:

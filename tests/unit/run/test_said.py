@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -20,8 +20,9 @@ from outlast.history.history import Said
 from outlast.history.op import Outcome
 from outlast.history.store import RunDocument, load_run, save_run
 from outlast.report.html.narrative import story
+from outlast.run.cause_rules import rules_of
 from outlast.run.node_logs import LOG_BYTES_MAX, store_logs
-from outlast.run.said import what_was_said
+from outlast.run.said import SAID_MAX, what_was_said
 from outlast.units import NS_PER_S
 
 REFUSAL = "INFO: My wal position exceeds maximum replication lag"
@@ -64,6 +65,41 @@ def test_telling_lines_of_each_program_are_kept_once_with_their_time_and_number(
     ]
     assert found[1].at_ns == pytest.approx(start + 123_000_000, abs=5_000_000)
     assert what_was_said(cluster_of(logs, monkeypatch), start - 9 * NS_PER_S, start - NS_PER_S) == ()
+
+
+def collected(
+    log: str, lines: list[tuple[int, str]], folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> list[Said]:
+    """Return what is kept of a log whose lines begin so many seconds into a run that began 100 s ago."""
+    began = datetime.now(UTC) - timedelta(seconds=100)
+    path = folder / log
+    path.write_text("\n".join(written(began + timedelta(seconds=at), "", text) for at, text in lines))
+    cluster = cluster_of({log: path}, monkeypatch)
+    return list(what_was_said(cluster, now_ns() - 200 * NS_PER_S, now_ns(), rules=rules_of("patroni")))
+
+
+def test_a_decisive_line_is_kept_behind_and_before_any_number_of_others(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    panic = ".108 GMT [84] PANIC:  could not write to log file: No space left on device"
+    noise = [(1, f",1 ERROR: kind{number} failed") for number in range(2 * SAID_MAX)]
+    echoes = [(3, f",1 ERROR: {'echo ' * 200}")] * (LOG_BYTES_MAX // 1000)
+    kept = collected("patroni", [*noise, (2, panic), *echoes], tmp_path, monkeypatch)
+    assert len(kept) == SAID_MAX + 1
+    assert (kept[-1].log, "No space left" in kept[-1].text) == ("postgresql", True)
+
+
+def test_a_line_that_returns_after_a_pause_or_names_another_node_is_a_new_event(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    events = [(1, "pg-node-1"), (2, "pg-node-1"), (3, "pg-node-2"), (60, "pg-node-1")]
+    lines = [(at, f".1+00:00 Server write/{node} is DOWN, check duration: {at}ms") for at, node in events]
+    kept = collected("haproxy", lines, tmp_path, monkeypatch)
+    assert [(line.text.split()[1], line.times) for line in kept] == [
+        ("write/pg-node-1", 2),
+        ("write/pg-node-2", 1),
+        ("write/pg-node-1", 1),
+    ]
 
 
 def test_the_end_of_a_long_log_is_stored_and_says_what_is_not(

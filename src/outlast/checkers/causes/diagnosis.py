@@ -24,6 +24,7 @@ LEAD_NS: Final = 2 * NS_PER_S
 TRAIL_NS: Final = 3 * NS_PER_S // 2
 _FINDING: Final = "finding"
 _SEVERE: Final = re.compile(r"\b(?:ERROR|FATAL|PANIC|CRITICAL|WARN(?:ING)?)\b")
+_ROUTINE: Final = re.compile(r"in a read-only transaction|Loop time exceeded|request stats")
 _OVERLOAD: Final = Cause(
     "overload",
     "This machine was too busy to run the drill as planned.",
@@ -41,7 +42,7 @@ class Diagnostician:
     Attributes:
         rules: In the order in which they are tried.
         settings: Those of the cluster by dotted name, and the run's ``route``, as text.
-        kinds: What the members that are not nodes are, by name: ``dcs``, ``monitor``, ``haproxy``, …
+        kinds: What the members that are not nodes are, by name: ``dcs``, ``monitor``, ``proxy``, …
     """
 
     rules: Sequence[CauseRule] = ()
@@ -76,12 +77,7 @@ class Diagnostician:
             for search in searches:
                 if self._applies(rule, search.symptom) and (cause := search.proved(rule, history)):
                     return cause
-        notable = [
-            line
-            for line in history.said
-            if _SEVERE.search(line.text) and any(_in_time(line, "during", symptom) for symptom in symptoms)
-        ]
-        return Cause(lines=_quoted(sorted(notable, key=lambda line: line.at_ns), history))
+        return Cause(lines=_quoted(_notable(history, symptoms), history))
 
     def _applies(self, rule: CauseRule, symptom: Symptom) -> bool:
         return (
@@ -140,6 +136,17 @@ class _Search:
         return wanted in ("any", self.kinds.get(node))
 
 
+def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[Said]:
+    """Yield the warnings and errors that first appear in a symptom's time, each text once, in time order."""
+    known = set()
+    for line in sorted(history.said, key=lambda line: line.at_ns):
+        text = re.sub(r"\d+", "", line.text)
+        is_in_time = any(one.start_ns - TRAIL_NS <= line.at_ns <= one.end_ns for one in symptoms)
+        if is_in_time and text not in known and _SEVERE.search(text) and not _ROUTINE.search(text):
+            known.add(text)
+            yield line
+
+
 def _is_lasting(lines: Sequence[Said], symptom: Symptom) -> bool:
     """Whether lines and their repeats span a quarter of a symptom's time."""
     first_ns = max(min(line.at_ns for line in lines), symptom.start_ns)
@@ -176,7 +183,7 @@ def _fault_lines(history: History) -> Iterator[Said]:
             continue
         text = " ".join([fault.fault, *(f"{name}={value}" for name, value in fault.params.items() if value)])
         for target in fault.targets:
-            yield Said(fault.started_ns, target, "fault", text, last_ns=fault.healed_ns or NEVER)
+            yield Said(fault.started_ns, target, "fault", text, last_ns=fault.end_ns or NEVER)
 
 
 def _client_lines(history: History, symptom: Symptom) -> Iterator[Said]:

@@ -12,7 +12,9 @@ SymptomKind = Literal[
 ]
 """What went wrong, whichever check found it."""
 
-Fact = Literal["primary-stayed", "same-primary", "new-primary", "no-primary", "slow-route", "synchronous"]
+Fact = Literal[
+    "primary-stayed", "same-primary", "new-primary", "no-primary", "takeover", "slow-route", "clients-hung"
+]
 """What the probes of the nodes show about the time of a finding; see ``symptoms.py``."""
 
 
@@ -27,7 +29,7 @@ class LinePattern:
         match: Searched for in the line. Its named groups can be used in the rule's sentences. A group named
             ``node`` must match the subject.
         node: Whose log it is. The subject is the node that the finding is about, or the primary when it began;
-            ``other`` is any other member, and ``monitor`` and ``dcs`` are the members of that kind.
+            ``other`` is any other member, and ``monitor``, ``dcs`` and ``proxy`` are the members of that kind.
         at: When the line must appear: ``during`` the finding's time, at its ``start``, still in its ``second-half``, at
             its ``end``, or at any time ``until-end``.
         lasting: Whether it must repeat, or the fault last, for a quarter of that time or more.
@@ -37,7 +39,7 @@ class LinePattern:
 
     log: str
     match: re.Pattern[str]
-    node: Literal["subject", "other", "monitor", "dcs", "any"] = "any"
+    node: Literal["subject", "other", "monitor", "dcs", "proxy", "any"] = "any"
     at: Literal["during", "start", "second-half", "end", "until-end"] = "during"
     lasting: bool = False
 

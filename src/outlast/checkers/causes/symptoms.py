@@ -74,6 +74,8 @@ def _kind(finding: Finding) -> SymptomKind | None:
         return "no-failover"
     if finding.name == "set_full" and set(finding.anomalies) == {"stale"}:
         return "stale-reads"
+    if finding.name == "fault_effects" and finding.verdict is Verdict.FAIL:
+        return "outage"  # the manager accepted an operation and did not finish it
     if finding.name in _KINDS:
         return _KINDS[finding.name]
     return "outage" if finding.name in _ERROR_COUNTS else None
@@ -85,11 +87,19 @@ def _moment(finding: Finding, key: str, history: History) -> int | None:
     return history.start_ns + int(seconds * NS_PER_S) if isinstance(seconds, int | float) else None
 
 
+def _named_window(finding: Finding, history: History) -> tuple[int, int] | None:
+    """Return the period that the first piece of evidence gives: that of an outage, a stale read or a fault."""
+    for first, last in (("from_s", "until_s"), ("start_s", "end_s")):
+        start_ns, end_ns = _moment(finding, first, history), _moment(finding, last, history)
+        if start_ns is not None:
+            return start_ns, end_ns or history.end_ns
+    return None
+
+
 def _outage_window(finding: Finding, history: History) -> tuple[int, int] | None:
     """Return the time that a finding names, else the gap between acknowledgements that accounts for it."""
-    start_ns, end_ns = _moment(finding, "from_s", history), _moment(finding, "until_s", history)
-    if start_ns is not None and end_ns is not None:
-        return start_ns, end_ns
+    if (named := _named_window(finding, history)) is not None:
+        return named
     ops = history.ops
     acked = ops.outcome_is(Outcome.OK)
     acks = np.sort(ops.complete_ns[acked])
@@ -113,7 +123,8 @@ def _about_primary(kind: SymptomKind, history: History, start_ns: int, end_ns: i
 
     Facts: ``primary-stayed``, it answered as primary throughout; ``same-primary``, it came back; ``new-primary``,
     another node was promoted; ``no-primary``, neither; ``slow-route``, clients were slow to reach the one that came
-    back or was promoted; ``synchronous``, its commits waited for a standby.
+    back or was promoted; ``clients-hung``, an operation from before then was still open halfway through that delay;
+    ``takeover``, another node was promoted and clients reached it promptly.
     """
     probes = _probes(history)
     earlier = [seen for seen in probes if seen.at_ns <= start_ns and seen.role == "primary"]
@@ -122,7 +133,7 @@ def _about_primary(kind: SymptomKind, history: History, start_ns: int, end_ns: i
     old = max(earlier, key=lambda seen: (seen.timeline, seen.at_ns))
     # A probe may see a promotion only after the first client has.
     during = [seen for seen in probes if start_ns < seen.at_ns <= end_ns + NS_PER_S]
-    facts: set[Fact] = {"synchronous"} if old.durability == "sync" else set()
+    facts: set[Fact] = set()
     others = (seen for seen in during if seen.node != old.node and seen.timeline > old.timeline)
     serving = next((seen for seen in others if seen.role == "primary"), None)
     own = [seen for seen in during if seen.node == old.node]
@@ -141,6 +152,15 @@ def _about_primary(kind: SymptomKind, history: History, start_ns: int, end_ns: i
         outcome = "no other node was promoted"
     if serving is not None and end_ns - serving.at_ns >= max(SLOW_ROUTE_NS, (end_ns - start_ns) // 3):
         facts.add("slow-route")
+        ops, halfway_ns = history.ops, (serving.at_ns + end_ns) // 2
+        if (
+            (ops.invoke_ns < serving.at_ns)
+            & (ops.complete_ns > halfway_ns)
+            & (ops.invoke_ns > start_ns - NS_PER_S)
+        ).any():
+            facts.add("clients-hung")
+    elif "new-primary" in facts:
+        facts.add("takeover")
     return Symptom(kind, old.node, start_ns, end_ns, frozenset(facts), outcome)
 
 
@@ -173,7 +193,7 @@ def _about_node(kind: SymptomKind, node: str, finding: Finding, history: History
         at_ns = _moment(finding, "at_s", history)
         if at_ns is not None and isinstance(finding.value, int | float):
             return Symptom(kind, node, at_ns - int(finding.value * NS_PER_S), at_ns)
-        return Symptom(kind, node, start_ns, history.end_ns)
+        return Symptom(kind, node, *(_named_window(finding, history) or (start_ns, history.end_ns)))
     healed = [fault.healing_ns or fault.healed_ns for fault in history.faults if node in fault.targets]
     start_ns = max(filter(None, healed), default=start_ns)
     if finding.name == "rejoin" and finding.verdict is Verdict.FAIL and isinstance(finding.value, float):

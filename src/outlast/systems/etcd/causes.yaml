@@ -14,3 +14,13 @@ rules:
       - {log: client, at: second-half, match: 'database space exceeded'}
     remedy: Compact and defragment the database, or raise quota-backend-bytes; then disarm the alarm.
     permanent: true
+
+  - id: election
+    explains: [outage]
+    facts: [takeover]
+    cause: Writes stopped until the other members had elected a successor to {node}; {outcome}.
+    when:
+      - {log: fault, node: subject, at: start, match: '^(host_|process_|net_partition|power_loss)'}
+    unless:
+      - {log: fault, node: other, match: '.'}
+    fallback: true

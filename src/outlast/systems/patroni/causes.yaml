@@ -8,7 +8,7 @@ rules:
       The disk of {node} was full, so PostgreSQL crashed, and Patroni kept restarting it in place instead of failing
       over; {outcome}.
     when:
-      - {log: postgresql, node: subject, match: '(PANIC|FATAL): .*No space left on device'}
+      - &disk-full {log: postgresql, node: subject, match: '(PANIC|FATAL): .*No space left on device'}
       - &restart
         log: patroni
         node: subject
@@ -20,6 +20,17 @@ rules:
       - {log: patroni, node: subject, match: 'PostgreSQL is still starting up'}
       - {log: postgresql, node: subject, at: second-half, match: 'database system is ready to accept connections'}
     remedy: &fail-over-at-once Set patroni.primary_start_timeout to 0, so that Patroni fails over as soon as the primary crashes.
+    permanent: true
+
+  - id: disk-full-restarted-in-place
+    explains: [outage, failover]
+    facts: [new-primary]
+    cause: The disk of {node} was full, so PostgreSQL crashed, and Patroni first tried to restart it in place; {outcome}.
+    when: [*disk-full, *restart]
+    quote:
+      - {log: patroni, node: subject, match: 'removed leader key after trying and failing to start postgres'}
+      - {log: patroni, node: other, match: 'promoted self to leader'}
+    remedy: *fail-over-at-once
     permanent: true
 
   - id: lag-limit
@@ -90,17 +101,28 @@ rules:
     quote: *not-healthiest
     permanent: true
 
+  - id: rewind-failed-disk-full
+    explains: [node-behind]
+    cause: '{node} had diverged from the new primary, and pg_rewind failed because its disk was full.'
+    when:
+      - {log: patroni, node: subject, at: until-end, match: 'pg_rewind: (error|fatal): .*No space left on device'}
+    unless: &repaired
+      - {log: patroni, node: subject, at: until-end, match: 'pg_rewind exit code=0|is set\. removing'}
+    quote: &diverged
+      - {log: postgresql, node: subject, at: until-end, match: 'PANIC: '}
+      - {log: postgresql, node: subject, at: until-end, match: 'forked off current database system timeline'}
+      - {log: patroni, node: subject, at: until-end, match: 'Failed to rewind from healthy primary'}
+    remedy: Free space on its disk and reseed the node, because a failed pg_rewind leaves its data unusable.
+    permanent: true
+
   - id: rewind-failed
     explains: [node-behind]
     cause: '{node} had diverged from the new primary, and pg_rewind failed: {error}.'
     when:
-      - {log: patroni, node: subject, at: until-end, match: 'pg_rewind: (error|fatal): (?:could not write file "[^"]*": )?(?P<error>.*)'}
+      - {log: patroni, node: subject, at: until-end, match: 'pg_rewind: (error|fatal): (?P<error>.*)'}
       - {log: patroni, node: subject, at: until-end, match: 'Failed to rewind from healthy primary'}
-    unless:
-      - {log: patroni, node: subject, at: until-end, match: 'pg_rewind exit code=0|is set\. removing'}
-    quote:
-      - {log: postgresql, node: subject, at: until-end, match: 'PANIC: '}
-      - {log: postgresql, node: subject, at: until-end, match: 'forked off current database system timeline'}
+    unless: *repaired
+    quote: *diverged
     remedy: Set patroni.postgresql.remove_data_directory_on_rewind_failure to true, so that Patroni reseeds the node.
     permanent: true
 
@@ -110,22 +132,52 @@ rules:
     settings: {watchdog: 'off|'}
     cause: Patroni on {node} was down and no watchdog fenced its PostgreSQL, which kept taking writes after {outcome}.
     when:
-      - {log: fault, node: subject, match: '^process_(kill|pause) .*process=(manager|patroni)'}
+      - &manager-down {log: fault, node: subject, match: '^process_(kill|pause) .*process=(manager|patroni)'}
     quote:
       - &promotion {log: patroni, node: other, match: &promoted 'promoted self to leader by acquiring session lock'}
-    remedy: Turn the watchdog on (watchdog=on; in patroni.yml, watchdog.mode is required).
+    remedy: &watchdog Turn the watchdog on (watchdog=on; in patroni.yml, watchdog.mode is required).
     permanent: true
+
+  - id: manager-down-without-watchdog
+    explains: [outage]
+    facts: [slow-route]
+    settings: {watchdog: 'off|', route: 'libpq|'}
+    cause: Patroni on {node} was down and no watchdog stopped its PostgreSQL, so clients stayed on it although {outcome}.
+    when: [*manager-down, *promotion]
+    remedy: *watchdog
+
+  - id: back-within-ttl
+    explains: [outage, no-failover]
+    facts: [same-primary]
+    cause: '{node} was down or hung, but not for long enough for its leader key to expire; {outcome}.'
+    when:
+      - {log: fault, node: subject, at: second-half, match: '^(host_|power_loss|process_pause)'}
+    unless:
+      - {log: patroni, node: other, match: 'not the healthiest node|DCS is not accessible|not allowed to promote'}
+      - {log: patroni, node: subject, match: 'acquiring session lock|acquired session lock'}
+    remedy: Lower patroni.ttl (20 s at least).
+    fallback: true
 
   - id: restarted-in-place
     explains: [outage, no-failover]
-    facts: [same-primary, no-primary]
-    cause: PostgreSQL on {node} crashed, and Patroni restarted it in place instead of failing over; {outcome}.
+    facts: [same-primary]
+    cause: &restarted PostgreSQL on {node} crashed, and Patroni restarted it in place instead of failing over; {outcome}.
     when:
-      - {log: patroni, node: subject, at: second-half, match: *restarting}
-    quote:
+      - *restart
+      - {log: postgresql, node: subject, at: second-half, match: 'database system is ready to accept (read-only )?connections'}
+    quote: &crash
       - {log: postgresql, node: subject, match: 'PANIC: |was terminated by signal'}
       - {log: patroni, node: subject, match: 'Postgresql is not running'}
-      - *restart
+    remedy: *fail-over-at-once
+    fallback: true
+
+  - id: restarted-in-place
+    explains: [outage, no-failover]
+    facts: [no-primary]
+    cause: *restarted
+    when:
+      - {log: patroni, node: subject, at: second-half, match: *restarting}
+    quote: *crash
     remedy: *fail-over-at-once
     fallback: true
 

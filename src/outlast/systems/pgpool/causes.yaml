@@ -37,10 +37,10 @@ rules:
     cause: Pgpool-II detached {node} when its health check failed, and does not attach a server again by itself.
     settings: {pgpool.auto_failback: 'off|'}
     when:
-      - {log: failover, at: until-end, match: '(?P<node>\S+), a standby, is detached'}
+      - {log: failover, at: until-end, match: '^(?P<node>[^ ,]+)(, a standby, is| does not answer .*: left) detached'}
       - {log: finding, match: 'detached|down|did not rejoin'}
     unless:
-      - {log: failover, match: '(?P<node>\S+) is attached$'}
+      - {log: failover, match: '^(?P<node>\S+) is attached$'}
     quote:
       - {log: pgpool, at: until-end, match: 'health check failed on node \d+'}
     remedy: Set pgpool.auto_failback to on, or attach the server with pcp_attach_node.

@@ -170,6 +170,47 @@ rules:
     remedy: Let any standby confirm a commit (sync=quorum), or lower wal_sender_timeout.
     fallback: true
 
+  - id: new-primary-waits-for-standby
+    explains: [outage]
+    facts: [slow-route]
+    cause: Although {outcome}, its commits waited for a synchronous standby.
+    when:
+      - {log: processes, lasting: true, at: end, match: 'commit waits for a synchronous standby'}
+    unless:
+      - {log: processes, node: subject, at: end, match: 'commit waits for a synchronous standby'}
+    fallback: true
+
+  - id: postmaster-hung
+    explains: [outage, no-failover]
+    facts: [primary-stayed, same-primary, no-primary]
+    cause: The postmaster of {node} hung, so it accepted no new connection, while open sessions still answered; {outcome}.
+    when:
+      - {log: fault, node: subject, lasting: true, match: '^process_pause .*process=postmaster'}
+
+  - id: clients-cut-off
+    explains: [outage, no-failover]
+    facts: [primary-stayed]
+    cause: Only the clients were cut off from {node}, so nothing started a failover.
+    when:
+      - {log: fault, node: subject, at: second-half, lasting: true, match: '^net_(partition|blackhole) .*peers=clients'}
+    quote:
+      - {log: client, match: 'no connection within|timeout|timed out'}
+    fallback: true
+
+  - id: switchover
+    explains: [outage]
+    facts: [takeover]
+    cause: A switchover stops writes from the shutdown of {node} until the promotion; {outcome}.
+    when:
+      - {log: fault, at: start, match: '^switchover'}
+      - {log: postgresql, node: subject, at: start, match: 'received (fast|smart) shutdown request'}
+    unless:
+      - {log: fault, match: '^(host_|net_|process_|dcs_|power_loss)'}
+    quote:
+      - {log: postgresql, node: subject, match: 'database system is shut down'}
+      - {log: postgresql, node: other, match: 'received promote request'}
+    fallback: true
+
   - id: replication-stalled
     explains: [stale-reads]
     cause: '{node} kept serving reads while it received or replayed no WAL.'

@@ -1,0 +1,159 @@
+"""A cause is named only if its rule fits the finding, its node and its time, and every report shows it."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import json
+import re
+import string
+from dataclasses import replace
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from histories import Story, fault, refused, s, seen, steady
+from rich.console import Console
+
+from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.causes.cause import Cause
+from outlast.checkers.causes.diagnosis import Diagnostician
+from outlast.checkers.causes.rules import CauseRule, LinePattern
+from outlast.checkers.outage import Outage
+from outlast.clusters.system_registry import system_names
+from outlast.history.history import History, Said
+from outlast.history.lateness import Lateness
+from outlast.history.store import RunDocument, load_run
+from outlast.report.html import write_page
+from outlast.report.junit import junit
+from outlast.report.terminal import print_run
+from outlast.run.cause_rules import diagnostician_for, explained_again, rules_of
+from outlast.run.conclude import RunResult, RunStart, judge_and_store
+
+DOCUMENT = RunDocument("d", "patroni", "fast", 1, "outlast drill d", "2026-01-02T03:04:05+00:00")
+DEMOTION = "INFO: demoting self because DCS is not accessible and I was a leader"
+PANIC = '[84] PANIC:  could not write to log file "<b>0001</b>" at offset 8: No space left on device'
+RESTART = "INFO: starting primary after failure"
+ECHO = Said(s(21), "n1", "postgresql", "[9] FATAL:  the database system is starting up", 66, s(39))
+
+
+def outage(*said: Said) -> History:
+    """Return a run in which n1 takes no writes from 20 s to 40 s, and is then the primary again."""
+    probes = [seen(0, "n1", "primary", 1), seen(20.2, "n1", "", 0), seen(39.9, "n1", "primary", 1)]
+    rows = [*steady(0, 20), *refused(20, 40), *steady(40, 45, start=500)]
+    story = Story(rows, faults=[fault(2, "wal_full")], observations=probes, end=45)
+    return replace(story.history(), said=said)
+
+
+def cause_of(history: History) -> Cause:
+    return diagnostician_for(DOCUMENT).cause_of(Outage("append", 5).check(history, 0), history)
+
+
+def disk_full() -> History:
+    return outage(Said(s(20), "n1", "postgresql", PANIC), ECHO, Said(s(22), "n1", "patroni", RESTART))
+
+
+def judged(history: History, folder: Path) -> RunResult:
+    return asyncio.run(judge_and_store(history, DOCUMENT, [Outage("append", 5)], RunStart.now(folder)))
+
+
+def test_the_one_decisive_line_is_quoted_and_its_echoes_are_not() -> None:
+    cause = cause_of(disk_full())
+    assert cause.rule == "disk-full-restarted-in-place"
+    assert [line.text for line in cause.lines] == [PANIC, RESTART]
+    assert "the same node came back" in cause.sentence
+    assert "primary_start_timeout" in str(cause.remedy)
+
+
+@pytest.mark.parametrize(
+    ("at_s", "node", "rule"),
+    [
+        (20, "n1", "demoted-on-dcs-loss"),
+        (5, "n1", None),
+        (30, "n1", None),
+        (44, "n1", None),
+        (20, "n2", None),
+    ],
+)
+def test_a_demotion_is_the_cause_only_on_the_primary_and_when_the_outage_begins(
+    at_s: float, node: str, rule: str | None
+) -> None:
+    assert cause_of(outage(Said(s(at_s), node, "patroni", DEMOTION))).rule == rule
+
+
+def test_without_a_rule_the_cause_is_not_identified_and_the_first_errors_are_shown() -> None:
+    earlier = Said(s(3), "n1", "patroni", "ERROR: long before")
+    cause = cause_of(outage(ECHO, earlier, Said(s(20), "n1", "postgresql", "[9] PANIC:  something new")))
+    assert (cause.rule, cause.sentence, cause.remedy) == (None, "cause not identified", None)
+    assert [(line.at_s, line.times) for line in cause.lines] == [(20, 1), (21, 66)]
+
+
+@pytest.mark.parametrize(("until_s", "rule"), [(22, None), (39, "shutdown-waits-for-walsender")])
+def test_a_short_wait_does_not_explain_a_long_outage(until_s: float, rule: str | None) -> None:
+    text = "the shutdown waits for: postgres: walsender cdc appdb 10.0.0.9(4711) START_REPLICATION"
+    assert cause_of(outage(Said(s(21), "n1", "processes", text, 2, s(until_s)))).rule == rule
+
+
+def test_a_finding_that_passes_has_no_cause() -> None:
+    history = disk_full()
+    assert (
+        diagnostician_for(DOCUMENT).explained(Outage("append", 30).check(history, 0), history).cause is None
+    )
+
+
+def test_a_broken_rule_does_not_cost_the_finding() -> None:
+    broken = CauseRule("broken", ("outage",), "{nothing}", (LinePattern("patroni", re.compile(".")),))
+    history = disk_full()
+    finding = Diagnostician([broken]).explained(Outage("append", 5).check(history, 0), history)
+    assert finding.verdict is Verdict.FAIL
+    assert finding.cause is not None
+    assert finding.cause.sentence.startswith("cause not identified (the search crashed: KeyError")
+
+
+@pytest.mark.parametrize("system", system_names())
+def test_every_system_has_rules_and_their_sentences_can_be_filled_in(system: str) -> None:
+    assert rules_of(system)
+    for rule in rules_of(system):
+        known = {"node", "outcome", *(name for pattern in rule.when for name in pattern.match.groupindex)}
+        fields = string.Formatter().parse(rule.cause + (rule.remedy or ""))
+        assert {name for _, name, _, _ in fields if name is not None} <= known, rule.id
+        assert rule.when, rule.id
+
+
+def test_overload_does_not_excuse_a_cause_that_it_cannot_produce(tmp_path: Path) -> None:
+    samples = tuple((s(second), float(second), 0.0) for second in range(46))
+    busy = Lateness(samples=samples, lags=((s(40), 19.0),))
+    demoted = outage(Said(s(20), "n1", "patroni", DEMOTION))
+    verdicts = [
+        judged(replace(history, lateness=busy), tmp_path).document.findings[0]["verdict"]
+        for history in (demoted, disk_full())
+    ]
+    assert verdicts == ["invalid", "fail"]
+
+
+def test_every_report_of_a_stored_run_has_the_cause_then_the_lines_then_the_remedy(tmp_path: Path) -> None:
+    judged(disk_full(), tmp_path)
+    stored = load_run(tmp_path)
+    report = RunResult(*stored, tmp_path).report()
+    terminal = io.StringIO()
+    print_run(Console(file=terminal, width=300), report)
+    write_page(tmp_path / "run.html", [(stored, tmp_path)])
+    page = (
+        (tmp_path / "run.html").read_text().partition('<section id="checks">')[2].partition("</section>")[0]
+    )
+    failure = ElementTree.fromstring(junit([report])).findtext(".//failure")
+    for text in (terminal.getvalue(), page, str(failure), json.dumps(report.to_document()["checks"])):
+        places = [text.index(part) for part in ("was full", "PANIC", RESTART, "primary_start_timeout")]
+        assert places == sorted(places)
+    assert "<b>0001" not in page
+
+
+def test_a_stored_finding_that_only_the_live_cluster_could_make_gets_its_cause_offline() -> None:
+    gone = "could not receive data from WAL stream: ERROR:  requested WAL segment 01 has already been removed"
+    history = outage(Said(s(30), "n2", "postgresql", gone, 9, s(60)))
+    history = replace(history, observations=(*history.observations, seen(60, "n2", "standby", 1)))
+    finding = Finding("recovery", Verdict.FAIL, "last seen: n2 is not streaming")
+    stored = {"name": finding.name, "verdict": "fail", "summary": finding.summary}
+    cause = explained_again(stored, history, DOCUMENT)["cause"]
+    assert isinstance(cause, dict)
+    assert (cause["rule"], cause["permanent"]) == ("wal-removed", True)
