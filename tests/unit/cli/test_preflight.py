@@ -1,0 +1,200 @@
+"""``validate`` and ``drill`` refuse the same drills in the same words, before a lab is started."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from program import outlast_in_process
+
+from outlast.campaigns.chaos import SCENARIOS, chaos_drill
+from outlast.clusters import lifecycle
+from outlast.clusters.unstarted import PlannedLab, unstarted
+from outlast.config import drill_suites, load_cluster, load_drill
+from outlast.config.writing import written_drill
+from outlast.errors import ConfigError
+from outlast.faults.base import with_defaults
+from outlast.faults.registry import faults
+from outlast.hosts import abilities
+from outlast.routes.haproxy import HaproxyService
+from outlast.routes.pgbouncer import PgbouncerService
+from outlast.routes.registry import with_route
+from outlast.run.prepare import plan_drill
+from outlast.run.timeline_fit import check_timeline_fits
+from outlast.suites.suite import load_suite
+
+USAGE = 64
+KILL = "fault: process_kill, on:"
+
+
+@pytest.fixture(autouse=True)
+def _no_lab(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(lifecycle, "bring_up", lambda *_, **__: pytest.fail("a lab was started"))
+    monkeypatch.setattr(abilities, "lacks", lambda _ability: None)
+
+
+def write(entry: str, more: str = "") -> str:
+    workload = "" if "workload" in more else "workload: append\n"
+    Path("d.yaml").write_text(f"timeline:\n  - {{at: 1s, {entry}}}\nduration: 20s\n{workload}{more}\n")
+    return "d.yaml"
+
+
+@pytest.mark.parametrize(
+    ("entry", "more", "words"),
+    [
+        (f"{KILL} replica", "", "d.yaml:2: timeline.0.on: 'replica' is neither"),
+        (f"{KILL} [primary, replica]", "", "timeline.0.on: 'replica' is neither"),
+        (f"{KILL} [primary, primary]", "", "primary is listed twice"),
+        (f"{KILL} []", "", "a target is empty"),
+        (f"{KILL} [one-standby, one-standby]", "cluster: {nodes: 2}", "too few hosts"),
+        (f"{KILL} monitor", "", "d.yaml:2: timeline.0.on: this patroni cluster has no monitor"),
+        (f"{KILL} dcs-all", "cluster: repmgr", "has no dcs-all"),
+        (f"{KILL} one-standby", "cluster: {nodes: 1, sync: off}", "has no one-standby"),
+        (f"{KILL} sync-standby", "cluster: {sync: off}", "--set sync=on"),
+        (f"{KILL} minority", "cluster: {nodes: 2}", "has no minority"),
+        (f"{KILL} dcs-leader", "", "timeline.0.params: etcd-node-1 has no process postgres"),
+        (f"{KILL} primary, params: {{process: walwriter}}", "", "it has: patroni, postgres, postmaster"),
+        (f"{KILL} primary, params: {{process: manager}}", "cluster: streaming", "has no manager"),
+        ("fault: process_stop, on: primary, params: {process: postmaster}", "", "would not stop"),
+        ("fault: disk_full, on: dcs-all", "cluster: {disks: on}", "quota-backend-bytes"),
+        ("fault: disk_full, on: primary", "", "timeline.0.fault: the fault disk_full cannot be injected"),
+        ("fault: replay_pause, on: pg-node-1", "", "applies to a standby, and pg-node-1 is the primary"),
+        ("fault: net_delay, on: primary, params: {delay_ms: soon}", "", "delay_ms must be a number"),
+        ("fault: net_delay, on: primary, params: {peers: nobody}", "", "nobody is not a host"),
+        (
+            "fault: net_partition, on: primary, params: {kind: dcs-only}",
+            "cluster: repmgr",
+            "would cut nothing",
+        ),
+        ("fault: net_partition, on: primary, params: {kind: half}", "", "has no kind half"),
+        ("action: switchover, on: one-standby", "", "switchover applies to the primary"),
+        ("action: switchover, params: {to: pg-node-9}", "", "not a node that can be promoted"),
+        ("action: switchover, params: {to: pg-node-1}", "", "pg-node-1 is the primary already"),
+        ("action: switchover, heal: 5s", "", "d.yaml:2: timeline.0.heal: the action switchover has nothing"),
+        (f"{KILL} primary, heal: 30s", "", "timeline.0.heal: the fault would be healed at 31 s"),
+        (f"{KILL} one-standby, heal: after_failover", "", "would be healed at once"),
+        (f"{KILL} all, heal: after_failover", "", "no other node is left"),
+        (f"{KILL} primary", "needs: [has-monitor]", "needs has-monitor, which patroni lacks"),
+        (f"{KILL} primary", "route: pgpool", "there is no route pgpool"),
+        (f"{KILL} primary", "workload: log", "patroni has no route log-primary"),
+        (f"{KILL} primary", "checks: {restorable: true}", "keeps none"),
+        (f"{KILL} primary", "cluster: {preset: repmgr, repmgr: {no_such: 1}}", "no_such"),
+        (f"{KILL} primary", "cluster: {patroni: {ttl: 5}}", "d.yaml:5: cluster: Patroni wants"),
+        (f"{KILL} primary", "cluster: {dcs: 2}", "d.yaml:5: cluster.dcs: must be 1, 3"),
+    ],
+)
+def test_both_commands_refuse_with_the_same_message(entry: str, more: str, words: str) -> None:
+    validate, drill = (outlast_in_process(command, write(entry, more)) for command in ("validate", "drill"))
+    assert (validate.code, drill.code) == (USAGE, USAGE)
+    assert words in " ".join(validate.err.split())
+    assert validate.err == drill.err
+
+
+@pytest.mark.parametrize(
+    "entry",
+    [
+        "fault: process_pause, on: primary, params: {process: postmaster}",
+        "fault: host_power_off, on: [primary, etcd-node-1]",
+        "fault: replay_pause, on: [one-standby, one-standby]",
+        "fault: net_delay, on: primary, params: {peers: pg-node-2}",
+        "action: failover, on: pg-node-3, params: {to: pg-node-3}",
+    ],
+)
+def test_what_can_be_done_is_valid(entry: str) -> None:
+    assert outlast_in_process("validate", write(entry)).code == 0
+
+
+def test_validate_takes_the_options_that_change_the_answer() -> None:
+    file = write(f"{KILL} monitor")
+    assert outlast_in_process("validate", file).code == USAGE
+    assert outlast_in_process("validate", file, "--system", "pg_auto_failover", "--profile", "fast").code == 0
+    assert outlast_in_process("validate", "patroni", "--system", "repmgr").code == USAGE
+
+
+def test_a_shorter_duration_on_the_command_line_cuts_a_fault_short() -> None:
+    drill = load_drill(write(f"{KILL} primary, heal: 15s"), ["duration=5s"])
+    Path("cut.yaml").write_text(written_drill(drill, load_cluster("patroni")))
+    assert load_drill("cut.yaml").timeline[0].heal == "end"
+
+
+def test_a_matrix_skips_what_a_system_lacks_and_refuses_what_none_has() -> None:
+    words = ("--systems", "patroni,repmgr", "--profiles", "fast", "--json")
+    cells = outlast_in_process("matrix", "--drills", write(f"{KILL} monitor"), *words).json["cells"]
+    assert [(cell["verdict"], "has no monitor" in cell["reason"]) for cell in cells] == [
+        ("skipped", True)
+    ] * 2
+    assert outlast_in_process("matrix", "--drills", write(f"{KILL} replica"), *words).code == USAGE
+
+
+def test_a_suite_skips_a_drill_that_the_system_cannot_run() -> None:
+    done = outlast_in_process("suite", "manager", "--only", "manager-kill", "--system", "streaming", "--json")
+    assert done.json["verdict"] == "invalid"
+    assert "has no manager" in done.out
+
+
+@pytest.mark.parametrize(
+    ("name", "param"),
+    [(kind.name, param.name) for kind in faults() for param in kind.params if type(param.default) is not str],
+)
+@pytest.mark.parametrize("value", ["much", [1], float("nan"), -1e12])
+def test_no_parameter_takes_nonsense(name: str, param: str, value: object) -> None:
+    assert refused(name, param, value)
+
+
+@pytest.mark.parametrize(
+    ("name", "param"),
+    [(kind.name, param.name) for kind in faults() for param in kind.params if type(param.default) is str],
+)
+def test_no_parameter_takes_an_unknown_word(name: str, param: str) -> None:
+    assert refused(name, param, "No such")
+
+
+def refused(name: str, param: str, value: object) -> bool:
+    kind = next(kind for kind in faults() if kind.name == name)
+    try:
+        kind.check_hosts(
+            unstarted(load_cluster("patroni"), "client-1"),
+            ("pg-node-1",),
+            with_defaults(kind, {param: value}),
+        )
+    except ConfigError:
+        return True
+    return False
+
+
+@pytest.mark.parametrize("suite_name", [name for name in drill_suites() if name != "upgrades"])
+def test_every_shipped_timeline_fits_its_own_cluster(
+    suite_name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Upgrades depend on the installed versions; tests/drills/test_upgrades.py runs them."""
+    monkeypatch.setattr(PlannedLab, "lacks", lambda *_: None)
+    for service in (HaproxyService, PgbouncerService):
+        monkeypatch.setattr(service, "available", lambda *_: None)
+    suite = load_suite(suite_name)
+    for name in suite.drills:
+        drill = load_drill(name)
+        source = suite.system or drill.cluster.preset or "patroni"
+        spec = with_route(load_cluster(source, suite.settings, needs=drill.cluster), drill.route)
+        check_timeline_fits(plan_drill(drill, spec).drill, unstarted(spec, "client-1"), spec.primary().name)
+
+
+@pytest.mark.parametrize(
+    "system", ["patroni", "pg_auto_failover", "repmgr", "streaming", "pgpool", "etcd", "raftlog"]
+)
+def test_chaos_draws_only_what_is_accepted(system: str) -> None:
+    spec = load_cluster(system)
+    cluster = unstarted(spec, "client-1")
+    for scenario in SCENARIOS.keys() - ({"etcd-failure"} if system != "patroni" else set()):
+        for seed in range(3):
+            check_timeline_fits(chaos_drill(scenario, 300, seed, spec), cluster, spec.primary().name)
+
+
+def test_a_campaign_whose_cells_are_all_refused_is_refused() -> None:
+    done = outlast_in_process("campaign", write(f"{KILL} replica"), "--system", "patroni,repmgr")
+    assert (done.code, "'replica' is neither" in done.err) == (USAGE, True)
+
+
+def test_any_member_of_a_raft_group_may_be_its_first_leader() -> None:
+    file = write("action: switchover, params: {to: etcd-node-1}", "cluster: etcd\nworkload: kv")
+    assert outlast_in_process("validate", file).code == 0
