@@ -104,14 +104,16 @@ def _is_starved(faults: tuple[FaultRecord, ...], start_ns: int, end_ns: int) -> 
     )
 
 
-def outage_grace_s(lateness: Lateness, faults: tuple[FaultRecord, ...], since_ns: int, now_ns: int) -> float:
-    """Return how much longer than its limit to watch an outage that began at since_ns.
+def outage_grace_s(
+    lateness: Lateness, faults: tuple[FaultRecord, ...], since_ns: int, until_ns: int
+) -> float:
+    """Return how much longer than its limit to watch an outage that lasts from since_ns to until_ns.
 
     An outage that never ends is never excused, so one that overload prolongs must get the time to end.
     """
-    if not too_busy(lateness, faults, since_ns - PAD_NS, now_ns, 2 * PAD_NS):
+    if not too_busy(lateness, faults, since_ns - PAD_NS, until_ns, 2 * PAD_NS):
         return 0.0
-    return OUTAGE_DELAY_S_MAX + Overload(lateness, since_ns, now_ns).stalled_s()
+    return OUTAGE_DELAY_S_MAX + Overload(lateness, since_ns, until_ns).stalled_s()
 
 
 def excused(
