@@ -19,21 +19,22 @@ from outlast.systems.base import Cluster
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.slow
+def failed_drill(name: str, *settings: str) -> Any:
+    """Run a shipped drill that must fail, under a light load; return its report."""
+    short = ("sync=off", "workload.append.rate=50/s", *settings)
+    done = outlast("drill", name, "--profile", "fast", *(f"--set={text}" for text in short), "--json")
+    assert done.code == 1, done.out or done.err
+    assert done.json["verdict"] == "fail"
+    assert verdict_of(done.json, "fault_effects") == "pass"
+    return done.json
+
+
+def verdict_of(run: Any, name: str) -> str:
+    return str(next(check["verdict"] for check in run["checks"] if check["name"] == name))
+
+
 def test_asynchronous_replication_loses_what_a_cut_off_primary_acknowledged() -> None:
-    done = outlast(
-        "drill",
-        "primary-partition",
-        "--profile",
-        "fast",
-        "--set",
-        "sync=off",
-        "--set",
-        "duration=40",
-        "--json",
-    )
-    assert done.code == 1, done.err
-    run = done.json
+    run = failed_drill("primary-partition", "timeline.0.at=2s", "timeline.0.heal=32s", "duration=35s")
     assert run["acked_lost"] > 0
     lost = next(check for check in run["checks"] if check["name"] == "lost_writes")
     assert lost["verdict"] == "fail"
@@ -41,14 +42,13 @@ def test_asynchronous_replication_loses_what_a_cut_off_primary_acknowledged() ->
     assert "datagrams vanished" in run["faults"][0]["evidence"]
 
 
-@pytest.mark.slow
 def test_a_primary_without_manager_or_watchdog_makes_two_writers() -> None:
-    settings = ["sync=off", "watchdog=off", "duration=40"]
-    words = [word for text in settings for word in ("--set", text)]
-    done = outlast("drill", "manager-kill", "--profile", "fast", *words, "--json")
-    assert done.code == 1, done.err
-    assert done.json["two_writers_s"] > 1
-    assert done.json["acked_lost"] > 0
+    run = failed_drill(
+        "manager-kill", "watchdog=off", "timeline.0.at=2s", "timeline.0.heal=34s", "duration=37s"
+    )
+    assert verdict_of(run, "split_brain") == "fail"
+    assert run["two_writers_s"] > 1
+    assert run["acked_lost"] > 0
 
 
 async def test_a_switchover_loses_nothing_and_pauses_writes_briefly(run: Any, cluster: Cluster) -> None:
