@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
 from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.real_ends import healed_at_real_ends
 from outlast.checkers.writes import seconds_in
 from outlast.history.history import FaultRecord, History, NodeObservation, excused_nodes
 from outlast.history.op import NEVER
@@ -22,7 +23,7 @@ _REJOIN_ACTIONS: Final = ("start", "rejoin", "attach", "follow_script", "lease")
 
 @dataclass(frozen=True, slots=True)
 class Rejoin:
-    """Holds the time from a fault's healing until its targets follow again to a limit in seconds.
+    """Holds the time from a fault's real end until its targets follow again to a limit in seconds.
 
     relink_s: how long the system, by its own documentation, may take to notice after a partition that a peer's
     connection is dead and to dial anew. Faults of the wires are given that much more, and the finding says so.
@@ -41,6 +42,7 @@ class Rejoin:
 
         UNKNOWN when no healed fault had a node for a target.
         """
+        history = replace(history, faults=healed_at_real_ends(history.faults))
         shown = {seen.node for seen in history.observations if seen.source == "node"}
         shown -= excused_nodes(history.faults)
         times: dict[str, float | None] = {}
@@ -152,7 +154,8 @@ def follows_again(
 
 
 def last_healing_ns(faults: Sequence[FaultRecord]) -> int | None:
-    """Return when the last fault was healed; None without one, and when a later one never was."""
+    """Return when the last fault ended; None without one, and when a later one never was."""
+    faults = healed_at_real_ends(faults)
     healed_ns = max((fault.healed_ns for fault in faults if fault.healed_ns is not None), default=None)
     if healed_ns is None or any(fault.healed_ns is None and fault.started_ns > healed_ns for fault in faults):
         return None

@@ -32,7 +32,7 @@ from outlast.systems.postgres.settings import POSTGRES_PORT
 from outlast.systems.repmgr import settings
 from outlast.systems.repmgr.member import COMMAND_LOG, DAEMON, DAEMON_LOG, START_TIMEOUT_S, RepmgrMember
 from outlast.systems.streaming.settings import eligible
-from outlast.systems.wait import wait_for, wait_for_with_logs
+from outlast.systems.wait import accepted, wait_for, wait_for_with_logs
 
 OPERATOR_LOOK_S: Final = 1.0
 REACH_TIMEOUT_S: Final = 10.0
@@ -235,8 +235,9 @@ class RepmgrCluster(OperableServers):
     async def restart(self, node: str) -> None:
         """Restart a node's server in the role it has, while no repmgrd may take that for a failure."""
         async with self._paused():
-            await self.stop_node(node)
-            await self.start_node(node)
+            with accepted():
+                await self.stop_node(node)
+                await self.start_node(node)
 
     async def set_paused(self, on: bool) -> None:
         """Pause or resume every repmgrd whose server answers, by the call that ``repmgr service pause`` makes."""
@@ -282,14 +283,15 @@ class RepmgrCluster(OperableServers):
         if target is None or all(node.name != target for node in standbys):
             raise ClusterError(f"{target or 'each standby'} is unfit to be promoted", hint="outlast status")
         async with self._paused():
-            if view.primary is not None:
-                await self.stop_node(view.primary)  # a fast shutdown sends its standbys all of its WAL
-            try:
-                await self.member(target).run("standby", "promote")
-                await asyncio.gather(*(self._follow(node, target) for node in view.nodes))
-            finally:
+            with accepted():
                 if view.primary is not None:
-                    await self._start(view.primary, rejoin=True)
+                    await self.stop_node(view.primary)  # a fast shutdown sends its standbys all of its WAL
+                try:
+                    await self.member(target).run("standby", "promote")
+                    await asyncio.gather(*(self._follow(node, target) for node in view.nodes))
+                finally:
+                    if view.primary is not None:
+                        await self._start(view.primary, rejoin=True)
         return target
 
     async def _follow(self, node: NodeView, primary: str) -> None:

@@ -29,7 +29,7 @@ from outlast.systems.postgres.standby_server import ServerConfig
 from outlast.systems.streaming import settings
 from outlast.systems.streaming.leadership import Leadership, Record
 from outlast.systems.streaming.promotion import synchronous_standby_names
-from outlast.systems.wait import wait_for
+from outlast.systems.wait import accepted, wait_for
 
 LOG: Final = "operator.log"
 START_TIMEOUT_S: Final = 60.0
@@ -106,8 +106,9 @@ class ReplicationCluster(OperableServers):
         """Restart a node's server in order, in the role it has. Raises ClusterError when that fails."""
         async with self.leadership.held():
             server = self.server_config(node).server
-            await server.stop(standby_server.STOP_TIMEOUT_S)
-            await server.start(START_TIMEOUT_S)
+            with accepted():
+                await server.stop(standby_server.STOP_TIMEOUT_S)
+                await server.start(START_TIMEOUT_S)
 
     async def start_node(self, node: str) -> None:
         """Start a node's server in the role that the record gives it: only the recorded primary may lead."""
