@@ -8,6 +8,7 @@ from typing import Final
 
 from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection, of_target
+from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import SqlError, SqlFault, one_row, rows
 from outlast.history.history import JSON
 from outlast.systems import operator_log
@@ -34,6 +35,20 @@ class SlotDrop(SqlFault):
     name = "slot_drop"
     about = "the replication slot of a standby is dropped on its primary"
     lasts = False
+    scope = Scope.PRIMARY
+
+    def available(self, cluster: Cluster) -> str | None:
+        """Needs a standby, whose slot it drops."""
+        alone = (
+            "a single node has no replication slot: --set nodes=3" if len(cluster.spec.nodes) < 2 else None
+        )
+        return super().available(cluster) or alone
+
+    def scope_in(self, cluster: Cluster) -> Scope:
+        """With cascading replication, standbys have slots too."""
+        spec = cluster.spec
+        cascades = spec.standby_cluster or any("replicatefrom" in node.tags for node in spec.nodes)
+        return Scope.NODES if cascades else self.scope
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
