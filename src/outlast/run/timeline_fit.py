@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from outlast.clusters.unstarted import unstarted
 from outlast.config import DrillSpec, TimelineEntry
+from outlast.config.cluster import ATTACHED
 from outlast.errors import UnavailableError, UnsuitableError
 from outlast.faults.aim import check_injection
 from outlast.faults.attached import adapted
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.faults.scope import Scope
+from outlast.run.load import CLIENT_HOST
 from outlast.systems.base import Cluster
 
 
@@ -34,6 +37,14 @@ def check_timeline_fits(drill: DrillSpec, cluster: Cluster, first_primary: str |
 def _check_entry(entry: TimelineEntry, cluster: Cluster, primary: str | None) -> None:
     kind = fault(entry.fault or str(entry.action))
     params, on = with_defaults(kind, entry.params), entry.on or "primary"
+    if (
+        CLIENT_HOST not in cluster.lab.hosts
+        and cluster.spec.system != ATTACHED
+        and kind.available(cluster) is None
+        and any("client" in str(value) for value in (on, *params.values()))
+    ):
+        # A running lab gets that host only when its load starts.
+        cluster = unstarted(cluster.spec, CLIENT_HOST)
     found = check_injection(adapted(kind, cluster), on, params, cluster, primary=primary)
     if entry.heal != "after_failover":
         return
