@@ -10,7 +10,7 @@ import asyncio
 import json
 import random
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
@@ -18,13 +18,14 @@ from typing import Final
 from outlast.clock import now_ns
 from outlast.errors import HostError, OutlastError
 from outlast.faults.attached import adapted
-from outlast.faults.base import Fault, Injection
+from outlast.faults.base import Fault, Injection, Mechanism
 from outlast.faults.registry import fault
 from outlast.files import write_atomic
 from outlast.history.history import JSON
 from outlast.hosts.base import Lab
 from outlast.pace import scaled_deadline_ns
 from outlast.systems.base import Cluster
+from outlast.systems.operator_log import restrictions_in
 
 FOLDER: Final = "injections"
 SERVER_TIMEOUT_S: Final = 60.0
@@ -103,10 +104,20 @@ async def inject(
 async def heal(kind: Fault, cluster: Cluster, injection: Injection) -> None:
     """Heal an injection on those of its targets that there still are: a node may have been removed since.
 
+    A server that ``heal: never`` keeps down cannot be sent SQL. Its part becomes a new entry, for after the run.
     Raises what the fault raises.
     """
     left = tuple(target for target in injection.targets if target in cluster.lab.hosts)
-    await adapted(kind, cluster).heal(cluster, replace(injection, targets=left))
+    stopped = restrictions_in(cluster.lab.folder).stopped if kind.mechanism is Mechanism.SQL else []
+    kind = adapted(kind, cluster)
+    await kind.heal(cluster, replace(injection, targets=tuple(name for name in left if name not in stopped)))
+    for part in (replace(injection, targets=(name,)) for name in left if name in stopped):
+        try:
+            await kind.heal(cluster, part)
+        except OutlastError as error:
+            if not is_server_away(error):
+                raise
+            note(cluster.lab, part)
 
 
 def is_server_away(error: Exception) -> bool:
@@ -118,14 +129,14 @@ def is_server_away(error: Exception) -> bool:
     )
 
 
-async def heal_all(cluster: Cluster) -> tuple[list[Injection], list[str]]:
+async def heal_all(cluster: Cluster, spared: Collection[Path] = ()) -> tuple[list[Injection], list[str]]:
     """Heal every open injection of a lab, the newest first; one that needs a server waits until that is back.
 
-    Returns what was healed and, in words, what could not be; those entries stay.
+    Returns what was healed and, in words, what could not be; those entries stay. spared: entries to leave open.
     """
     healed: list[Injection] = []
     failed: list[str] = []
-    queue = deque(entries(cluster.lab))
+    queue = deque(entry for entry in entries(cluster.lab) if entry.path not in spared)
     deadlines: dict[Path, int] = {}
     while queue:
         entry = queue.popleft()

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Collection
+from pathlib import Path
 from typing import Final
 
 from outlast.clusters.service_registry import start_member
@@ -73,11 +74,12 @@ class PermanentFaults:
         if not needs_restrictions(self._drill):
             yield
             return
+        before = {entry.path for entry in journal.entries(self._cluster.lab)}
         try:
             async with restricted(script_folders(self._cluster), self._restrictions):
                 yield
         finally:
-            await asyncio.shield(self._undo())
+            await asyncio.shield(self._undo(before))
 
     def keep(self, opened: OpenInjection) -> None:
         """Take over an injection, and keep the operator and other faults' heals from starting what it stopped."""
@@ -88,27 +90,26 @@ class PermanentFaults:
             self._restrictions.powered_off += [name for name in targets if not hosts[name].is_on]
             self._restrictions.write(script_folders(self._cluster))
 
-    async def _undo(self) -> None:
+    async def _undo(self, spared: Collection[Path]) -> None:
+        """Heal what the run has left open, except for the entries in spared, which were there before it."""
+        if not self._kept:
+            return
         cluster = self._cluster
-        for opened in reversed(self._kept):
+        for opened in self._kept:
             if opened.watch is not None:
                 opened.watch.cancel()
-            what = f"{opened.injection.fault} on {', '.join(opened.injection.targets)}"
-            self._say(f"the run is over: undoing {what}")
-            try:
-                async with asyncio.timeout(scaled(HEAL_TIMEOUT_S)):
-                    await journal.heal(opened.fault, cluster, opened.injection)
-            except (OutlastError, OSError, TimeoutError) as error:
-                self._say(f"{what} could not be undone: {error}; on a kept lab, run outlast heal")
-            else:
-                opened.entry.remove()
+        self._say("the run is over: undoing the faults that were never healed")
+        targets = {name for opened in self._kept for name in opened.injection.targets}
         members = {member.name for member in cluster.spec.members()} & cluster.lab.hosts.keys()
-        for name in sorted({name for opened in self._kept for name in opened.injection.targets} & members):
-            try:
-                async with asyncio.timeout(scaled(HEAL_TIMEOUT_S)):
+        try:
+            async with asyncio.timeout(scaled(HEAL_TIMEOUT_S) * len(self._kept)):
+                _, troubles = await journal.heal_all(cluster, spared)
+                for name in sorted(targets & members):
                     await start_member(cluster, name)  # a former primary may need a rejoin
-            except (OutlastError, OSError, TimeoutError) as error:
-                self._say(f"{name} could not be brought back: {error}; on a kept lab, run outlast heal")
+        except (OutlastError, OSError, TimeoutError) as error:
+            troubles = [str(error) or "it took too long"]
+        for trouble in troubles:
+            self._say(f"not undone: {trouble}; on a kept lab, run outlast heal")
 
 
 def _stops_processes(kind: Fault) -> bool:
