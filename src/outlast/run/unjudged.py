@@ -28,6 +28,7 @@ from outlast.report.postgresql_version import RAN, PostgresqlVersion
 from outlast.report.suite_report import CodeCheckReport
 from outlast.run.cause_rules import diagnostician_for, logged_lines
 from outlast.run.node_logs import store_logs
+from outlast.run.operator import operator_actions
 from outlast.run.request import RunRequest
 from outlast.systems.base import Cluster
 
@@ -138,6 +139,7 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
         complete=False,
         lateness=what.lateness,
         said=said,
+        operator_actions=() if what.cluster is None else operator_actions(what.cluster, what.start_ns),
     )
     explained = (diagnostician_for(document).explained(finding, history) for finding in findings)
     document = replace(document, findings=tuple(map(finding_document, explained)))
