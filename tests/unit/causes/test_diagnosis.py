@@ -88,10 +88,15 @@ def test_without_a_rule_the_cause_is_not_identified_and_the_first_errors_are_sho
     assert [(line.at_s, line.times) for line in cause.lines] == [(20, 1), (21, 66)]
 
 
-@pytest.mark.parametrize(("until_s", "rule"), [(22, None), (39, "shutdown-waits-for-walsender")])
-def test_a_short_wait_does_not_explain_a_long_outage(until_s: float, rule: str | None) -> None:
+@pytest.mark.parametrize(
+    ("until_s", "is_cause", "is_permanent"), [(22, False, False), (28, True, False), (39, True, True)]
+)
+def test_a_wait_must_last_to_explain_an_outage_and_longer_to_rule_out_overload(
+    until_s: float, is_cause: bool, is_permanent: bool
+) -> None:
     text = "the shutdown waits for: postgres: walsender cdc appdb 10.0.0.9(4711) START_REPLICATION"
-    assert cause_of(outage(Said(s(21), "n1", "processes", text, 2, s(until_s)))).rule == rule
+    cause = cause_of(outage(Said(s(21), "n1", "processes", text, 2, s(until_s))))
+    assert ('"cdc appdb 10.0.0.9(4711)"' in cause.sentence, cause.permanent) == (is_cause, is_permanent)
 
 
 def test_a_finding_that_passes_has_no_cause() -> None:

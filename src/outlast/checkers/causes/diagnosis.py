@@ -110,7 +110,9 @@ class _Search:
         proof += [found[0] for pattern in rule.quote if (found := self._first(pattern))]
         remedy = rule.remedy and rule.remedy.format_map(values)
         shown = _quoted((line for line in proof if line.log != _FINDING), history)
-        return Cause(rule.id, rule.cause.format_map(values), shown, remedy, rule.permanent)
+        lasted_s = max(0, proof[0].last_ns - proof[0].at_ns) / NS_PER_S
+        is_permanent = rule.permanent and lasted_s >= rule.permanent_after_s
+        return Cause(rule.id, rule.cause.format_map(values), shown, remedy, is_permanent)
 
     def _first(self, pattern: LinePattern) -> tuple[Said, re.Match[str]] | None:
         """Return the first line of the symptom's time that a pattern matches, if any of them comes when it must."""

@@ -60,6 +60,8 @@ class CauseRule:
         settings: Patterns for settings of the cluster, by dotted name, and for ``route``. An unset one is empty.
         remedy: The setting that is known to help.
         permanent: An overloaded machine cannot produce this cause, so overload does not excuse the finding.
+        permanent_after_s: It is permanent only if the first line of ``when`` repeats for this long, because overload
+            can produce a shorter wait.
         fallback: It is tried only after all other rules, because it fits most incidents of its kind.
     """
 
@@ -75,6 +77,7 @@ class CauseRule:
     settings: Mapping[str, re.Pattern[str]] = field(default_factory=dict)
     remedy: str | None = None
     permanent: bool = False
+    permanent_after_s: float = 0.0
     fallback: bool = False
 
     @property

@@ -12,6 +12,8 @@ rules:
       - &gone {log: fault, node: subject, match: '^(host_|net_|process_|power_loss)'}
       - &unhealthy {log: postgresql, node: monitor, match: '"(?P<node>[^"]+)" \S+ is marked as unhealthy by the monitor'}
     remedy: The monitor is a single point of failure for failovers. Alert on it, and keep it on a host of its own.
+    permanent: true
+    permanent_after_s: 10
 
   - id: lag-limit
     explains: [outage, no-failover]

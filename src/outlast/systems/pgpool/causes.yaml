@@ -39,11 +39,26 @@ rules:
     when:
       - {log: failover, at: until-end, match: '^(?P<node>[^ ,]+)(, a standby, is| does not answer .*: left) detached'}
       - {log: finding, match: 'detached|down|did not rejoin'}
+      - {log: fault, node: subject, at: until-end, match: '.'}
+      - {log: postgresql, node: subject, at: until-end, match: 'started streaming WAL from primary'}
     unless:
       - {log: failover, match: '^(?P<node>\S+) is attached$'}
     quote:
       - {log: pgpool, at: until-end, match: 'health check failed on node \d+'}
     remedy: Set pgpool.auto_failback to on, or attach the server with pcp_attach_node.
+    permanent: true
+
+  - id: standby-health-check-failed
+    explains: [outage]
+    facts: [primary-stayed]
+    cause: Writes stalled until Pgpool-II's health check of the standby {standby} had failed and it was detached.
+    when:
+      - {log: failover, at: second-half, match: '^(?P<standby>\S+), a standby, is detached'}
+      - *check-failed
+    quote:
+      - {log: pgpool, match: 'health check retrying on DB node'}
+      - {log: processes, node: subject, match: 'commit waits for a synchronous standby'}
+    remedy: Lower pgpool.health_check_period, health_check_timeout and health_check_max_retries.
 
   - id: health-check-failed
     explains: [outage, failover]

@@ -95,6 +95,7 @@ rules:
       - {log: postgresql, node: subject, at: until-end, match: 'received (fast|smart) shutdown request'}
     remedy: Give archive_command a timeout.
     permanent: true
+    permanent_after_s: 10
 
   - id: shutdown-waits-for-walsender
     explains: [outage, no-failover, node-behind]
@@ -112,6 +113,7 @@ rules:
       - {log: postgresql, node: subject, match: 'terminating walsender process due to replication timeout'}
     remedy: Lower wal_sender_timeout, or stop the consumer before a planned shutdown.
     permanent: true
+    permanent_after_s: 10
 
   - id: replay-blocked
     explains: [outage]

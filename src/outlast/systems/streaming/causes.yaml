@@ -6,6 +6,6 @@ rules:
     cause: Nothing fails over by itself here, so writes stopped until the operator had replaced {node}; {outcome}.
     when:
       - {log: operator, node: subject, match: '^seen in \d+ '}
-      - {log: operator, node: subject, at: second-half, match: 'leads from now on'}
+      - {log: operator, node: subject, match: 'leads from now on'}
     remedy: Use a failover manager, such as Patroni.
     fallback: true
