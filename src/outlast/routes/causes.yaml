@@ -1,4 +1,5 @@
 # Causes that lie between the clients and a working primary. The format is in checkers/causes/rules.py.
+# HAProxy prints each change twice; only the line that begins with the message has a time.
 rules:
   - id: proxy-kept-sessions
     explains: [outage]
@@ -6,9 +7,9 @@ rules:
     settings: {route: 'haproxy|pgbouncer', haproxy.shutdown_sessions: 'off'}
     cause: HAProxy marked {node} as down but left its sessions open, so clients stayed on it although {outcome}.
     when:
-      - &marked-down {log: haproxy, match: 'Server write/(?P<node>\S+) is DOWN'}
+      - &marked-down {log: haproxy, match: '^Server write/(?P<node>\S+) is DOWN'}
     quote:
-      - &marked-up {log: haproxy, match: 'Server write/\S+ is UP'}
+      - &marked-up {log: haproxy, match: '^Server write/\S+ is UP'}
       - {log: client, match: 'in a read-only transaction'}
     remedy: Set haproxy.shutdown_sessions to on (in haproxy.cfg, on-marked-down shutdown-sessions).
 
@@ -39,9 +40,9 @@ rules:
     settings: {route: 'haproxy|pgbouncer'}
     cause: HAProxy's health check of {node} failed ({reason}), so it had no server for writes although {outcome}.
     when:
-      - {log: haproxy, at: start, match: 'Server write/(?P<node>\S+) is DOWN, reason: (?P<reason>[^,]+)'}
+      - {log: haproxy, at: start, match: '^Server write/(?P<node>\S+) is DOWN, reason: (?P<reason>[^,]+)'}
     quote:
-      - {log: haproxy, match: "(proxy|backend) '?write'? has no server available"}
+      - {log: haproxy, match: '^(proxy|backend) write has no server available'}
       - *marked-up
     remedy: Raise haproxy.fall or haproxy.timeout_check. The check asks the manager, so it also fails while only that is down.
 
@@ -70,6 +71,6 @@ rules:
     settings: {route: 'haproxy|pgbouncer'}
     cause: HAProxy's health checks were slow to find the primary, although {outcome}.
     when:
-      - {log: haproxy, at: end, match: 'Server write/\S+ is UP'}
+      - {log: haproxy, at: end, match: '^Server write/\S+ is UP'}
     quote: [*marked-down]
     remedy: Lower haproxy.inter, haproxy.downinter and haproxy.rise.

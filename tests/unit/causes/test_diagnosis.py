@@ -99,6 +99,19 @@ def test_a_wait_must_last_to_explain_an_outage_and_longer_to_rule_out_overload(
     assert ('"cdc appdb 10.0.0.9(4711)"' in cause.sentence, cause.permanent) == (is_cause, is_permanent)
 
 
+@pytest.mark.parametrize(("silent_s", "rule"), [(30, "synchronous-standby-wait"), (20.2, None)])
+def test_a_probe_that_times_out_during_an_outage_is_not_taken_for_a_restart(
+    silent_s: float, rule: str | None
+) -> None:
+    history = outage(Said(s(21), "n1", "processes", "a commit waits for a synchronous standby", 18, s(39)))
+    probes = (
+        seen(0, "n1", "primary", 1),
+        seen(silent_s, "n1", "", 0),
+        seen(silent_s + 1, "n1", "primary", 1),
+    )
+    assert cause_of(replace(history, observations=probes)).rule == rule
+
+
 def test_a_finding_that_passes_has_no_cause() -> None:
     history = disk_full()
     assert (

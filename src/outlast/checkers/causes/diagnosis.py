@@ -30,6 +30,9 @@ _OVERLOAD: Final = Cause(
     "This machine was too busy to run the drill as planned.",
     remedy="Run the drill on an idle machine, or lower its rate.",
 )
+_FAULT_NOT_PROVED: Final = Cause(
+    "fault-not-proved", "Outlast could not show that every fault was injected, held and healed as planned."
+)
 _NO_FINAL_READ: Final = Cause(
     "no-final-read", "The cluster could not be read after the run, so this check had nothing to compare with."
 )
@@ -63,6 +66,8 @@ class Diagnostician:
         """Return the cause of a finding that does not pass. O(rules · log lines + ops)."""
         if finding.name == "as_planned":
             return _OVERLOAD
+        if finding.name == "fault_effects" and finding.verdict is not Verdict.FAIL:
+            return _FAULT_NOT_PROVED
         if history.final is None and finding.summary == no_final_read(finding.name, None).summary:
             return _NO_FINAL_READ
         symptoms = symptoms_of(finding, history)

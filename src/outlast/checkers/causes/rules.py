@@ -8,12 +8,27 @@ from dataclasses import dataclass, field
 from typing import ClassVar, Literal
 
 SymptomKind = Literal[
-    "outage", "no-failover", "failover", "node-behind", "lost-writes", "two-writers", "stale-reads"
+    "outage",
+    "no-failover",
+    "failover",
+    "node-behind",
+    "lost-writes",
+    "two-writers",
+    "stale-reads",
+    "restore",
+    "change-stream",
 ]
 """What went wrong, whichever check found it."""
 
 Fact = Literal[
-    "primary-stayed", "same-primary", "new-primary", "no-primary", "takeover", "slow-route", "clients-hung"
+    "primary-stayed",
+    "same-primary",
+    "new-primary",
+    "no-primary",
+    "takeover",
+    "slow-route",
+    "clients-hung",
+    "standby",
 ]
 """What the probes of the nodes show about the time of a finding; see ``symptoms.py``."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from typing import Final
 
 import numpy as np
@@ -20,10 +21,14 @@ _KINDS: Final[dict[str, SymptomKind]] = {
     **dict.fromkeys(("promotions", "unplanned_promotions", "leader_changes"), "failover"),
     **dict.fromkeys(("recovery", "rejoin", "replicas_equal", "nodes_healthy", "replay_lag"), "node-behind"),
     **dict.fromkeys(("lost_writes", "rows_as_acked"), "lost-writes"),
-    **dict.fromkeys(("split_brain",), "two-writers"),
-    **dict.fromkeys(("stale_reads",), "stale-reads"),
+    "split_brain": "two-writers",
+    "stale_reads": "stale-reads",
+    "restorable": "restore",
+    "change_stream": "change-stream",
 }
 _ERROR_COUNTS: Final = ("read_errors", "write_errors")
+PROBE_DELAY_NS: Final = 3 * NS_PER_S // 2
+"""A probe notices within this time that a server has stopped answering."""
 SLOW_ROUTE_NS: Final = 2 * NS_PER_S
 """Clients that need longer than this, and a third of the outage, to find a working primary were held up on the way."""
 
@@ -58,7 +63,7 @@ def symptoms_of(finding: Finding, history: History) -> list[Symptom]:
         return _about_writes(kind, finding, history)
     if kind == "failover":
         return _unwanted_failovers(finding, history)
-    if kind == "no-failover":
+    if kind in ("no-failover", "restore", "change-stream"):
         return [_about_primary(kind, history, first_fault_ns(history), history.end_ns)]
     window = None if kind is None else _outage_window(finding, history)
     return [] if window is None else [_about_primary("outage", history, *window)]
@@ -141,7 +146,7 @@ def _about_primary(kind: SymptomKind, history: History, start_ns: int, end_ns: i
     if serving is not None:
         facts.add("new-primary")
         outcome = f"{serving.node} was promoted at {seconds_in(history, serving.at_ns):.1f} s"
-    elif down_ns is None and own:
+    elif own and (down_ns is None or _missed_a_probe(own, start_ns, end_ns)):
         facts.add("primary-stayed")
         outcome = f"{old.node} remained the primary"
     elif serving := next((seen for seen in own if seen.at_ns > (down_ns or 0)), None):
@@ -162,6 +167,17 @@ def _about_primary(kind: SymptomKind, history: History, start_ns: int, end_ns: i
     elif "new-primary" in facts:
         facts.add("takeover")
     return Symptom(kind, old.node, start_ns, end_ns, frozenset(facts), outcome)
+
+
+def _missed_a_probe(own: list[NodeObservation], start_ns: int, end_ns: int) -> bool:
+    """Whether a primary was silent only briefly, and not when the symptom began, as happens on a busy machine."""
+    silences = [(seen.at_ns, after.at_ns) for seen, after in pairwise(own) if not seen.role]
+    return (
+        all(seen.role in ("primary", "") for seen in own)
+        and own[-1].role == "primary"
+        and silences[0][0] > start_ns + PROBE_DELAY_NS
+        and 5 * sum(until_ns - since_ns for since_ns, until_ns in silences) < end_ns - start_ns
+    )
 
 
 def _unwanted_failovers(finding: Finding, history: History) -> list[Symptom]:
@@ -187,13 +203,18 @@ def _named_nodes(finding: Finding, history: History) -> list[str]:
 
 
 def _about_node(kind: SymptomKind, node: str, finding: Finding, history: History) -> Symptom:
-    """Return the time in which a node should have been following: what held it back before that is not the cause."""
+    """Return the time in which a node should have been following: what held it back before that is not the cause.
+
+    Fact of a stale read: ``standby``, the node had been nothing else until then.
+    """
     start_ns = first_fault_ns(history)
     if kind == "stale-reads" or finding.name == "replay_lag":
         at_ns = _moment(finding, "at_s", history)
         if at_ns is not None and isinstance(finding.value, int | float):
             return Symptom(kind, node, at_ns - int(finding.value * NS_PER_S), at_ns)
-        return Symptom(kind, node, *(_named_window(finding, history) or (start_ns, history.end_ns)))
+        start_ns, end_ns = _named_window(finding, history) or (start_ns, history.end_ns)
+        roles = {seen.role for seen in _probes(history) if seen.node == node and seen.at_ns <= end_ns}
+        return Symptom(kind, node, start_ns, end_ns, frozenset(["standby"] if roles == {"standby"} else []))
     healed = [fault.healing_ns or fault.healed_ns for fault in history.faults if node in fault.targets]
     start_ns = max(filter(None, healed), default=start_ns)
     if finding.name == "rejoin" and finding.verdict is Verdict.FAIL and isinstance(finding.value, float):

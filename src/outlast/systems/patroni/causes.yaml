@@ -35,7 +35,7 @@ rules:
 
   - id: lag-limit
     explains: [outage, no-failover]
-    facts: [same-primary, no-primary]
+    facts: [primary-stayed, same-primary, no-primary]
     cause: No standby was promoted, because each candidate was further behind {node} than maximum_lag_on_failover allows.
     when:
       - {log: patroni, node: other, at: second-half, match: 'My wal position exceeds maximum replication lag'}
@@ -211,4 +211,4 @@ remedies:
   shutdown-waits-for-walsender: Set patroni.primary_stop_timeout (it needs synchronous mode), or lower wal_sender_timeout.
   timeline-forked: >-
     Set patroni.postgresql.use_pg_rewind to true, or patroni.postgresql.remove_data_directory_on_diverged_timelines.
-  replication-stalled: Have the proxy check the lag, for example haproxy.read_check=/replica?lag=1MB.
+  replication-stalled: Have the proxy check the lag, or tighten that check (haproxy.read_check=/replica?lag=1MB).

@@ -3,13 +3,12 @@
 rules:
   - id: monitor-down
     explains: [outage, no-failover]
-    facts: [same-primary, new-primary, no-primary]
     cause: The monitor was down or cut off when {node} failed, and only the monitor can start a failover; {outcome}.
     when:
       - {log: fault, node: monitor, lasting: true, match: '^(host_|process_|net_(partition|blackhole)|power_loss|crash_loop)'}
+      - &gone {log: fault, node: subject, at: start, match: '^(host_|net_|process_|power_loss|crash_loop)'}
     quote:
       - {log: pg_autoctl, match: 'Failed to (get the goal state from|contact) the monitor'}
-      - &gone {log: fault, node: subject, match: '^(host_|net_|process_|power_loss)'}
       - &unhealthy {log: postgresql, node: monitor, match: '"(?P<node>[^"]+)" \S+ is marked as unhealthy by the monitor'}
     remedy: The monitor is a single point of failure for failovers. Alert on it, and keep it on a host of its own.
     permanent: true
@@ -17,7 +16,7 @@ rules:
 
   - id: lag-limit
     explains: [outage, no-failover]
-    facts: [same-primary, no-primary]
+    facts: [primary-stayed, same-primary, no-primary]
     cause: No standby was promoted, because the most advanced one was too far behind {node}.
     when:
       - {log: postgresql, node: monitor, at: second-half, match: 'which is more than pgautofailover\.\w+_wal_log_threshold'}

@@ -41,15 +41,15 @@ rules:
         log: postgresql
         node: other
         at: until-end
-        match: 'invalidating (obsolete replication )?slot'
-      - {log: postgresql, node: other, at: until-end, match: "restart_lsn .* exceeds the limit"}
+        match: 'invalidating (obsolete replication )?slot "(?P<slot>[^"]+)"'
+      - &exceeds {log: postgresql, node: other, at: until-end, match: "restart_lsn .* exceeds the limit"}
     remedy: &keep-wal Raise max_slot_wal_keep_size, or give standbys a restore_command. This node must be reseeded.
     permanent: true
 
-  # Before PostgreSQL 18 a standby may still connect to an invalidated slot, and then misses the segment.
+  # A standby that can still use the slot, or whose manager has made it again, only sees that the segment is gone.
   - id: slot-invalidated
     explains: [node-behind, stale-reads]
-    cause: A replication slot was invalidated because it retained more WAL than allowed, and the WAL that {node} needs is gone.
+    cause: The slot {slot} was invalidated because it retained more WAL than allowed, and the WAL that {node} needs is gone.
     when:
       - *invalidated
       - &segment-removed
@@ -57,6 +57,8 @@ rules:
         node: subject
         at: second-half
         match: 'could not receive data from WAL stream: .*requested WAL segment \w+ has already been removed'
+    quote:
+      - *exceeds
     remedy: *keep-wal
     permanent: true
 
@@ -76,12 +78,13 @@ rules:
         at: second-half
         match: "forked off current database system timeline|is not in this server's history|is not a child of this server's history"
     unless:
-      - {log: patroni, node: subject, match: 'pg_rewind exit code=0'}
+      - {log: patroni, node: subject, match: 'running pg_rewind|reinitializing due to diverged timelines'}
       - {log: postgresql, node: subject, at: second-half, match: 'started streaming WAL from primary'}
     quote:
       - {log: postgresql, node: subject, match: 'forked off current database system timeline'}
     remedy: Rewind the node with pg_rewind, or reseed it.
     permanent: true
+    permanent_after_s: 3
 
   - id: shutdown-waits-for-archiver
     explains: [outage, no-failover, node-behind]
@@ -220,6 +223,73 @@ rules:
       - {log: fault, node: subject, match: '^(replay_pause|walreceiver_block|net_partition|net_blackhole)'}
     remedy: Take a lagging standby out of the read pool, or read from the primary.
     fallback: true
+
+  - id: asynchronous-replay
+    explains: [stale-reads]
+    facts: [standby]
+    settings: {postgresql.parameters.synchronous_commit: '(?!remote_apply).*'}
+    cause: '{node} is a standby, and commits do not wait until it has replayed them.'
+    when:
+      - {log: finding, match: stale}
+    unless:
+      - {log: fault, match: '.'}
+    remedy: Read from the primary, or from synchronous standbys with synchronous_commit=remote_apply.
+    fallback: true
+
+  - id: archive-gap
+    explains: [restore]
+    cause: The archive lacks WAL, because segments that archive_command had reported as stored are not in it.
+    when:
+      - {log: finding, match: 'the archive ends at'}
+      - {log: fault, at: until-end, match: '^archive_(silent|lost)'}
+    remedy: Verify the archive regularly, and take a new backup after a gap or a failover.
+    permanent: true
+
+  - id: archiving-failed
+    explains: [restore]
+    cause: The archive lacks WAL, because archive_command failed.
+    when:
+      - {log: finding, match: 'the archive ends at'}
+      - {log: postgresql, at: second-half, match: 'archive command (failed|was terminated)'}
+    remedy: Alert on pg_stat_archiver.failed_count.
+
+  - id: slot-not-failed-over
+    explains: [change-stream]
+    cause: The consumer's replication slot was not on the new primary, so the changes until it was made again are missing.
+    when:
+      - {log: finding, match: '\(slot-gone\)'}
+    quote: &new-timeline
+      - {log: postgresql, match: 'selected new timeline ID'}
+    remedy: Use a failover slot (PostgreSQL 17 and later), or list the slot in Patroni's slots.
+    permanent: true
+
+  - id: slot-invalidated
+    explains: [change-stream]
+    cause: The consumer's replication slot was invalidated, so the stream could not go on.
+    when:
+      - {log: finding, match: '\(slot-invalidated\)'}
+    quote:
+      - {log: postgresql, at: until-end, match: 'invalidating (obsolete replication )?slot'}
+    remedy: Raise max_slot_wal_keep_size, and turn on hot_standby_feedback for a slot on a standby.
+    permanent: true
+
+  - id: consumer-ahead-of-standby
+    explains: [change-stream]
+    cause: The consumer received commits that no standby had yet, and the failover discarded them.
+    when:
+      - {log: finding, match: '\(ahead-of-standby\)'}
+    quote: *new-timeline
+    remedy: Set synchronized_standby_slots (PostgreSQL 17 and later).
+    permanent: true
+
+  - id: slot-behind-consumer
+    explains: [change-stream]
+    cause: The replication slot was behind what the consumer had received, so changes were sent again.
+    when:
+      - {log: finding, match: '\(slot-behind\)'}
+    quote: *new-timeline
+    remedy: Have the consumer store the position of its last commit, and skip what is not newer.
+    permanent: true
 
   - id: sync-wait-cancelled
     explains: [lost-writes]

@@ -3,10 +3,11 @@
 rules:
   - id: failover-disabled
     explains: [outage, no-failover]
-    facts: &nobody [same-primary, no-primary]
+    facts: &nobody [primary-stayed, same-primary, no-primary]
     cause: No standby was promoted, because automatic failover is off or repmgrd is paused.
     when:
       - {log: repmgrd, node: other, match: 'not configured for automatic failover|automatic failover disabled for this node|repmgrd on this node is paused'}
+      - &hit {log: fault, node: subject, match: '^(host_|net_|process_|power_loss)'}
     remedy: Set repmgr.failover to automatic, and unpause repmgrd.
     permanent: true
 
@@ -18,6 +19,7 @@ rules:
       - log: repmgrd
         node: other
         match: 'unable to reach a qualified majority|no nodes from the primary location|primary and standby locations differ|is not the primary node location'
+      - *hit
     quote:
       - &gave-up {log: repmgrd, node: other, match: 'unable to reconnect to node'}
     remedy: Add a witness in the primary's location.
@@ -28,8 +30,23 @@ rules:
     cause: The failover was cancelled, because another node had recently seen {node}.
     when:
       - {log: repmgrd, node: other, match: 'cancelling failover as some nodes can still see the primary'}
+      - *hit
     quote:
       - {log: repmgrd, node: other, match: 'considering primary still visible'}
+
+  - id: connection-check-hung
+    explains: [outage, no-failover]
+    facts: *nobody
+    settings: {repmgr.connection_check_type: query, repmgr.conninfo: '(?!.*tcp_user_timeout).+'}
+    cause: repmgrd did not notice that {node} was gone, because its check by query waited on a connection without a TCP timeout.
+    when:
+      - {log: fault, node: subject, lasting: true, match: '^(host_|power_loss|net_partition kind=isolate .*peers=all|net_blackhole .*peers=all)'}
+    unless:
+      - {log: repmgrd, node: other, at: start, match: &upstream-lost 'unable to connect to upstream node'}
+      - *gave-up
+    quote:
+      - {log: postgresql, node: other, match: 'terminating walreceiver due to timeout'}
+    remedy: Add tcp_user_timeout and keepalives to repmgr.conninfo, or set repmgr.connection_check_type to ping.
 
   - id: promotion-failed
     explains: [outage, no-failover]
@@ -79,7 +96,7 @@ rules:
       - *gave-up
       - {log: repmgrd, node: other, at: second-half, match: *promotes}
     quote:
-      - &lost {log: repmgrd, node: other, match: 'unable to connect to upstream node'}
+      - &lost {log: repmgrd, node: other, match: *upstream-lost}
     remedy: Lower repmgr.reconnect_attempts and repmgr.reconnect_interval.
     fallback: true
 

@@ -1,0 +1,58 @@
+"""The rules name the causes of incidents that were recorded on real clusters, and only in the time of the finding."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, cast
+
+import pytest
+from histories import Row, Story, s, seen
+
+from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.causes.cause import Cause
+from outlast.checkers.causes.diagnosis import Diagnostician
+from outlast.config.formats.yaml import parse_yaml
+from outlast.history.history import FaultRecord, Said
+from outlast.run.cause_rules import rules_of
+
+INCIDENTS = cast(
+    "dict[str, Any]", parse_yaml(Path(__file__).with_name("incidents.yaml").read_text("utf-8"))[0]
+)
+
+
+def cause_of(incident: dict[str, Any], later_s: float = 0.0) -> Cause:
+    """Return the cause of an incident's finding. later_s: by how much its faults and log lines are moved."""
+    at_s, node, timeline = incident.get("write", (0, "", 1))
+    faults = [
+        FaultRecord(name, (target,), *[s(start + later_s)] * 3, s(end + later_s), True, "", params)
+        for start, end, name, target, params in incident["faults"]
+    ]
+    probes = [
+        seen(at, name, role, number) for name, rows in incident["probes"].items() for at, role, number in rows
+    ]
+    story = Story([Row(1, at_s, node=node, timeline=timeline)], faults=faults, observations=probes)
+    said = tuple(
+        Said(s(first + later_s), member, log, text, last_ns=s(last + later_s))
+        for first, last, member, log, text in incident["lines"]
+    )
+    history = replace(story.history(), said=said, end_ns=s(incident["end_s"]))
+    name, summary, details = incident["finding"]
+    evidence = Evidence("", (0,) if "write" in incident else (), details)
+    diagnostician = Diagnostician(rules_of(incident["system"]), incident["settings"], incident["kinds"])
+    return diagnostician.cause_of(Finding(name, Verdict.FAIL, summary, evidence=(evidence,)), history)
+
+
+@pytest.mark.parametrize("name", INCIDENTS)
+def test_the_cause_is_named_with_its_lines_in_time_order(name: str) -> None:
+    cause = cause_of(INCIDENTS[name])
+    moments = [line.at_s for line in cause.lines]
+    assert cause.rule == INCIDENTS[name]["cause"]
+    assert moments
+    assert moments == sorted(moments)
+
+
+@pytest.mark.parametrize("later_s", [-600, 600])
+@pytest.mark.parametrize("name", [name for name, one in INCIDENTS.items() if one["finding"][0] == "outage"])
+def test_the_same_lines_at_another_time_do_not_explain_an_outage(name: str, later_s: float) -> None:
+    assert cause_of(INCIDENTS[name], later_s) == Cause()
