@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.errors import HostError
-from outlast.faults.base import Effect, Fault, Injection, of_target
+from outlast.faults.base import Effect, End, Fault, Injection, of_target
 from outlast.faults.scope import Scope
 from outlast.faults.sql_fault import SqlError, SqlFault, one_row, rows
-from outlast.history.history import JSON
+from outlast.history.history import JSON, Ending
 from outlast.systems import operator_log
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
@@ -20,6 +20,7 @@ UNDEFINED_OBJECT: Final = "42704"
 DUPLICATE_OBJECT: Final = "42710"
 """Source: PostgreSQL manual, "PostgreSQL Error Codes"."""
 
+_SLOT: Final = "SELECT 1 FROM pg_replication_slots WHERE slot_name = %s"
 _SLOTS: Final = """
 SELECT slot_name, active_pid FROM pg_replication_slots WHERE slot_type = 'physical' AND active ORDER BY slot_name
 """
@@ -35,6 +36,7 @@ class SlotDrop(SqlFault):
     name = "slot_drop"
     about = "the replication slot of a standby is dropped on its primary"
     lasts = False
+    probe_s = 1.0
     scope = Scope.PRIMARY
 
     def available(self, cluster: Cluster) -> str | None:
@@ -89,6 +91,13 @@ class SlotDrop(SqlFault):
             evidence.append(f"{target}: slot {slot} {'serves another sender' if slot in now else 'is gone'}")
         return Effect(True, "; ".join(evidence))
 
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The manager has created the slot again."""
+        (target,) = injection.targets
+        slot, _sender = _slot(injection, target)
+        is_back = await rows(cluster, target, _SLOT, (slot,))
+        return End(Ending.RECOVERED, f"slot {slot} on {target} was created again") if is_back else None
+
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Make the slot again where nobody has and the server is still a primary."""
         folder = cluster.lab.folder
@@ -98,9 +107,7 @@ class SlotDrop(SqlFault):
             slot, _sender = _slot(injection, target)
             try:
                 (standby,) = await one_row(cluster, target, "SELECT pg_is_in_recovery()")
-                there = await rows(
-                    cluster, target, "SELECT 1 FROM pg_replication_slots WHERE slot_name = %s", (slot,)
-                )
+                there = await rows(cluster, target, _SLOT, (slot,))
                 if not standby and not there:
                     await rows(cluster, target, "SELECT pg_create_physical_replication_slot(%s)", (slot,))
                     operator_log.record(folder, "create_slot", target, f"created the slot {slot} again")

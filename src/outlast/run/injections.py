@@ -177,7 +177,11 @@ class Injections:
             opened.is_due = True
             self._stop_watching(opened)
         waiting = [opened for opened in due if not await self._attempt(opened, may_wait=True)]
-        await asyncio.gather(*map(self.heal, waiting))
+        await asyncio.gather(*map(self._heal_last, waiting))
+
+    async def _heal_last(self, opened: OpenInjection) -> None:
+        """Heal a fault whose server was still away after all other faults had been healed."""
+        await self.heal(opened)
 
     def _update(self, opened: OpenInjection, **changes: Any) -> FaultRecord:
         record = self.records[opened.place] = replace(self.records[opened.place], **changes)

@@ -97,10 +97,8 @@ class Nemesis(Injections):
             return  # it is in the records, which make the run invalid
         finally:
             self._overdue.discard(place)
-        if step.heal == "never" and self._keep is not None:
-            self._open.remove(opened)
-            self._update(opened, permanent=True)
-            self._keep(opened)
+        if step.heal == "never":
+            self._hand_over(opened)
         if step.heal in ("end", "never"):
             return
         done = self.records[opened.place].at_ns
@@ -115,6 +113,20 @@ class Nemesis(Injections):
             if await self.try_heal(opened):
                 return
             await asyncio.sleep(RETRY_S)
+
+    def _hand_over(self, opened: OpenInjection) -> None:
+        if self._keep is not None:
+            self._open.remove(opened)
+            self._update(opened, permanent=True)
+            self._keep(opened)
+
+    async def _heal_last(self, opened: OpenInjection) -> None:
+        """A fault whose server is kept away by ``heal: never`` stays as well."""
+        kept = {target for record in self.records if record.permanent for target in record.targets}
+        if kept.isdisjoint(opened.injection.targets):
+            await self.heal(opened)
+        else:
+            self._hand_over(opened)
 
     def _patience_ns(self) -> int:
         return int((self._cluster.model.outage_s + FAILOVER_GRACE_S) * NS_PER_S)

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from histories import ops
 from pages import partition_history
 
+from outlast.checkers.base import Verdict
 from outlast.checkers.real_ends import healed_at_real_ends
-from outlast.history.history import Ending, FaultRecord, History
+from outlast.checkers.rejoin import Rejoin
+from outlast.history.history import Ending, FaultRecord, History, NodeObservation
 from outlast.report.picture import picture
 from outlast.units import NS_PER_S
 
@@ -33,7 +36,13 @@ def test_the_text_chart_spans_the_load_and_draws_a_fault_from_its_start_to_its_e
 
 
 def test_a_rejoin_is_timed_from_the_real_end() -> None:
-    assert healed_at_real_ends([reboot()])[0].healed_ns == 13 * NS_PER_S
+    seen = tuple(
+        NodeObservation(at_s * NS_PER_S, node, role, 1, at_s)
+        for at_s in range(1, 33)
+        for node, role in (("pg-node-1", "primary"), ("pg-node-2", "" if 3 <= at_s < 18 else "standby"))
+    )
+    finding = Rejoin(3.0).check(History(ops([]), faults=(reboot(),), observations=seen), 0)
+    assert (finding.verdict, finding.value) == (Verdict.FAIL, 5.0)
 
 
 def test_a_rejoin_is_not_timed_while_another_fault_holds_the_node() -> None:

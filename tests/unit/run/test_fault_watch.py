@@ -22,7 +22,10 @@ from outlast.faults.base import Effect, End, Fault, Injection, Mechanism
 from outlast.faults.registry import fault, faults
 from outlast.faults.sql_fault import SqlError
 from outlast.history.history import Ending, History
+from outlast.pace import scaled_deadline_ns
 from outlast.run.injections import Injections, OpenInjection
+from outlast.run.nemesis import Nemesis
+from outlast.run.plan import PlannedInjection
 from outlast.systems.wait import wait_for
 
 
@@ -182,6 +185,19 @@ async def test_the_wait_for_a_server_is_bounded(
     await inject(injections, kind)
     kind.server_is_up = False
     assert "not healed" in (await judged(injections)).summary
+
+
+async def test_a_fault_stays_when_its_server_is_never_to_come_back(manager: Any) -> None:
+    kinds = {"archive": Switch("archive"), "off": Switch("off", Mechanism.POWER)}
+    kinds["archive"].server_is_up = False
+    manager.model = SimpleNamespace(outage_s=1.0)
+    plan = (PlannedInjection(0, "archive", "n1", {}, "end"), PlannedInjection(0, "off", "n1", {}, "never"))
+    kept: list[OpenInjection] = []
+    nemesis = Nemesis(manager, plan, 1, print, kinds.__getitem__, kept.append)
+    nemesis.begin(now_ns())
+    await nemesis.run(scaled_deadline_ns(0.5))
+    assert [opened.fault.name for opened in kept] == ["off", "archive"]
+    assert (await judged(nemesis)).verdict is Verdict.PASS
 
 
 async def test_a_healing_leaves_out_a_host_that_another_fault_keeps_off(injections: Injections) -> None:
