@@ -90,14 +90,14 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
     moments = np.concatenate([[begin_ns], inside])
     # A program of somebody's tells of an op when it is done: it may be asking at any time, at its own pace.
     starts = moments if always_asking else _first_asked(history, writes, moments)
-    pause_ns = 2 * int(np.median(np.diff(acks))) if always_asking and len(acks) > 1 else 0
+    pause_ns = 2 * _usual_pause_ns(acks) if always_asking else 0
     lengths = inside - np.minimum(starts[:-1], inside)
     place = int(np.argmax(lengths)) if len(lengths) else -1
     over = (int(inside[place] - lengths[place]), int(inside[place])) if place >= 0 else (begin_ns, begin_ns)
     is_open = end_ns - int(starts[-1]) >= OPEN_NS_MIN + pause_ns
     last = writes & (ops.complete_ns > moments[-1]) & ~ops.error_is(UNSENT)
     was_served = bool(last.any() and ops.error_is(ABORTED, ABANDONED)[last].all())
-    tail = Gap(int(starts[-1]) if is_open else end_ns, end_ns, ended=was_served or not is_open)
+    tail = Gap(int(starts[-1]) if is_open or always_asking else end_ns, end_ns, ended=was_served or not is_open)
     gaps = [Gap(*over, ended=True), tail]
     if lasting and final_values(history, f"{workload}@1") is not None:
         gaps += _partition_gaps(history, writes, survived, begin_ns, end_ns)
@@ -110,6 +110,11 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
         for ended in (True, False)
     )
     return _split(next(longest), history, survived), _split(next(longest), history, survived)
+
+
+def _usual_pause_ns(acks: I64) -> int:
+    """Return how long a program usually takes between two acks. Not the median: its clients may write in step."""
+    return int(np.quantile(np.diff(acks), 0.9, method="lower")) if len(acks) > 1 else 0
 
 
 def _partition_gaps(

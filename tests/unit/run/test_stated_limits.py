@@ -205,6 +205,12 @@ def test_a_driver_that_was_asked_for_by_name_and_hangs_fails_while_another_write
     assert findings(history, "drivers", outage_s=10)["outage"].verdict is Verdict.PASS
 
 
+def test_the_pause_of_clients_that_write_in_step_is_no_open_outage():
+    rows = [op("command", n // 3 / 2 + n % 3 / 1000, n) for n in range(120)]
+    found = findings(history_of(rows), "command", outage_s=1)["outage"]
+    assert (found.verdict, round(found.value, 1)) == (Verdict.PASS, 0.5)
+
+
 def test_lost_writes_count_against_availability_and_probes_do_not(tmp_path):
     rows = [op("append", n / 10, n) for n in range(100)]
     rows += [
