@@ -7,7 +7,6 @@ from xml.etree import ElementTree
 
 import pytest
 from program import USERS, outlast
-from verdicts import assert_sound
 
 
 def any_user(usual: str) -> pytest.MarkDecorator:
@@ -62,6 +61,7 @@ def test_a_cluster_comes_up_answers_and_goes_without_a_trace(user: str) -> None:
     assert outlast("down", "--all", "--json", user=user).json == {"labs": [], "residue": []}
 
 
+@pytest.mark.alone
 @any_user(USERS[0])
 def test_a_drill_prints_its_verdict_and_can_be_reported_and_judged_again(user: str, tmp_path: Path) -> None:
     drill = tmp_path / "quick.yaml"
@@ -74,27 +74,24 @@ def test_a_drill_prints_its_verdict_and_can_be_reported_and_judged_again(user: s
     words = ("--profile", "fast", "--seed", "5", "--json", "--junit", str(report))
     ran = outlast("drill", str(drill), *words, user=user)
     document = ran.json
-    assert_sound(document["checks"])
-    verdict = document["verdict"]
-    assert (ran.code, verdict) in ((0, "pass"), (2, "invalid"))
+    assert (ran.code, document["verdict"]) == (0, "pass"), document["checks"]
     assert (document["acked_lost"], document["replicas_equal"]) == (0, True)
     assert document["replay"].endswith("--seed 5")
     suite = ElementTree.parse(report).getroot()[0]
-    assert suite.get("failures") == "0"
-    assert (suite.get("errors") == "0") is (verdict == "pass")
+    assert (suite.get("failures"), suite.get("errors")) == ("0", "0")
     assert [case.get("name") for case in suite.iter("testcase")] == [
         *(check["name"] for check in document["checks"]),
         "verdict",
     ]
     assert document["ops"]["ok"] == document["acked"] > 0
     store = document["store"]
-    assert outlast("check", store, "--json", user=user).json["verdict"] == verdict
+    assert outlast("check", store, "--json", user=user).json["verdict"] == "pass"
     again = outlast("report", Path(store).name, "--json", user=user).json
     assert {key: again[key] for key in ("acked", "outage_s", "faults")} == {
         key: document[key] for key in ("acked", "outage_s", "faults")
     }
     told = outlast("report", store, user=user)
-    assert told.out.startswith(f"{verdict.upper()}  quick on patroni")
+    assert told.out.startswith("PASS  quick on patroni")
     assert outlast("ls", "labs", "--json", user=user).json == {"labs": []}
 
 
