@@ -354,7 +354,11 @@ class Injections:
 
     async def _heal_now(self, opened: OpenInjection, *, may_wait: bool) -> None:
         self._stop_watching(opened)
-        self._update(opened, healing_ns=now_ns())
+        record = self._update(opened, healing_ns=now_ns())
+        if record.ending == Ending.HUNG and record.ended_ns is None:
+            self._update(
+                opened, ending_evidence=f"{record.ending_evidence}; still unfinished when the load ended"
+            )
         try:
             async with asyncio.timeout(scaled(HEAL_TIMEOUT_S)):
                 await journal.heal(opened.fault, self._cluster, opened.injection)

@@ -37,7 +37,7 @@ def test_the_text_chart_spans_the_load_and_draws_a_fault_from_its_start_to_its_e
 
 def test_a_rejoin_is_timed_from_the_real_end() -> None:
     seen = tuple(
-        NodeObservation(at_s * NS_PER_S, node, role, 1, at_s)
+        NodeObservation(at_ns=at_s * NS_PER_S, node=node, source="node", role=role, timeline=1, lsn=at_s)
         for at_s in range(1, 33)
         for node, role in (("pg-node-1", "primary"), ("pg-node-2", "" if 3 <= at_s < 18 else "standby"))
     )
