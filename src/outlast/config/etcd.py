@@ -22,6 +22,8 @@ PROGRAM: Final = "program"
 HEARTBEAT: Final = "heartbeat-interval"
 ELECTION: Final = "election-timeout"
 ELECTION_MAX_MS: Final = 50_000
+QUOTA: Final = "quota-backend-bytes"
+QUOTA_MIN_BYTES: Final = 65_536
 
 _COUNT: Final = (r"0|[1-9]\d{0,17}", "a whole number")
 _MILLISECONDS: Final = (r"[1-9]\d{0,8}", "a whole number of milliseconds from 1")
@@ -35,7 +37,7 @@ OPTIONS: Final[Mapping[str, tuple[str, tuple[str, str]]]] = {
     "initial-election-tick-advance": ("true", _SWITCH),
     "pre-vote": ("true", _SWITCH),
     "strict-reconfig-check": ("true", _SWITCH),
-    "quota-backend-bytes": ("0", (_COUNT[0], "a whole number of bytes")),
+    QUOTA: ("0", (_COUNT[0], "a whole number of bytes")),
     "auto-compaction-mode": ("periodic", ("periodic|revision", "periodic or revision")),
     "auto-compaction-retention": ("0", (rf"\d{{1,6}}|{_TIME}", "a whole number or a duration such as 5m")),
     "snapshot-count": ("100000", _COUNT),
@@ -121,6 +123,10 @@ def _section(value: object) -> EtcdSection:
             f"etcd needs an {ELECTION} from 5 × {HEARTBEAT} to {ELECTION_MAX_MS} ms, "
             f"got {election} ms with a heartbeat of {heartbeat} ms",
             ELECTION if ELECTION in value else HEARTBEAT,
+        )
+    if 0 < int(etcd_options(value).get(QUOTA, 0)) < QUOTA_MIN_BYTES:
+        raise problem(
+            f"must be at least {QUOTA_MIN_BYTES}: a cluster writes that much while it starts", QUOTA
         )
     retention = etcd_options(value).get("auto-compaction-retention", "0")
     if value.get("auto-compaction-mode") == "revision" and not retention.isdecimal():

@@ -29,6 +29,7 @@ ALWAYS = "postgresql.parameters.archive_mode=always"
         ("patroni", ["etcd.peer-cert-file=x"], "use tls=on"),
         ("patroni", ["etcd.quota-bytes=1"], "not an etcd option"),
         ("patroni", ["etcd.quota-backend-bytes=2GB"], "whole number of bytes"),
+        ("patroni", ["etcd.quota-backend-bytes=1000"], "at least 65536"),
         ("patroni", ["etcd.heartbeat-interval=500"], "got 1000 ms with a heartbeat of 500 ms"),
         ("patroni", ["etcd.election-timeout=60000"], "to 50000 ms"),
         ("patroni", ["etcd.program=newest"], "any, embedded, machine"),

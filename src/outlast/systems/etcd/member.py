@@ -19,8 +19,8 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.config.etcd import ELECTION, HEARTBEAT, chosen_etcd, etcd_options, stated_timing_ms
-from outlast.errors import UnavailableError
+from outlast.config.etcd import ELECTION, HEARTBEAT, QUOTA, chosen_etcd, etcd_options, stated_timing_ms
+from outlast.errors import ClusterError, UnavailableError
 from outlast.hosts import certificates
 from outlast.hosts.base import Host, Lab, Program
 from outlast.pace import scaled
@@ -234,6 +234,18 @@ async def status(lab: Lab, member: NodeSpec, timeout_s: float = 1.0) -> MemberSt
         whole(header.get("revision")),
         ", ".join(map(str, errors)) if isinstance(errors, list) else "",
     )
+
+
+async def check_quota(lab: Lab, spec: ClusterSpec) -> None:
+    """Raise ClusterError if the DCS of a cluster that is starting has reached its stated quota."""
+    if QUOTA not in etcd_options(spec.etcd):
+        return
+    for member in spec.dcs:
+        with contextlib.suppress(OSError):
+            if "NOSPACE" in (await status(lab, member)).errors:
+                raise ClusterError(
+                    f"{member.name} reached its quota before the cluster was up; raise etcd.{QUOTA}"
+                )
 
 
 async def leader(lab: Lab, members: Sequence[NodeSpec], timeout_s: float = 1.0) -> str | None:

@@ -271,6 +271,7 @@ class PatroniSystem:
         return "" if answer.status == 200 else f"it says {answer.status}: {answer.field('state')}"
 
     async def _missing(self, cluster: PatroniCluster) -> str:
+        await etcd.check_quota(cluster.lab, cluster.spec)
         return (await cluster.view()).missing
 
     async def _configure(
@@ -280,6 +281,7 @@ class PatroniSystem:
 
         async def refused() -> str:
             """Its API resets connections while it takes in its own first settings, and says 503 before that."""
+            await etcd.check_quota(cluster.lab, cluster.spec)
             try:
                 answer = await cluster.rest(leader.name, "PATCH", "/config", wanted, timeout_s=10.0)
             except OSError as error:
