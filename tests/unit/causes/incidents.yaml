@@ -254,7 +254,7 @@ candidate-lags:
   finding: ["outage", "out for 27.041 s after host_power_off on pg-node-1, not over when the load ended", {"from_s": 5.03, "until_s": 32.07}]
   cause: lag-limit
   faults:
-    - [1.02, 6.02, "net_partition", "pg-node-1", {"kind": "replication-only", "peers": "all"}]
+    - [1.02, 6.02, "net_partition", "pg-node-1", {"kind": "replication-only", "clients": "none", "peers": "all"}]
     - [5.0, 32.07, "host_power_off", "pg-node-1", {}]
   probes:
     pg-node-2: [[-0.59, "standby", 1], [35.75, "standby", 2], [36.28, "standby", 2]]
@@ -331,7 +331,7 @@ asynchronous-partition:
   write: [5.06, "pg-node-1", 1]
   cause: asynchronous-replication
   faults:
-    - [5.01, 45.07, "net_partition", "pg-node-1", {"kind": "isolate", "peers": "all"}]
+    - [5.01, 45.07, "net_partition", "pg-node-1", {"kind": "isolate", "clients": "none", "peers": "all"}]
   probes:
     pg-node-2: [[-1.95, "standby", 1], [27.15, "primary", 2], [62.76, "primary", 2]]
     pg-node-3: [[-1.94, "standby", 1], [27.05, "standby", 2], [62.76, "standby", 2]]
@@ -369,7 +369,7 @@ manager-killed:
   cause: manager-down-without-watchdog
   faults:
     - [2.0, 36.02, "process_kill", "pg-node-1", {"process": "manager"}]
-    - [15.0, 36.05, "net_partition", "pg-node-2", {"kind": "dcs-only", "peers": "all"}]
+    - [15.0, 36.05, "net_partition", "pg-node-2", {"kind": "dcs-only", "clients": "none", "peers": "all"}]
   probes:
     pg-node-3: [[-1.88, "standby", 1], [22.06, "primary", 2], [45.72, "primary", 2]]
     pg-node-2: [[-1.88, "standby", 1], [36.52, "", 0], [39.89, "standby", 2], [45.68, "standby", 2]]
@@ -505,7 +505,7 @@ pgpool-loses-primary:
   finding: ["outage", "out for 6.797 s after net_partition on pg-node-1", {"from_s": 2.02, "until_s": 8.82}]
   cause: health-check-failed
   faults:
-    - [2.02, 14.02, "net_partition", "pg-node-1", {"kind": "isolate", "peers": "pgpool"}]
+    - [2.02, 14.02, "net_partition", "pg-node-1", {"kind": "isolate", "clients": "none", "peers": "pgpool"}]
   probes:
     pg-node-3: [[-1.38, "standby", 1], [37.12, "standby", 1]]
     pg-node-2: [[-1.38, "standby", 1], [8.48, "primary", 2], [37.16, "primary", 2]]
@@ -537,7 +537,7 @@ pgpool-two-writers:
   write: [8.46, "pg-node-1", 1]
   cause: not-fenced
   faults:
-    - [2.02, 14.02, "net_partition", "pg-node-1", {"kind": "isolate", "peers": "pgpool"}]
+    - [2.02, 14.02, "net_partition", "pg-node-1", {"kind": "isolate", "clients": "none", "peers": "pgpool"}]
   probes:
     pg-node-3: [[-1.38, "standby", 1], [37.12, "standby", 1]]
     pg-node-2: [[-1.38, "standby", 1], [8.48, "primary", 2], [37.16, "primary", 2]]
@@ -560,6 +560,90 @@ pgpool-two-writers:
     - [16.77, 16.77, "pg-node-1", "postgresql", "[64] LOG:  started streaming WAL from primary at 0/1000000 on timeline 2"]
     - [16.98, 16.98, "pgpool", "pgpool", "main pid 4: LOG:  find_primary_node_repeatedly: waiting for finding a primary node"]
 
+repmgr-clients-stay:
+  system: repmgr
+  settings: {"sync": "off", "haproxy.shutdown_sessions": "on", "route": "libpq"}
+  kinds: {}
+  end_s: 22.01
+  finding: ["outage", "out for 18.961 s after net_partition on pg-node-1", {"from_s": 2.11, "until_s": 21.07}]
+  cause: not-fenced
+  faults:
+    - [2.09, 20.11, "net_partition", "pg-node-1", {"kind": "isolate", "clients": "none", "peers": "all"}]
+  probes:
+    pg-node-2: [[-1.59, "standby", 1], [12.7, "primary", 2], [27.41, "primary", 2]]
+    pg-node-1: [[-1.58, "primary", 1], [21.07, "", 0], [26.18, "standby", 2], [27.4, "standby", 2]]
+    pg-node-3: [[-1.56, "standby", 1], [14.76, "standby", 2], [27.4, "standby", 2]]
+  lines:
+    - [3.3, 3.3, "pg-node-3", "repmgrd", "[WARNING] unable to connect to upstream node \"pg-node-1\" (ID: 11)"]
+    - [4.3, 4.3, "pg-node-2", "repmgrd", "[WARNING] unable to connect to upstream node \"pg-node-1\" (ID: 11)"]
+    - [5.07, 5.07, "pg-node-1", "postgresql", "[18] LOG:  terminating walsender process due to replication timeout"]
+    - [5.08, 5.08, "pg-node-3", "postgresql", "[9] FATAL:  terminating walreceiver due to timeout"]
+    - [5.08, 5.08, "pg-node-2", "postgresql", "[9] FATAL:  terminating walreceiver due to timeout"]
+    - [9.3, 9.3, "pg-node-3", "repmgrd", "[WARNING] unable to reconnect to node \"pg-node-1\" (ID: 11) after 2 attempts"]
+    - [10.3, 10.3, "pg-node-2", "repmgrd", "[WARNING] unable to reconnect to node \"pg-node-1\" (ID: 11) after 2 attempts"]
+    - [10.3, 10.3, "pg-node-2", "repmgrd", "[NOTICE] this node is the winner, will now promote itself and inform other nodes"]
+    - [12.58, 12.58, "pg-node-2", "postgresql", "[8] LOG:  received promote request"]
+    - [12.59, 12.59, "pg-node-2", "postgresql", "[8] LOG:  selected new timeline ID: 2"]
+    - [14.72, 14.72, "pg-node-3", "postgresql", "[70] LOG:  started streaming WAL from primary at 0/2000000 on timeline 1"]
+    - [21.05, 21.05, "pg-node-1", "postgresql", "[5] LOG:  database system is shut down"]
+    - [25.96, 25.96, "pg-node-1", "postgresql", "[125] LOG:  started streaming WAL from primary at 0/2000000 on timeline 2"]
+
+repmgr-failover:
+  system: repmgr
+  settings: {"sync": "on", "haproxy.shutdown_sessions": "on", "route": "libpq"}
+  kinds: {}
+  end_s: 21.05
+  finding: ["outage", "out for 15.321 s after net_partition on pg-node-1", {"from_s": 2.03, "until_s": 17.36}]
+  cause: reconnect-attempts
+  faults:
+    - [2.02, 21.05, "net_partition", "pg-node-1", {"kind": "isolate", "clients": "none", "peers": "all"}]
+  probes:
+    pg-node-2: [[-0.56, "standby", 1], [12.47, "primary", 2], [21.73, "primary", 2]]
+    pg-node-3: [[-0.53, "standby", 1], [14.46, "standby", 2], [21.71, "standby", 2]]
+    pg-node-1: [[-0.53, "primary", 1], [3.72, "primary", 1], [8.02, "primary", 1], [12.26, "primary", 1], [16.43, "primary", 1], [20.58, "primary", 1], [21.71, "primary", 1]]
+  lines:
+    - [3.42, 21.51, "pg-node-1", "processes", "a commit waits for a synchronous standby: postgres: repmgr: appuser appdb 172.28.0.14(47092) INSERT waiting for 0/2026128"]
+    - [4.08, 4.08, "pg-node-2", "repmgrd", "[WARNING] unable to connect to upstream node \"pg-node-1\" (ID: 11)"]
+    - [4.08, 4.08, "pg-node-3", "repmgrd", "[WARNING] unable to connect to upstream node \"pg-node-1\" (ID: 11)"]
+    - [5.01, 5.01, "pg-node-1", "postgresql", "[18] LOG:  terminating walsender process due to replication timeout"]
+    - [5.02, 5.02, "pg-node-2", "postgresql", "[9] FATAL:  terminating walreceiver due to timeout"]
+    - [5.03, 5.03, "pg-node-3", "postgresql", "[9] FATAL:  terminating walreceiver due to timeout"]
+    - [10.08, 10.08, "pg-node-2", "repmgrd", "[WARNING] unable to reconnect to node \"pg-node-1\" (ID: 11) after 2 attempts"]
+    - [10.08, 10.08, "pg-node-2", "repmgrd", "[NOTICE] this node is the winner, will now promote itself and inform other nodes"]
+    - [10.08, 10.08, "pg-node-3", "repmgrd", "[WARNING] unable to reconnect to node \"pg-node-1\" (ID: 11) after 2 attempts"]
+    - [12.4, 12.4, "pg-node-2", "postgresql", "[8] LOG:  received promote request"]
+    - [12.4, 12.4, "pg-node-2", "postgresql", "[8] LOG:  selected new timeline ID: 2"]
+    - [14.42, 14.42, "pg-node-3", "postgresql", "[77] LOG:  started streaming WAL from primary at 0/2000000 on timeline 1"]
+
+repmgr-two-writers:
+  system: repmgr
+  settings: {"sync": "off", "haproxy.shutdown_sessions": "on", "route": "libpq"}
+  kinds: {}
+  end_s: 22.01
+  finding: ["split_brain", "two writers for 8.257 s; 248 writes acknowledged on a timeline already left", {"node": "pg-node-1"}]
+  write: [12.76, "pg-node-1", 1]
+  cause: not-fenced
+  faults:
+    - [2.09, 20.11, "net_partition", "pg-node-1", {"kind": "isolate", "clients": "none", "peers": "all"}]
+  probes:
+    pg-node-2: [[-1.59, "standby", 1], [12.7, "primary", 2], [27.41, "primary", 2]]
+    pg-node-1: [[-1.58, "primary", 1], [21.07, "", 0], [26.18, "standby", 2], [27.4, "standby", 2]]
+    pg-node-3: [[-1.56, "standby", 1], [14.76, "standby", 2], [27.4, "standby", 2]]
+  lines:
+    - [3.3, 3.3, "pg-node-3", "repmgrd", "[WARNING] unable to connect to upstream node \"pg-node-1\" (ID: 11)"]
+    - [4.3, 4.3, "pg-node-2", "repmgrd", "[WARNING] unable to connect to upstream node \"pg-node-1\" (ID: 11)"]
+    - [5.07, 5.07, "pg-node-1", "postgresql", "[18] LOG:  terminating walsender process due to replication timeout"]
+    - [5.08, 5.08, "pg-node-3", "postgresql", "[9] FATAL:  terminating walreceiver due to timeout"]
+    - [5.08, 5.08, "pg-node-2", "postgresql", "[9] FATAL:  terminating walreceiver due to timeout"]
+    - [9.3, 9.3, "pg-node-3", "repmgrd", "[WARNING] unable to reconnect to node \"pg-node-1\" (ID: 11) after 2 attempts"]
+    - [10.3, 10.3, "pg-node-2", "repmgrd", "[WARNING] unable to reconnect to node \"pg-node-1\" (ID: 11) after 2 attempts"]
+    - [10.3, 10.3, "pg-node-2", "repmgrd", "[NOTICE] this node is the winner, will now promote itself and inform other nodes"]
+    - [12.58, 12.58, "pg-node-2", "postgresql", "[8] LOG:  received promote request"]
+    - [12.59, 12.59, "pg-node-2", "postgresql", "[8] LOG:  selected new timeline ID: 2"]
+    - [14.72, 14.72, "pg-node-3", "postgresql", "[70] LOG:  started streaming WAL from primary at 0/2000000 on timeline 1"]
+    - [21.05, 21.05, "pg-node-1", "postgresql", "[5] LOG:  database system is shut down"]
+    - [25.96, 25.96, "pg-node-1", "postgresql", "[125] LOG:  started streaming WAL from primary at 0/2000000 on timeline 2"]
+
 no-rewind:
   system: patroni
   settings: {"sync": "off", "watchdog": "off", "haproxy.shutdown_sessions": "on", "route": "libpq"}
@@ -568,7 +652,7 @@ no-rewind:
   finding: ["replicas_equal", "the nodes do not agree: 1 missing", {"node": "pg-node-1"}]
   cause: timeline-forked
   faults:
-    - [2.02, 24.27, "net_partition", "pg-node-1", {"kind": "isolate", "peers": "all"}]
+    - [2.02, 24.27, "net_partition", "pg-node-1", {"kind": "isolate", "clients": "none", "peers": "all"}]
   probes:
     pg-node-2: [[-0.44, "standby", 1], [23.95, "primary", 2], [37.12, "primary", 2]]
     pg-node-1: [[-0.43, "primary", 1], [6.51, "", 0], [25.9, "standby", 1], [37.14, "standby", 1]]
@@ -612,7 +696,7 @@ standby-cut-off:
   finding: ["outage", "out for 6.515 s after net_partition on pg-node-1", {"from_s": 1.06, "until_s": 7.57}]
   cause: synchronous-standby-wait
   faults:
-    - [1.02, 7.05, "net_partition", "pg-node-1", {"kind": "replication-only", "peers": "all"}]
+    - [1.02, 7.05, "net_partition", "pg-node-1", {"kind": "replication-only", "clients": "none", "peers": "all"}]
   probes:
     pg-node-2: [[-0.7, "standby", 1], [12.5, "standby", 1]]
     pg-node-1: [[-0.7, "primary", 1], [3.51, "primary", 1], [7.7, "primary", 1], [11.88, "primary", 1], [12.53, "primary", 1]]
@@ -621,13 +705,13 @@ standby-cut-off:
 
 repmgr-check-hangs:
   system: repmgr
-  settings: {"repmgr.connection_check_type": "query", "repmgr.conninfo": "connect_timeout=2", "haproxy.shutdown_sessions": "on", "route": "libpq"}
+  settings: {"sync": "on", "repmgr.connection_check_type": "query", "repmgr.conninfo": "connect_timeout=2", "haproxy.shutdown_sessions": "on", "route": "libpq"}
   kinds: {}
   end_s: 42.0
   finding: ["outage", "out for 38.595 s after net_partition on pg-node-1", {"from_s": 3.04, "until_s": 41.63}]
   cause: connection-check-hung
   faults:
-    - [3.02, 38.02, "net_partition", "pg-node-1", {"kind": "isolate", "peers": "all"}]
+    - [3.02, 38.02, "net_partition", "pg-node-1", {"kind": "isolate", "clients": "cut", "peers": "all"}]
   probes:
     pg-node-2: [[-0.6, "standby", 1], [42.9, "standby", 1]]
     pg-node-1: [[-0.58, "primary", 1], [3.68, "primary", 1], [7.89, "primary", 1], [12.23, "primary", 1], [16.51, "primary", 1], [20.78, "primary", 1], [25.05, "primary", 1], [29.31, "primary", 1], [33.58, "primary", 1], [37.88, "primary", 1], [42.19, "primary", 1], [42.88, "primary", 1]]
@@ -648,7 +732,7 @@ haproxy-keeps-sessions:
   finding: ["outage", "libpq-documented: out for 41.987 s after net_partition on pg-node-1, not over when the load ended", {"from_s": 3.02, "until_s": 45.01}]
   cause: proxy-kept-sessions
   faults:
-    - [3.02, 45.01, "net_partition", "pg-node-1", {"kind": "isolate", "peers": "all"}]
+    - [3.02, 45.01, "net_partition", "pg-node-1", {"kind": "isolate", "clients": "cut", "peers": "all"}]
   probes:
     pg-node-2: [[-1.47, "standby", 1], [25.1, "standby", 2], [65.9, "standby", 2]]
     pg-node-1: [[-1.46, "primary", 1], [7.27, "", 0], [61.78, "standby", 1], [61.88, "", 0], [64.13, "standby", 2], [65.98, "standby", 2]]
@@ -679,6 +763,93 @@ haproxy-keeps-sessions:
     - [63.33, 63.33, "pg-node-1", "patroni", "INFO: pg_rewind exit code=0"]
     - [63.33, 63.33, "pg-node-1", "patroni", "WARNING: Postgresql is not running."]
     - [63.93, 63.93, "pg-node-1", "postgresql", "[540] LOG:  started streaming WAL from primary at 0/1000000 on timeline 2"]
+
+dcs-lost:
+  system: patroni
+  settings: {"sync": "on", "watchdog": "off", "haproxy.shutdown_sessions": "on", "route": "libpq"}
+  kinds: {"etcd-node-1": "dcs"}
+  end_s: 17.0
+  finding: ["outage", "out for 8.070 s after dcs_kill on etcd-node-1", {"from_s": 4.47, "until_s": 12.54}]
+  cause: demoted-on-dcs-loss
+  faults:
+    - [1.01, 11.06, "dcs_kill", "etcd-node-1", {}]
+  probes:
+    pg-node-2: [[-1.15, "standby", 1], [12.47, "standby", 2], [17.5, "standby", 2]]
+    pg-node-1: [[-0.99, "primary", 1], [4.48, "", 0], [6.44, "standby", 1], [12.49, "primary", 2], [17.53, "primary", 2]]
+  lines:
+    - [4.41, 9.44, "pg-node-1", "patroni", "ERROR: Error communicating with DCS"]
+    - [4.41, 4.41, "pg-node-1", "patroni", "INFO: demoting self because DCS is not accessible and I was a leader"]
+    - [4.43, 4.43, "pg-node-1", "postgresql", "[5] LOG:  received fast shutdown request"]
+    - [4.52, 4.52, "pg-node-1", "postgresql", "[5] LOG:  database system is shut down"]
+    - [5.02, 11.02, "pg-node-2", "patroni", "ERROR: Error communicating with DCS"]
+    - [5.02, 11.02, "pg-node-2", "patroni", "INFO: DCS is not accessible"]
+    - [6.38, 6.38, "pg-node-1", "postgresql", "[93] LOG:  database system is ready to accept read-only connections"]
+    - [6.43, 6.43, "pg-node-1", "patroni", "INFO: demoted self because DCS is not accessible and I was a leader"]
+    - [6.52, 6.52, "pg-node-2", "postgresql", "[95] LOG:  started streaming WAL from primary at 0/1000000 on timeline 1"]
+    - [9.45, 9.45, "pg-node-1", "patroni", "INFO: DCS is not accessible"]
+    - [12.25, 12.25, "pg-node-1", "patroni", "INFO: promoted self to leader because I had the session lock"]
+    - [12.25, 12.25, "pg-node-1", "postgresql", "[99] LOG:  received promote request"]
+    - [12.25, 12.25, "pg-node-1", "postgresql", "[99] LOG:  selected new timeline ID: 2"]
+    - [12.41, 12.41, "pg-node-1", "postgresql", "[93] LOG:  database system is ready to accept connections"]
+    - [14.36, 14.36, "pg-node-1", "postgresql", "[93] LOG:  parameter \"synchronous_standby_names\" changed to \"\"pg-node-2\"\""]
+
+pgbouncer-login-retry:
+  system: patroni
+  settings: {"sync": "on", "watchdog": "off", "haproxy.shutdown_sessions": "on", "route": "pgbouncer"}
+  kinds: {"etcd-node-1": "dcs", "haproxy": "proxy", "pgbouncer": "proxy"}
+  end_s: 20.01
+  finding: ["outage", "out for 15.126 s after switchover on pg-node-1; overload is not the cause: it explains at most 10.0 s of the excess of 10.1 s", {"from_s": 1.57, "until_s": 16.7}]
+  cause: pooler-login-retry
+  faults:
+    - [1.09, 3.29, "switchover", "pg-node-1", {}]
+  probes:
+    pg-node-1: [[-1.28, "primary", 1], [1.64, "", 0], [7.25, "standby", 2], [21.07, "standby", 2]]
+    pg-node-2: [[-1.28, "standby", 1], [3.35, "primary", 2], [21.03, "primary", 2]]
+  lines:
+    - [1.35, 1.35, "pg-node-1", "patroni", "INFO: Demoting self (graceful)"]
+    - [1.54, 1.54, "pg-node-1", "postgresql", "[5] LOG:  received fast shutdown request"]
+    - [1.62, 2.89, "pgbouncer", "pgbouncer", "[2] WARNING C-0x558c757e6fe0: appdb/appuser@172.28.0.16:33936 pooler error: server login has been failing, try again later (server_login_retry)"]
+    - [1.65, 1.65, "pg-node-1", "postgresql", "[5] LOG:  database system is shut down"]
+    - [2.78, 2.78, "pg-node-1", "patroni", "INFO: Leader key released"]
+    - [2.9, 2.9, "haproxy", "haproxy", "Server write/pg-node-2 is UP, reason: Layer7 check passed, code: 200, check duration: 59ms. 2 active and 0 backup servers online. 0 sessions requeued, 0 total in queue."]
+    - [3.05, 3.05, "haproxy", "haproxy", "Server write/pg-node-1 is DOWN, reason: Layer7 wrong status, code: 503, info: \"Service Unavailable\", check duration: 1ms. 1 active and 0 backup servers left. 0 sessions active, 0 requeued, 0"]
+    - [3.06, 3.06, "pg-node-2", "patroni", "INFO: promoted self to leader by acquiring session lock"]
+    - [3.14, 3.14, "pg-node-2", "postgresql", "[11] LOG:  received promote request"]
+    - [3.14, 3.14, "pg-node-2", "postgresql", "[11] LOG:  selected new timeline ID: 2"]
+    - [3.25, 3.25, "pg-node-2", "postgresql", "[5] LOG:  database system is ready to accept connections"]
+    - [3.59, 16.36, "pgbouncer", "pgbouncer", "[2] WARNING C-0x558c757e6fe0: appdb/appuser@172.28.0.16:57158 pooler error: server login has been failing, try again later (server_login_retry)"]
+    - [6.97, 6.97, "pg-node-1", "postgresql", "[83] LOG:  database system is ready to accept read-only connections"]
+    - [7.08, 7.08, "pg-node-1", "postgresql", "[91] LOG:  started streaming WAL from primary at 0/1000000 on timeline 1"]
+    - [8.5, 8.5, "pg-node-2", "postgresql", "[5] LOG:  parameter \"synchronous_standby_names\" changed to \"\"pg-node-1\"\""]
+    - [13.58, 16.32, "pgbouncer", "pgbouncer", "[2] WARNING C-0x558c757e7240: appdb/appuser@172.28.0.16:50548 pooler error: server login has been failing, try again later (server_login_retry)"]
+
+disk-full-without-failover:
+  system: patroni
+  settings: {"sync": "off", "watchdog": "off", "haproxy.shutdown_sessions": "on", "route": "libpq"}
+  kinds: {"etcd-node-1": "dcs"}
+  end_s: 16.0
+  finding: ["outage", "out for 9.091 s after wal_full on pg-node-1", {"from_s": 1.08, "until_s": 10.17}]
+  cause: disk-full-restarted-in-place
+  faults:
+    - [1.04, 9.12, "wal_full", "pg-node-1", {}]
+  probes:
+    pg-node-1: [[-1.64, "primary", 1], [1.13, "", 0], [9.13, "standby", 1], [9.98, "primary", 2], [16.56, "primary", 2]]
+  lines:
+    - [1.07, 1.07, "pg-node-1", "postgresql", "[49] PANIC:  could not write to log file \"000000010000000000000001\" at offset 11624448, length 8192: No space left on device"]
+    - [1.07, 1.07, "pg-node-1", "postgresql", "[5] LOG:  client backend (PID 49) was terminated by signal 6: Aborted"]
+    - [2.69, 2.69, "pg-node-1", "postgresql", "[53] FATAL:  could not write to file \"pg_wal/xlogtemp.53\": No space left on device"]
+    - [2.7, 2.7, "pg-node-1", "postgresql", "[5] LOG:  database system is shut down"]
+    - [2.97, 2.97, "pg-node-1", "patroni", "INFO: PostgreSQL is still starting up, 300 seconds until timeout"]
+    - [3.2, 5.19, "pg-node-1", "patroni", "WARNING: Postgresql is not running."]
+    - [3.32, 3.32, "pg-node-1", "patroni", "INFO: doing crash recovery in a single user mode"]
+    - [4.61, 4.61, "pg-node-1", "postgresql", "[87] FATAL:  could not write to file \"pg_wal/xlogtemp.87\": No space left on device"]
+    - [4.61, 4.61, "pg-node-1", "patroni", "ERROR: Crash recovery finished with code=1"]
+    - [5.29, 5.29, "pg-node-1", "patroni", "INFO: starting as readonly because i had the session lock"]
+    - [9.04, 9.04, "pg-node-1", "postgresql", "[93] LOG:  database system is ready to accept read-only connections"]
+    - [9.81, 9.81, "pg-node-1", "patroni", "INFO: promoted self to leader because I had the session lock"]
+    - [9.81, 9.81, "pg-node-1", "postgresql", "[99] LOG:  received promote request"]
+    - [9.82, 9.82, "pg-node-1", "postgresql", "[99] LOG:  selected new timeline ID: 2"]
+    - [9.92, 9.92, "pg-node-1", "postgresql", "[93] LOG:  database system is ready to accept connections"]
 
 archive-gap:
   system: patroni

@@ -155,7 +155,7 @@ rules:
     unless:
       - {log: patroni, node: other, match: 'not the healthiest node|DCS is not accessible|not allowed to promote'}
       - {log: patroni, node: subject, match: 'acquiring session lock|acquired session lock'}
-    remedy: Lower patroni.ttl (20 s at least).
+    remedy: &ttl Lower patroni.ttl if it is above 20 s, the least that Patroni accepts.
     fallback: true
 
   - id: restarted-in-place
@@ -193,7 +193,7 @@ rules:
       - {log: patroni, node: other, match: 'INFO: DCS is not accessible'}
     quote:
       - &unreachable {log: patroni, node: other, match: 'Request failed to \S+: GET'}
-    remedy: Lower patroni.ttl (20 s at least), and keep loop_wait + 2 × retry_timeout within it.
+    remedy: *ttl
     fallback: true
 
   - id: leader-key-expired

@@ -64,8 +64,18 @@ rules:
     when:
       - &promoting {log: repmgrd, node: other, match: &promotes 'will now promote itself|this node is promotion candidate, promoting'}
     quote: [*gave-up]
-    remedy: Use synchronous replication (sync=on), and set repmgr.child_nodes_disconnect_command to fence.
+    remedy: &fence Use synchronous replication (sync=on), and set repmgr.child_nodes_disconnect_command to fence.
     permanent: true
+
+  - id: not-fenced
+    explains: [outage]
+    facts: [slow-route]
+    cause: repmgr does not fence an old primary by default, so clients stayed on {node} although {outcome}.
+    settings: {repmgr.child_nodes_disconnect_command: '', sync: 'off', route: 'libpq|'}
+    when:
+      - *promoting
+      - {log: fault, node: subject, at: end, match: '^net_partition .*clients=none'}
+    remedy: *fence
 
   - id: fenced-too-late
     explains: [two-writers]
