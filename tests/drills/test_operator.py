@@ -8,11 +8,13 @@ from typing import Any
 import pytest
 from labs import lab_up
 from program import outlast
+from skips import needs
 from verdicts import assert_sound
 
 from outlast.clusters import lookup
 from outlast.config import load_cluster
 from outlast.faults import journal
+from outlast.systems.pgpool.system import TOOLS
 
 pytestmark = pytest.mark.lab
 
@@ -28,8 +30,8 @@ def drill(folder: Path, text: str, *arguments: str) -> dict[str, Any]:
     file = folder / "drill.yaml"
     file.write_text(LOAD + text)
     done = outlast("drill", str(file), *arguments, "--json")
-    assert done.out, done.err
     run: dict[str, Any] = done.json
+    assert "verdict" in run, f"{run}\n{done.err}"
     return run
 
 
@@ -62,6 +64,7 @@ def test_a_primary_that_never_returns_is_left_dead_and_the_lab_is_usable_afterwa
 
 
 @pytest.mark.slow
+@needs(*TOOLS)
 def test_a_standby_is_back_in_pgpool_only_because_outlast_attaches_it(tmp_path: Path) -> None:
     system = ("--system", "pgpool", "--profile", "fast")
     helped = drill(tmp_path, STANDBY_DIES, *system)
@@ -73,7 +76,10 @@ def test_a_standby_is_back_in_pgpool_only_because_outlast_attaches_it(tmp_path: 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("system", ["streaming", "repmgr", "pgpool"])
+@pytest.mark.parametrize(
+    "system",
+    ["streaming", pytest.param("repmgr", marks=needs("repmgr")), pytest.param("pgpool", marks=needs(*TOOLS))],
+)
 def test_without_a_rejoin_a_former_primary_boots_as_a_second_one(tmp_path: Path, system: str) -> None:
     text = f"{PRIMARY_REBOOTS}\nrecovery: 5s\noperator: {{rejoin: off, follow_script: off}}"
     run = drill(tmp_path, text, "--system", system, "--profile", "fast")
