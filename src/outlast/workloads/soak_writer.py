@@ -30,10 +30,16 @@ COLUMNS: Final = (
     "update_timestamp TIMESTAMP DEFAULT NOW(), operation_type VARCHAR(20) DEFAULT 'INSERT')"
 )
 
-FIXED_HASH: Final = "hash_record_extended(ROW(t.id, t.test_value, t.insert_timestamp), 0)"
+# Each column's hash is the seed of the next. hash_record_extended would need PostgreSQL 14.
+FIXED_HASH: Final = (
+    "hashint4extended(t.id, hashtextextended(coalesce(t.test_value, ''), "
+    "coalesce(timestamp_hash_extended(t.insert_timestamp, 0), 0)))"
+)
 """Of what never changes in a row of table alias t."""
 
-STATE_HASH: Final = "hash_record_extended(ROW(t.update_timestamp, t.operation_type), 0)"
+STATE_HASH: Final = (
+    "hashtextextended(coalesce(t.operation_type, ''), coalesce(timestamp_hash_extended(t.update_timestamp, 0), 0))"
+)
 """Of what an update changes. NULL times hash, too."""
 
 NUMBER_SQL: Final = (

@@ -56,3 +56,20 @@ def test_the_cause_is_named_with_its_lines_in_time_order(name: str) -> None:
 @pytest.mark.parametrize("name", [name for name, one in INCIDENTS.items() if one["finding"][0] == "outage"])
 def test_the_same_lines_at_another_time_do_not_explain_an_outage(name: str, later_s: float) -> None:
     assert cause_of(INCIDENTS[name], later_s) == Cause()
+
+
+def test_an_etcd_that_ran_out_of_quota_earlier_explains_a_failover_that_never_came() -> None:
+    full = "ERROR: <ResourceExhausted error: 'etcdserver: mvcc: database space exceeded', code: 8>"
+    incident = {
+        "system": "patroni",
+        "settings": {},
+        "kinds": {},
+        "end_s": 80,
+        "finding": ["outage", "", {"from_s": 45.0, "until_s": 80.0}],
+        "faults": [[45, 80, "host_power_off", "pg-node-1", {}]],
+        "probes": {"pg-node-1": [[0, "primary", 1], [45.1, "", 0]], "pg-node-2": [[0, "standby", 1]]},
+        "lines": [[38.6, 44.6, "pg-node-1", "patroni", full]],
+    }
+    cause = cause_of(incident)
+    assert (cause.rule, cause.permanent) == ("dcs-quota-exceeded", True)
+    assert cause_of(incident, 600) == Cause()

@@ -43,6 +43,14 @@ rules:
       - {log: patroni, node: other, match: 'not the healthiest node'}
     remedy: Raise patroni.maximum_lag_on_failover. With asynchronous replication, that accepts the loss of more writes.
 
+  - id: dcs-quota-exceeded
+    explains: [outage, no-failover, node-behind]
+    cause: etcd had reached its storage quota and refused writes, so no member could take or update the leader key.
+    when:
+      - {log: patroni, at: until-end, match: 'database space exceeded'}
+    remedy: Compact and defragment etcd, or raise etcd.quota-backend-bytes; then disarm the NOSPACE alarm.
+    permanent: true
+
   - id: failsafe-call-failed
     explains: [outage, failover]
     cause: >-
