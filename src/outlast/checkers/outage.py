@@ -97,7 +97,9 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
     is_open = end_ns - int(starts[-1]) >= OPEN_NS_MIN + pause_ns
     last = writes & (ops.complete_ns > moments[-1]) & ~ops.error_is(UNSENT)
     was_served = bool(last.any() and ops.error_is(ABORTED, ABANDONED)[last].all())
-    tail = Gap(int(starts[-1]) if is_open or always_asking else end_ns, end_ns, ended=was_served or not is_open)
+    tail = Gap(
+        int(starts[-1]) if is_open or always_asking else end_ns, end_ns, ended=was_served or not is_open
+    )
     gaps = [Gap(*over, ended=True), tail]
     if lasting and final_values(history, f"{workload}@1") is not None:
         gaps += _partition_gaps(history, writes, survived, begin_ns, end_ns)

@@ -16,7 +16,7 @@ from outlast.checkers.values import list_of
 from outlast.checkers.writes import acks_of, final_values, found_in, nothing_acknowledged, seconds_in
 from outlast.clock import now_ns
 from outlast.history.access import without_probes
-from outlast.history.history import History
+from outlast.history.history import JSON, History
 from outlast.history.op import Outcome
 from outlast.units import NS_PER_S
 
@@ -68,9 +68,9 @@ def staleness_evidence(history: History, nodes: list[NodeStaleness]) -> tuple[Ev
     pieces = []
     for node in nodes:
         at_s = seconds_in(history, int(history.ops.invoke_ns[node.oldest]))
-        period = {"from_s": round(at_s - node.age_s, 6), "until_s": round(at_s, 6)}
-        details = {"node": node.node, "reads": node.reads, "age_s": round(node.age_s, 6)}
-        pieces.append(Evidence(f"{node}, at {at_s:.1f} s", (node.oldest,), {**details, **period}))  # type: ignore[dict-item]
+        details: dict[str, JSON] = {"node": node.node, "reads": node.reads, "age_s": round(node.age_s, 6)}
+        details |= {"from_s": round(at_s - node.age_s, 6), "until_s": round(at_s, 6)}
+        pieces.append(Evidence(f"{node}, at {at_s:.1f} s", (node.oldest,), details))
     return tuple(pieces)
 
 

@@ -9,7 +9,7 @@ import click
 from outlast.cli.console import ERR
 from outlast.cli.options import OutputFile, json_option
 from outlast.cli.output import print_json, write_file
-from outlast.clusters.system_registry import system
+from outlast.clusters.spec_refusal import spec_refusal
 from outlast.clusters.this_machine import ThisMachine
 from outlast.config import to_document
 from outlast.config.importers.base import Action, ImportNote
@@ -43,7 +43,7 @@ def import_(
     """
     imported = import_files(files, ThisMachine(), format_=format_, nodes=nodes)
     text = f"# Made by outlast import from {', '.join(files)}.\n{written(imported.spec)}"
-    illegal = system(imported.spec.system).illegal(imported.spec)
+    illegal = spec_refusal(imported.spec)
     if out_file is not None:
         write_file(out_file, text)
     if as_json:

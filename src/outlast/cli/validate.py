@@ -20,12 +20,10 @@ from outlast.cli.options import (
     set_option,
 )
 from outlast.cli.output import print_json, say
-from outlast.clusters.system_registry import system
+from outlast.clusters.spec_refusal import spec_refusal
 from outlast.config import DrillSpec, load_any
 from outlast.datasets.load import check_dataset
 from outlast.errors import ConfigError
-from outlast.routes.registry import refused as refused_routes
-from outlast.systems.postgres.backup_options import refused_backup
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
@@ -73,7 +71,7 @@ def validate(file: str, options: ValidateOptions) -> None:
             raise ConfigError("is for drills, and this describes a cluster", file=file, key="--system")
         for spec in loaded:
             check_dataset(spec)
-            if illegal := system(spec.system).illegal(spec) or refused_routes(spec) or refused_backup(spec):
+            if illegal := spec_refusal(spec):
                 raise ConfigError(illegal, file=file)
         described = {
             "kind": "cluster",

@@ -19,6 +19,7 @@ from outlast.clusters.lookup import lab_folder, write_spec
 from outlast.clusters.provisioning import provide_postgres
 from outlast.clusters.removal import sweep, take_down
 from outlast.clusters.service_registry import find_service, published_ports, start_services
+from outlast.clusters.spec_refusal import ignored_section, spec_refusal
 from outlast.clusters.system_registry import system
 from outlast.clusters.zone_links import apply_links
 from outlast.config import ClusterSpec
@@ -33,13 +34,11 @@ from outlast.hosts.ports import bind_port, port_holder
 from outlast.hosts.runtimes import LabPlan
 from outlast.hosts.state import labs_folder
 from outlast.routes.base import services_of
-from outlast.routes.registry import refused as refused_routes
 from outlast.systems import credentials
 from outlast.systems.base import Cluster, Progress
 from outlast.systems.builds import build_folders
 from outlast.systems.postgres.backup import FOLDER as ARCHIVE
 from outlast.systems.postgres.backup import prepare_archive, with_archive
-from outlast.systems.postgres.backup_options import refused_backup
 from outlast.systems.postgres.wal_disk import volume_name
 
 
@@ -78,7 +77,7 @@ def check_spec(spec: ClusterSpec) -> None:
     _runtime_for(spec)
     if spec.system in WITHOUT_SERVERS:
         with_archive(spec, labs_folder())  # refuses backup=on
-    if illegal := system(spec.system).illegal(spec) or refused_routes(spec) or refused_backup(spec):
+    if illegal := spec_refusal(spec):
         raise UnsuitableError(illegal, key="cluster")
 
 
@@ -176,6 +175,8 @@ async def bring_up(
     On any failure, and when cancelled, nothing stays. Raises ConfigError for a name in use, UnavailableError,
     ClusterError, HostError.
     """
+    if ignored := ignored_section(spec):
+        raise UnsuitableError(ignored, key="cluster")
     check_dataset(spec)
     made_by = _runtime_for(spec)
     folder = lab_folder(name)

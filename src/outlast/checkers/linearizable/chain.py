@@ -84,7 +84,7 @@ class _AddOnly:
             if members == UNKNOWN:
                 continue
             if not isinstance(members, frozenset):
-                return Violation(f"op {op} read what is no set: {written(members)[:60]}", op, ())
+                return Violation(f"op {op} read something that is not a set: {written(members)[:60]}", op, ())
             for element in members - known:
                 begin, add = self.begun.get(element, (NEVER, -1))
                 if add < 0:
