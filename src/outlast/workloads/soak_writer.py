@@ -37,7 +37,10 @@ FIXED_HASH: Final = (
 )
 """Of what never changes in a row of table alias t."""
 
-STATE_HASH: Final = "hashtextextended(coalesce(t.operation_type, ''), coalesce(timestamp_hash_extended(t.update_timestamp, 0), 0))"
+STATE_HASH: Final = (
+    "hashtextextended(coalesce(t.operation_type, ''), "
+    "coalesce(timestamp_hash_extended(t.update_timestamp, 0), 0))"
+)
 """Of what an update changes. NULL times hash, too."""
 
 NUMBER_SQL: Final = (
