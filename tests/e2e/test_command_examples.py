@@ -34,6 +34,7 @@ SESSIONS = {
     "bench": "bench:1",
     "attach": "attach:1 detach:2",
     "image": "image:1",
+    "install": "install:1",
     "search": "search:1",
     "shrink": "shrink:1",
     "tune": "tune:1",
@@ -74,6 +75,8 @@ def prepare(session: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Provide what the examples of a session take for granted."""
     if session == "image":
         need_daemon()
+    elif session == "install":  # a build in the shared cache would change which version other tests run
+        monkeypatch.setenv("OUTLAST_CACHE", str(Path("cache").resolve()))
     elif session == "shrink":
         lossy = ("--system=streaming", "--profile=fast", "--duration=15s", "--set=sync=off")
         assert outlast("drill", "primary-partition", *lossy, timeout_s=200).code == 1
