@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 from pathlib import Path
 from typing import Any
 
@@ -23,8 +24,9 @@ def result(futures: dict[Any, Any]) -> Any:
 def test_what_is_deleted_leaves_every_disk_and_stays_deleted(tmp_path: Path) -> None:
     settings = f"{QUICK_SNAPSHOTS}\nkeep_entries_max = 0\n[kafka]\nretention_check_s = 0.2\nauto_create_topics = false"
 
-    def files() -> list[Path]:
-        return list(tmp_path.glob("**/topics/*/0/*.log"))
+    def files() -> list[str]:
+        # Path.glob raises when a node removes a directory during the search.
+        return glob.glob("**/topics/*/0/*.log", root_dir=tmp_path, recursive=True)  # noqa: PTH207
 
     def offsets() -> list[tuple[int, int]]:
         return [
