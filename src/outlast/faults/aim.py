@@ -24,7 +24,7 @@ from outlast.history.history import JSON
 from outlast.systems.base import Cluster, HasConsensus, HasMonitor
 
 _ETCD_QUOTA: Final = (
-    "to make etcd run out of space, set its quota: cluster: {etcd: {quota-backend-bytes: 49152}}"
+    "to make etcd run out of space, set its quota: cluster: {etcd: {quota-backend-bytes: 98304}}"
 )
 _NOT_THE_LEADER: Final = ("one-standby", "sync-standby", WATCHDOG_STANDBY)
 _EXAMPLES: Final = {

@@ -101,7 +101,8 @@ class Fault(ABC):
     it makes most sense on. lasts: whether it goes on until it is healed (a pause), or has happened once ``act``
     returns and the system gets over it by itself (a kill). Healing is called for in either case. probe_s: the
     shortest time between two calls of ``ended``. scope: the kinds of host that it applies to; any other target is
-    refused before a lab starts.
+    refused before a lab starts. heal_powers_on: False if healing never powers a target on, so that it need not wait
+    while another fault keeps the target off.
     """
 
     name: str
@@ -112,6 +113,7 @@ class Fault(ABC):
     lasts: bool = True
     scope: Scope = Scope.MEMBERS
     probe_s: float = 0.2
+    heal_powers_on: bool = True
 
     def available(self, cluster: Cluster) -> str | None:
         """Return why it can't be injected here, None when it can. The cluster may not be started yet."""

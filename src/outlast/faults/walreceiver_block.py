@@ -37,6 +37,7 @@ class WalReceiverBlock(SqlFault):
     mechanism = Mechanism.SIGNAL
     on = "one-standby"
     scope = Scope.STANDBY
+    heal_powers_on = False
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

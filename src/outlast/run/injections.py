@@ -333,7 +333,7 @@ class Injections:
 
     def _kept_off(self, opened: OpenInjection) -> set[str]:
         """Return the targets that this healing would power on although another fault is to keep them off."""
-        if opened.fault.mechanism not in _POWERS_ON:
+        if opened.fault.mechanism not in _POWERS_ON or not opened.fault.heal_powers_on:
             return set()
         return {
             target

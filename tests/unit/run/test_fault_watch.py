@@ -210,6 +210,15 @@ async def test_a_healing_leaves_out_a_host_that_another_fault_keeps_off(injectio
     assert not pause.held
 
 
+async def test_standbys_are_released_on_time_although_the_primary_is_kept_off(injections: Injections) -> None:
+    block = Switch("block", Mechanism.SIGNAL)
+    block.heal_powers_on = fault("statement_cancel_in_sync_wait").heal_powers_on
+    blocked = await inject(injections, block)
+    await inject(injections, Switch("off", Mechanism.POWER))
+    assert await injections.try_heal(blocked)
+    assert not block.held
+
+
 @pytest.mark.parametrize("name", ["switchover", "failover"])
 @pytest.mark.parametrize(
     ("error", "verdict"),
