@@ -15,6 +15,15 @@ rules:
     remedy: Compact and defragment the database, or raise quota-backend-bytes; then disarm the alarm.
     permanent: true
 
+  - id: acknowledged-before-sync
+    explains: [lost-writes]
+    cause: etcd acknowledged the writes before its log was on disk, and then {node} lost power.
+    when:
+      - {log: finding, match: 'cause: before-sync'}
+      - {log: fault, at: until-end, match: '^power_loss'}
+    remedy: Use etcd 3.5.5 or 3.4.21, or newer. Older releases do this when they run as a single member.
+    permanent: true
+
   - id: election
     explains: [outage]
     facts: [takeover]
