@@ -215,8 +215,11 @@ def test_node_stops_when_it_cannot_make_a_segment_after_a_snapshot(
             shard = node.controller
             assert await comes_true(lambda: shard.core.leads and not shard.core.membership.founding, 60)
             monkeypatch.setattr(os, "posix_fallocate", disk_is_full)
-            await shard.snapshotter.cover_applied()
-            await comes_true(node.stopped.is_set, 60)
+            # Only a snapshot of the entire log starts a segment, and a new leader may still be adding entries.
+            for _ in range(60):
+                await shard.snapshotter.cover_applied()
+                if await comes_true(node.stopped.is_set, 1):
+                    break
         finally:
             await node.stop()
 
