@@ -11,7 +11,7 @@ It is imported when it is first asked for, so that ``import outlast`` costs next
 
 from importlib import import_module
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 
 _OFFERED = {
     "check": "outlast.checkers.offline",
