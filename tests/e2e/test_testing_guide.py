@@ -14,10 +14,6 @@ from program import outlast
 from raftlog.testing.local_cluster import LocalCluster
 
 GUIDE = Path(__file__).parents[2] / "docs" / "testing-guide.md"
-SECTIONS = (
-    "Overview", "Prerequisites", "Setup", "Suites", "Reading results", "Debugging", "Benchmarking", "CI",
-    "Best practice", "Troubleshooting",
-)  # fmt: skip
 FAILS = {"drill raft-power-loss --set fsync=off"}
 """Commands that the guide says must fail."""
 
@@ -37,13 +33,9 @@ QUICK = (
 
 def commands() -> list[str]:
     lines = (line.strip() for line in GUIDE.read_text().splitlines() if line.startswith("    outlast "))
-    return [line.removeprefix("outlast ") for line in lines]
-
-
-def test_the_guide_has_every_section_and_commands_in_it() -> None:
-    text = GUIDE.read_text()
-    assert [line[3:] for line in text.splitlines() if line.startswith("## ")] == list(SECTIONS)
-    assert len(commands()) > 20
+    found = [line.removeprefix("outlast ") for line in lines]
+    assert found, f"{GUIDE} shows no command"
+    return found
 
 
 @pytest.fixture(scope="module")

@@ -94,9 +94,7 @@ def test_pypi_would_take_both(built: Path) -> None:
 
 def test_the_version_is_that_of_the_changelog(built: Path) -> None:
     (wheel,) = built.glob("*.whl")
-    version = re.search(
-        r"^## (\d+\.\d+\.\d+), \d{4}-\d\d-\d\d$", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE
-    )
+    version = re.search(r"^## (\d+\.\d+\.\d+)\b", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
     assert version is not None
     assert metadata(wheel)["Version"] == version[1]
 

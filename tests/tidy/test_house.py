@@ -55,6 +55,11 @@ def test_links_between_documents_lead_somewhere() -> None:
             assert (path.parent / target).exists(), f"{path.name}: {target}"
 
 
+def test_every_file_that_the_architecture_names_exists() -> None:
+    for name in re.findall(r"`(\w+(?:/\w+)+(?:\.py)?)`", (ROOT / "docs/ARCHITECTURE.md").read_text()):
+        assert (ROOT / name).exists() or (ROOT / "src/outlast" / name).exists(), name
+
+
 def test_nothing_in_the_tree_names_a_machine_of_ours() -> None:
     tracked = subprocess.run(
         ["git", "ls-files"], cwd=ROOT, capture_output=True, text=True, check=False
