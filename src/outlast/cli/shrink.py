@@ -111,9 +111,9 @@ async def shrink(run: str, options: ShrinkOptions) -> int:
     history, document = load_run(source)
     findings = _blamed(document, source)
     blamed = frozenset(str(finding["name"]) for finding in findings)
-    whole = Reproducer(
-        stored_drill(document.drill, str(source)), stored_cluster(document.cluster, str(source))
-    )
+    # Every candidate has another timeline, and runs for the duration that goes with it.
+    drill = replace(stored_drill(document.drill, str(source)), until="duration")
+    whole = Reproducer(drill, stored_cluster(document.cluster, str(source)))
     async with executors(options.executor, options.jobs) as executor_for:
         folder = new_run_folder("shrink")
         try:

@@ -250,7 +250,11 @@ class DrillSpec:
         default=30.0,
         validation_alias="duration",
         serialization_alias="duration",
-        description="from the start of the load to its end",
+        description="from the start of the load to its end; with until: recovered, the upper bound",
+    )
+    until: Literal["duration", "recovered"] = Field(
+        default="duration",
+        description="when the load ends: after its duration, or as soon as the cluster has recovered from the timeline",
     )
     checks: Annotated[Mapping[str, Limit], PlainValidator(_checks)] = Field(
         default_factory=dict, description="limits that decide the verdict: {acked_lost: 0, outage_s: 30, …}"

@@ -20,6 +20,7 @@ from outlast.config.overrides import apply_overrides, split_overrides
 from outlast.config.serialise import to_document
 from outlast.config.settings import scope_of
 from outlast.config.timeline_check import check_timeline
+from outlast.config.until import with_overrides_first
 from outlast.config.validate import settings_of, validate
 from outlast.errors import ConfigError
 
@@ -105,8 +106,12 @@ def load_drill_to_run(source: str | FilePath, overrides: Sequence[str] = ()) -> 
 
 def drill_document(source: str | FilePath, overrides: Sequence[str] = ()) -> Document:
     """Return the keys of a drill, with the place where each was written. Raises ConfigError."""
-    document = _find(source, "drill", _drills())
-    return apply_overrides(document, overrides, known=settings_of(DrillSpec), what="drill")
+    return _overridden_drill(_find(source, "drill", _drills()), overrides)
+
+
+def _overridden_drill(written: Document, overrides: Sequence[str]) -> Document:
+    document = apply_overrides(written, overrides, known=settings_of(DrillSpec), what="drill")
+    return with_overrides_first(document, written, overrides)
 
 
 def stored_drill(document: Mapping[str, JsonValue], file: str, overrides: Sequence[str] = ()) -> DrillSpec:
@@ -115,8 +120,7 @@ def stored_drill(document: Mapping[str, JsonValue], file: str, overrides: Sequen
     Raises ConfigError naming file, or the override.
     """
     read = parse_document(json.dumps(document), file=file, suffix=".json")
-    read = apply_overrides(read, overrides, known=settings_of(DrillSpec), what="drill")
-    return validate(DrillSpec, read)
+    return validate(DrillSpec, _overridden_drill(read, overrides))
 
 
 def preset_names() -> tuple[str, ...]:

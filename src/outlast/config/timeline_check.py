@@ -9,12 +9,15 @@ from dataclasses import replace
 
 from outlast.config.document import Document
 from outlast.config.drill import DrillSpec, TimelineEntry
+from outlast.config.until import until_conflict
 
 _ROUNDING_S = 1e-6
 
 
 def check_timeline(drill: DrillSpec, document: Document) -> None:
-    """Raise ConfigError for a ``heal`` that cannot take effect. document: what the drill was read from."""
+    """Raise ConfigError for a ``heal`` or ``until`` that cannot take effect. document: what the drill was read from."""
+    if conflict := until_conflict(drill):
+        raise document.error(conflict.reason, conflict.path, hint=conflict.hint)
     ends_where = document.place(("duration",)).file
     for index, entry in enumerate(drill.timeline):
         path = ("timeline", index, "heal")

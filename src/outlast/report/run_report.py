@@ -21,6 +21,7 @@ from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
 from outlast.report.fault_report import ending_note, span
 from outlast.report.findings import CheckResult
+from outlast.report.load_end import LoadEnd
 from outlast.report.operator_actions import OperatorReport
 from outlast.report.picture import picture
 from outlast.report.postgresql_version import PostgresqlVersion
@@ -204,6 +205,7 @@ class RunReport:
     operator: OperatorReport = field(default_factory=OperatorReport)
     two_primaries: tuple[TwoPrimaries, ...] = ()
     differences: tuple[SettingDifference, ...] | None = None
+    load_end: LoadEnd | None = None
 
     @property
     def acked(self) -> int:
@@ -235,6 +237,7 @@ class RunReport:
             "started": self.started,
             "duration_s": self.duration_s,
             "load_s": self.load_s,
+            "load_end": None if self.load_end is None else self.load_end.to_document(),
             "ops": self.ops.to_document(),
             "acked": self.acked,
             "acked_writes": self.acked_writes,
@@ -316,6 +319,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         picture=picture(history),
         postgresql=PostgresqlVersion.of(document.versions, document.cluster),
         load_s=round((history.end_ns - history.start_ns) / NS_PER_S, 3) if history.end_ns else None,
+        load_end=LoadEnd.stored(notes),
         operator=OperatorReport.of(history, document),
         two_primaries=two_primaries(history),
     )

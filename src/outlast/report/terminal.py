@@ -63,6 +63,8 @@ def print_run(console: Console, run: RunReport) -> None:
                 + "".join(f"; by {means}" for means in fault.means)
             )
         )
+    if run.load_end is not None and run.load_end.summary:
+        console.print(literal_text(f"  load   {run.load_end.summary}"))
     for line in _remarks(run):
         console.print(literal_text(f"  {line}"))
     for check in run.checks:

@@ -25,10 +25,11 @@ from outlast.config import to_document
 from outlast.errors import ClusterError, ConfigError, HistoryError, TooBusyError, UnavailableError
 from outlast.faults.base import Fault
 from outlast.faults.registry import fault
-from outlast.history.history import JSON, FaultRecord, excused_nodes
+from outlast.history.history import JSON, FaultRecord, History, excused_nodes
 from outlast.history.store import RECORDINGS
 from outlast.notify.notifier import notifying
 from outlast.pace import unscaled
+from outlast.report.load_end import LOAD_END, LoadEnd
 from outlast.run.by_hand import BY_HAND, Bystander
 from outlast.run.conclude import RunRecord, RunResult, RunStart, conclude, recover
 from outlast.run.live_feed import LiveFeed, announced
@@ -40,6 +41,7 @@ from outlast.run.own_watch import OwnWatch
 from outlast.run.permanent_faults import PermanentFaults
 from outlast.run.prepare import PreparedDrill
 from outlast.run.process_watch import ProcessWatch
+from outlast.run.recovery_watch import RecoveryWatch
 from outlast.run.request import RunRequest
 from outlast.run.resource_watch import ResourceWatch
 from outlast.run.safety_limits import within_limits
@@ -175,6 +177,7 @@ class _DrillRun:
         self._resources = ResourceWatch(cluster)
         self._processes = ProcessWatch(cluster)
         self._nemesis: Nemesis | ManualNemesis | Bystander | None = None
+        self._recovery: RecoveryWatch | None = None
         self._start_ns = 0
         self.permanent = PermanentFaults(cluster, prepared.drill, request.say)
 
@@ -226,9 +229,9 @@ class _DrillRun:
                 end_ns = start_ns + int(drill.duration_s * NS_PER_S)
                 nemesis.begin(start_ns)
                 self._feed.begin(start_ns, nemesis.records)
-                say(f"load for {drill.duration_s:g} s")
                 async with self._sampled(load):
-                    await within_limits(cluster, self._start.folder / RECORDINGS, nemesis.run(end_ns))
+                    timeline = self._timeline(nemesis, load, end_ns)
+                    await within_limits(cluster, self._start.folder / RECORDINGS, timeline)
                 overtime = outlast_outage(
                     load, prepared.checkers, nemesis.records, cluster.model.outage_s, self._watch
                 )
@@ -260,8 +263,19 @@ class _DrillRun:
         )
         self._feed.phase = "judging"
         return await conclude(
-            cluster, prepared, self._request, self._start, record, lambda _history: ([], self._notes())
+            cluster, prepared, self._request, self._start, record, lambda history: ([], self._notes(history))
         )
+
+    async def _timeline(self, nemesis: Nemesis | ManualNemesis | Bystander, load: Load, end_ns: int) -> None:
+        """Run the timeline until end_ns, or until recovery if the drill asks for that."""
+        drill, say = self._prepared.drill, self._request.say
+        if drill.until == "recovered" and isinstance(nemesis, Nemesis):
+            say(f"load until recovery, for at most {drill.duration_s:g} s")
+            self._recovery = RecoveryWatch(self._cluster, self._observer, load.last_acks)
+            await nemesis.run(end_ns, self._recovery.wait)
+        else:
+            say(f"load for {drill.duration_s:g} s")
+            await nemesis.run(end_ns)
 
     def _sampled(self, load: Load) -> contextlib.AbstractAsyncContextManager[None]:
         """Return what samples the members' resources, where a check needs them."""
@@ -274,5 +288,16 @@ class _DrillRun:
         self._acts.append(f"{seconds_between(self._start.began_ns, now_ns()):.1f} s: {act}")
         self._request.say(act)
 
-    def _notes(self) -> dict[str, JSON]:
-        return {"operator": list(self._acts)} if isinstance(self._cluster, OperatedByHand) else {}
+    def _notes(self, history: History) -> dict[str, JSON]:
+        notes: dict[str, JSON] = {}
+        if isinstance(self._cluster, OperatedByHand):
+            notes["operator"] = list(self._acts)
+        if isinstance(self._nemesis, Nemesis):
+            watch = self._recovery
+            notes[LOAD_END] = LoadEnd(
+                "recovered" if watch is not None and watch.recovered else "duration",
+                round(seconds_between(history.start_ns, history.end_ns), 3),
+                self._prepared.drill.duration_s,
+                None if watch is None else watch.missing or None,
+            ).to_document()
+        return notes

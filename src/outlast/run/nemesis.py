@@ -7,7 +7,8 @@ Each step lives in a task of its own, so a slow fault delays no other. What beco
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+import contextlib
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from outlast.clock import now_ns, seconds_until
@@ -15,6 +16,7 @@ from outlast.errors import OutlastError
 from outlast.faults.base import Fault
 from outlast.faults.journal import RETRY_S
 from outlast.faults.registry import fault
+from outlast.history.history import FaultRecord
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.plan import PlannedInjection, step_rng
 from outlast.systems.base import Cluster, HasPrimary
@@ -26,6 +28,8 @@ FAILOVER_POLL_S: Final = 0.5
 
 AIM_NS: Final = 150_000_000
 """How long before its time a step looks for its targets, so that the look does not delay the injection."""
+
+Recovered = Callable[[Sequence[FaultRecord]], Awaitable[None]]
 
 
 class Nemesis(Injections):
@@ -54,16 +58,17 @@ class Nemesis(Injections):
         self._overdue: set[int] = set()  # steps whose time has come and that are not in force yet
         self._failovers: list[asyncio.Task[None]] = []
 
-    async def run(self, end_ns: int) -> None:
+    async def run(self, end_ns: int, recovered: Recovered | None = None) -> None:
         """Carry the plan out until end_ns, then heal everything that is still open.
 
         A fault that is to last until a failover gets the time that the cluster's settings allow, also beyond end_ns.
+        recovered: awaited with the records once every step is over. The run ends as soon as it returns.
         """
         tasks = self._tasks = [
             asyncio.create_task(self._step(step, place, end_ns)) for place, step in enumerate(self._plan)
         ]
         try:
-            await asyncio.sleep(seconds_until(end_ns))
+            await self._wait_for_end(end_ns, recovered)
             await self.finish_proofs()
             await asyncio.gather(*self._failovers)
         finally:
@@ -74,6 +79,17 @@ class Nemesis(Injections):
         for result in results:
             if isinstance(result, Exception):
                 raise result
+
+    async def _wait_for_end(self, end_ns: int, recovered: Recovered | None) -> None:
+        if recovered is None or not self._tasks:
+            await asyncio.sleep(seconds_until(end_ns))
+            return
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds_until(end_ns)):
+                await asyncio.wait(self._tasks)
+                await recovered(self.records)
+                return
+        await asyncio.sleep(seconds_until(end_ns))  # a probe's own timeout must not end the load
 
     async def _step(self, step: PlannedInjection, place: int, end_ns: int) -> None:
         planned = self.start_ns + int(step.at_s * NS_PER_S)

@@ -15,8 +15,9 @@ from outlast.checkers.base import Checker
 from outlast.clusters.attached.cluster import AttachedCluster
 from outlast.config import ClusterSpec, DrillSpec
 from outlast.config.cluster import WITHOUT_SERVERS
-from outlast.config.document import did_you_mean
+from outlast.config.document import did_you_mean, dotted
 from outlast.config.drill import check_targets
+from outlast.config.until import until_conflict
 from outlast.errors import ConfigError, UnavailableError
 from outlast.routes.registry import check_route, own_route
 from outlast.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
@@ -30,7 +31,7 @@ from outlast.run.stated_limits import check_limits_on
 from outlast.run.timeline_fit import check_timeline_fits
 from outlast.systems.base import CAPABILITIES, Cluster, HasServers
 from outlast.workloads import WORKLOADS
-from outlast.workloads.base import Restricted, Workload, with_defaults
+from outlast.workloads.base import ProgramKit, Restricted, Workload, with_defaults
 from outlast.workloads.protocol_client import Routed
 
 
@@ -82,7 +83,19 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
     plan = make_plan(drill)
     validate_checks(drill)
     check_permanent(drill)
+    _check_until(drill)
     return PlannedDrill(drill, plan)
+
+
+def _check_until(drill: DrillSpec) -> None:
+    """Raise ConfigError if a drill is to end at recovery and could never show it."""
+    file = f"drill {drill.name}"
+    if conflict := until_conflict(drill):
+        raise ConfigError(conflict.reason, file=file, key=dotted(conflict.path), hint=conflict.hint)
+    for name in drill.workload if drill.until == "recovered" else ():
+        if isinstance(WORKLOADS[name], ProgramKit):
+            reason = f"the workload {name} is judged on how its programs recover over the whole duration"
+            raise ConfigError(reason, file=file, key="until", hint="remove until: recovered")
 
 
 def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:

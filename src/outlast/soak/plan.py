@@ -28,7 +28,7 @@ long: what the readers cost it is measured against this."""
 PACE_A_CLIENT: Final = 5
 """A client of the writer can keep up with so many times its pace; more need more clients."""
 
-_OURS: Final = ("duration", "timeline", "workload", "name")
+_OURS: Final = ("duration", "until", "timeline", "workload", "name")
 """Settings of a drill that are the soak's own flags."""
 
 

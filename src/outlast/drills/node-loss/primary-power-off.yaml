@@ -6,4 +6,5 @@ workload: {append: {clients: 8, rate: 500/s}}
 timeline:
   - {at: 5s, fault: host_power_off, on: primary, heal: after_failover}
 duration: 45s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, leader_changes: 1}

@@ -1,0 +1,118 @@
+"""Decides when a drill with ``until: recovered`` has shown recovery, so that its load may end.
+
+It decides only when the load ends. The wait for a healthy cluster, the final read and every check still follow.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
+
+from outlast.checkers.rejoin import back_in_service
+from outlast.clock import now_ns
+from outlast.clusters.observation import Observer
+from outlast.history.history import FaultRecord, NodeObservation
+from outlast.systems.base import Cluster
+from outlast.units import NS_PER_S
+
+STEADY_NS: Final = NS_PER_S
+"""How long every node must have kept its role and followed the primary."""
+POLL_S: Final = 0.1
+VIEW_POLL_S: Final = 0.25
+
+
+class RecoveryWatch:
+    """Watches a cluster under load after the last step of its timeline.
+
+    Args:
+        cluster: The cluster under test.
+        observer: Its running observer.
+        last_acks: Returns the time of each worker's last acknowledgement, in monotonic ns.
+    """
+
+    def __init__(
+        self, cluster: Cluster, observer: Observer, last_acks: Callable[[], Mapping[str, int]]
+    ) -> None:
+        self._cluster = cluster
+        self._observer = observer
+        self._last_acks = last_acks
+        self.recovered = False
+        self.missing = "the timeline was not finished"
+        """What recovery lacked at the last probe."""
+
+    async def wait(self, faults: Sequence[FaultRecord]) -> None:
+        """Return once recovery has been shown. The caller bounds the wait."""
+        self._observer.look_closely()
+        healthy_ns: int | None = None
+        while True:
+            pause_s = POLL_S
+            if missing := unsettled(
+                faults, self._observer.observations, self._cluster.model.outage_s, now_ns()
+            ):
+                healthy_ns = None
+            elif healthy_ns is None:
+                # The view comes last, because it logs in to every server and the observations are there anyway.
+                missing, pause_s = (await self._cluster.view()).missing, VIEW_POLL_S
+                if not missing:
+                    healthy_ns, missing, pause_s = now_ns(), "the load was not acknowledged again", POLL_S
+            elif min(self._last_acks().values(), default=0) > healthy_ns:
+                self.recovered, self.missing = True, ""
+                return
+            self.missing = missing or self.missing
+            await asyncio.sleep(pause_s)
+
+
+def unsettled(
+    faults: Sequence[FaultRecord], observations: Sequence[NodeObservation], reaction_s: float, at_ns: int
+) -> str:
+    """Return why the observations up to at_ns do not show recovery from the faults; "" if they do.
+
+    reaction_s: how long the system may take to fail over. A cluster that has not failed over since the last fault is
+    watched for that long, because it may look healthy only until its manager reacts.
+    """
+    healed = [fault.healed_ns for fault in faults if fault.healed_ns is not None]
+    if not healed or len(healed) < len(faults):
+        return "a fault was not healed"
+    of_nodes = [seen for seen in observations if seen.source == "node"]
+    since_ns = max(*healed, _last_change_ns(of_nodes))
+    # The primary's position just before that moment is the one that the others must reach.
+    recent = [
+        seen for seen in observations if seen.at_ns >= since_ns - STEADY_NS or seen.source == "balancer"
+    ]
+    back = {
+        node: back_in_service(recent, node, since_ns)
+        for node in {seen.node for seen in of_nodes if seen.role}
+    }
+    if not back:
+        return "no node was observed"
+    if absent := sorted(node for node, back_ns in back.items() if back_ns is None):
+        return f"{', '.join(absent)} had not rejoined"
+    if at_ns < since_ns + STEADY_NS:
+        return "a node had only just changed its role"
+    started_ns = max(fault.started_ns for fault in faults)
+    if at_ns < started_ns + reaction_s * NS_PER_S and not _failed_over(of_nodes, started_ns):
+        return f"the cluster may take {reaction_s:g} s to react to the last fault"
+    return ""
+
+
+def _last_change_ns(observations: Sequence[NodeObservation]) -> int:
+    """Return when a node last showed another role or timeline than before; 0 if none did."""
+    last: dict[str, tuple[str, int]] = {}
+    changed_ns = 0
+    for seen in observations:
+        state = (seen.role, seen.timeline)
+        if last.get(seen.node, state) != state:
+            changed_ns = max(changed_ns, seen.at_ns)
+        last[seen.node] = state
+    return changed_ns
+
+
+def _failed_over(observations: Sequence[NodeObservation], since_ns: int) -> bool:
+    """Whether the newest primary is another node than the newest before since_ns."""
+    primaries = sorted(
+        (seen for seen in observations if seen.role == "primary"),
+        key=lambda seen: (seen.timeline, seen.at_ns),
+    )
+    before = [seen for seen in primaries if seen.at_ns < since_ns]
+    return bool(before) and before[-1].node != primaries[-1].node
