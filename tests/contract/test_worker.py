@@ -275,6 +275,25 @@ def test_a_frozen_server_costs_time_outs_and_the_rate_is_on_record_in_full(
     assert set(acked(ops)) <= set(rows(postgres))
 
 
+def sleeps(pid: int) -> int:
+    """Return how often a process's main thread has gone to sleep."""
+    fields = dict(line.split(":", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines())
+    return int(fields["voluntary_ctxt_switches"])
+
+
+@pytest.mark.parametrize("pace", [{"rate_per_s": 10}, {"pause_s": 0.1}])
+def test_a_slow_load_sleeps_between_its_ops(postgres: Server, tmp_path: Path, pace: dict[str, float]) -> None:
+    """An op needs two wake-ups and the wait for a signal one or two more; a tick of 10 ms would need ten."""
+    set_up(postgres)
+    with worker(tmp_path, postgres.dsn, clients=1, **pace) as load:
+        load.wait_for("ok", 1)
+        acks, before = load.count("ok"), sleeps(load.process.pid)
+        load.wait_for("ok", acks + 10)
+        slept = sleeps(load.process.pid) - before
+        ops = load.finish()
+    assert slept < 7 * (len(ops) - acks)
+
+
 def children(pid: int) -> list[int]:
     return [int(word) for word in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 

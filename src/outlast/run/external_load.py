@@ -5,6 +5,7 @@ saw is recorded as in a lab, read back at the end, judged and stored.
 from __future__ import annotations
 
 import asyncio
+import os
 import signal
 import sys
 from dataclasses import dataclass, replace
@@ -27,7 +28,7 @@ from outlast.run.stated_limits import judgeable
 from outlast.systems.postgres.server import last_lines
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import with_defaults
-from outlast.workloads.config import WorkerConfig
+from outlast.workloads.config import WORKER_ENV, WorkerConfig
 from outlast.workloads.kafka_security import kafka_security
 from outlast.workloads.protocol_registry import CLIENTS, client_for
 
@@ -169,8 +170,9 @@ async def _drive(config: WorkerConfig, folder: Path, duration_s: float) -> int:
     path, log = folder / "worker.json", folder / "worker.log"
     config.write(path)
     with log.open("wb") as out:
+        argv = (sys.executable, "-m", "outlast.workloads.worker", str(path))
         process = await asyncio.create_subprocess_exec(
-            sys.executable, "-m", "outlast.workloads.worker", str(path), stdout=out, stderr=out
+            *argv, stdout=out, stderr=out, env={**WORKER_ENV, **os.environ}
         )
     try:
         deadline = scaled_deadline_ns(FIRST_ACK_TIMEOUT_S)

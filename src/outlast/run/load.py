@@ -47,7 +47,7 @@ from outlast.workloads.base import (
     Workload,
     with_defaults,
 )
-from outlast.workloads.config import WorkerConfig
+from outlast.workloads.config import WORKER_ENV, WorkerConfig
 from outlast.workloads.own_program import CLIENTS as PROGRAM_CLIENTS
 from outlast.workloads.protocol_client import Routed
 
@@ -312,7 +312,8 @@ class Load:
             path = host.folder / f"{config.name}.json"
             config.write(path)
             argv.append(str(path))
-        process = await host.spawn(Program(f"load:{name}", argv, f"log/{name}.log"))
+        env = None if configs[0].argv else WORKER_ENV  # a user's program would inherit it
+        process = await host.spawn(Program(f"load:{name}", argv, f"log/{name}.log", env))
         self._workers += [_Worker(config, process) for config in configs]
 
     async def _first_acks(self, host: Host) -> None:

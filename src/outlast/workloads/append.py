@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar
 
-from outlast.workloads.base import PROCESS_SHIFT, SERVED_BY, Invocation, Options
+from outlast.workloads.base import SERVED_BY, Invocation, Options, numbered_invocations
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,8 +30,5 @@ class AppendWorkload:
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
 
     def generator(self, process: int, rng: Random, options: Options = Options()) -> Iterator[Invocation]:  # noqa: B008
-        """Yield inserts of process << 40, process << 40 | 1, …; there is nothing to choose."""
-        number = process << PROCESS_SHIFT
-        while True:
-            yield Invocation(number, [number.to_bytes(8, "big")])
-            number += 1
+        """Return inserts of process << 40, process << 40 | 1, …; there is nothing to choose."""
+        return numbered_invocations(process)

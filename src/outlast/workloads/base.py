@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import count
 from random import Random
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, runtime_checkable
 
@@ -103,6 +104,13 @@ class Invocation(NamedTuple):
 
 Call = Invocation
 """The released name of Invocation."""
+
+
+def numbered_invocations(process: int) -> Iterator[Invocation]:
+    """Yield the endless ops of a process whose value and only parameter is its next unique number."""
+    new = tuple.__new__  # Invocation() would add a call of a Python function to every op
+    for number in count(unique_number(process, 0)):
+        yield new(Invocation, (number, [number.to_bytes(8, "big")], None, None))
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,9 +6,13 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, fields, replace
 from pathlib import Path
+from typing import Final
 
 from outlast.errors import ConfigError
 from outlast.units import NS_PER_S
+
+WORKER_ENV: Final = {"OPENBLAS_NUM_THREADS": "1"}
+"""Added to a worker's environment. Importing numpy otherwise starts a thread for each core, which spins for a while."""
 
 
 @dataclass(frozen=True, slots=True)

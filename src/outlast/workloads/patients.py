@@ -12,7 +12,14 @@ from random import Random
 from typing import ClassVar, Final
 
 from outlast.datasets.healthcare import HealthcareDataset
-from outlast.workloads.base import PROCESS_SHIFT, READ_BY, SERVED_BY, Invocation, Options
+from outlast.workloads.base import (
+    PROCESS_SHIFT,
+    READ_BY,
+    SERVED_BY,
+    Invocation,
+    Options,
+    numbered_invocations,
+)
 
 _PREFIX: Final = "BENCH-"
 _OURS: Final = f"medical_record_number LIKE '{_PREFIX}%'"
@@ -43,11 +50,8 @@ class PatientsWorkload:
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
 
     def generator(self, process: int, rng: Random, options: Options = Options()) -> Iterator[Invocation]:  # noqa: B008
-        """Yield patients numbered process << 40, process << 40 | 1, …"""
-        number = process << PROCESS_SHIFT
-        while True:
-            yield Invocation(number, [number.to_bytes(8, "big")])
-            number += 1
+        """Return patients numbered process << 40, process << 40 | 1, …"""
+        return numbered_invocations(process)
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 from outlast.errors import ConfigError
 from outlast.history.op import Outcome
-from outlast.systems.postgres.install import find
 from outlast.workloads.base import Invocation, Options, refuse_tls
 
 if TYPE_CHECKING:
@@ -71,6 +70,8 @@ class PgbenchWorkload:
                 key=f"workload.pgbench.{key}",
                 hint="its only setting is clients",
             )
+        from outlast.systems.postgres.install import find  # here: it brings the hosts, which no worker needs
+
         program = find(None).program("pgbench")
         return (program, "-n", "-c", str(max(1, clients)), "-T", str(FOREVER_S), "-P", "1", "-s", "1")
 

@@ -41,14 +41,19 @@ class ClientState(IntEnum):
 
 
 class Sockets:
-    """The sockets that a worker waits for, and whose they are."""
+    """The sockets that a worker waits for, and whose they are. alarm_ns: no client's deadline is earlier."""
 
-    __slots__ = ("_epoll", "clients", "poll")
+    __slots__ = ("_epoll", "alarm_ns", "clients", "poll")
 
     def __init__(self) -> None:
         self._epoll = select.epoll()
         self.poll = self._epoll.poll
         self.clients: dict[int, SqlClient] = {}
+        self.alarm_ns = 0
+
+    def wake_by(self, deadline_ns: int) -> None:
+        """Have the worker check the deadlines at deadline_ns, if not before."""
+        self.alarm_ns = min(self.alarm_ns, deadline_ns)
 
     def watch(self, fd: int, events: int, client: SqlClient) -> None:
         """Wait for events of fd from now on, in place of any other."""
@@ -136,7 +141,7 @@ class SqlClient:
         endpoint = self._endpoints.hosts[self._turn % len(self._endpoints.hosts)]
         self.state = ClientState.CONNECTING
         self.refused = False
-        self.deadline_ns = now_ns + (int(self._config.connect_timeout_s * NS_PER_S) or NEVER)
+        self._set_deadline(now_ns + (int(self._config.connect_timeout_s * NS_PER_S) or NEVER))
         try:
             self.pgconn = pq.PGconn.connect_start(endpoint.conninfo)
             self._watch(select.EPOLLOUT)
@@ -199,21 +204,26 @@ class SqlClient:
         self.drop()
         self._turn += 1
         self._tried += 1
-        self.deadline_ns = now_ns
+        pause_ns = 0
         if self._tried >= len(self._endpoints.hosts):
             self._tried = 0
             self.refused = was_connecting
-            self.deadline_ns += self._pause_ns()
+            pause_ns = self._pause_ns()
+        self._set_deadline(now_ns + pause_ns)
 
     def pause(self, now_ns: int) -> None:
         """Keep the connection but send nothing for a while: the server refused the op."""
         self.state = ClientState.PAUSED
-        self.deadline_ns = now_ns + self._pause_ns()
+        self._set_deadline(now_ns + self._pause_ns())
 
     def rest(self, until_ns: int) -> None:
         """Keep the connection and send nothing until then: the workload's own pause between ops."""
         self.state = ClientState.PAUSED
-        self.deadline_ns = until_ns
+        self._set_deadline(until_ns)
+
+    def _set_deadline(self, deadline_ns: int) -> None:
+        self.deadline_ns = deadline_ns
+        self._sockets.wake_by(deadline_ns)
 
     def _pause_ns(self) -> int:
         """Return half to one and a half of a length that doubles from failure to failure, bounded."""

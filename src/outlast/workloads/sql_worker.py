@@ -36,12 +36,16 @@ from outlast.workloads.outcome import READ_ONLY, error_text, outcome_of_error
 from outlast.workloads.sql_client import STATEMENT_NAME, ClientState, Sockets, SqlClient
 
 TICK_NS: Final = 10_000_000
-"""How often deadlines are looked at: time-outs and pauses are exact to this, and ops pay nothing for them."""
+"""The shortest time between two checks of the deadlines: timeouts and pauses are exact to this."""
+
+SLEEP_MAX_NS: Final = 50_000_000
+"""The longest sleep, and so the longest delay of ``stop``: Python resumes a sleep that a signal interrupts."""
 
 _TIMELINE_DIGITS: Final = 8
 _BINARY: Final = 1
 _EVENTS_MAX: Final = 64
-# Looked up once: finding a member of an enum costs as much as half a system call.
+# Looked up once: finding a member of an enum or a class method costs as much as half a system call.
+_from_bytes: Final = int.from_bytes
 _TUPLES_OK: Final = int(pq.ExecStatus.TUPLES_OK)
 _IDLE, _BUSY, _PAUSED, _WAITING = ClientState.IDLE, ClientState.BUSY, ClientState.PAUSED, ClientState.WAITING
 
@@ -60,6 +64,8 @@ class SqlWorker:
         self._paced = workload if isinstance(workload, Paced) else None
         self._pause_ns = int(config.pause_s * NS_PER_S)
         self._timeout_ns = int(config.query_timeout_s * NS_PER_S) or NEVER
+        self._prepared = config.prepared
+        self._formats: list[int] = []
         self._sockets = Sockets()
         self._recorder = Recorder(
             Path(config.ops_folder) / config.name,
@@ -75,7 +81,9 @@ class SqlWorker:
         ]
         self._idle: deque[SqlClient] = deque()
         self._sending = False
-        self._stopped = False
+        self._back_to_back = False  # sending, and each answer is followed by the next op at once
+        self._stop_ns = config.stop_ns or NEVER
+        self._tick_ns = 0  # the deadlines are not checked again before this
         self._due_count = 0
 
     def _calls(self, workload: Workload, index: int) -> Iterator[Invocation]:
@@ -88,7 +96,8 @@ class SqlWorker:
 
     def stop(self) -> None:
         """Send no more ops; ``run`` returns once those open have ended, or drain_s later."""
-        self._stopped = True
+        self._stop_ns = min(self._stop_ns, now_ns())
+        self._back_to_back = False
 
     def run(self) -> None:
         """Run to the end of the config's time. Whatever was sent is on record whenever this process dies."""
@@ -101,13 +110,10 @@ class SqlWorker:
     def _load(self) -> None:
         config = self._config
         start_ns = config.start_ns or NEVER
-        stop_ns = config.stop_ns or NEVER
-        tick_ns = 0
-        while not self._stopped and (now := now_ns()) < stop_ns:
-            if now >= tick_ns:
+        while (now := now_ns()) < self._stop_ns:
+            wake_ns = self._stop_ns
+            if now >= self._next_check_ns():
                 self._check_deadlines(now)
-                tick_ns = now + TICK_NS
-            wake_ns = min(tick_ns, stop_ns)
             if not self._sending:
                 if self._idle and not config.start_ns:
                     start_ns = now
@@ -116,19 +122,17 @@ class SqlWorker:
                     continue
                 wake_ns = min(wake_ns, start_ns)
             elif config.rate_per_s is not None:
-                due_ns = self._send_due(start_ns, now, config.rate_per_s)
-                if due_ns > now:
-                    wake_ns = min(wake_ns, due_ns)
-            self._wait(wake_ns)
+                wake_ns = min(wake_ns, self._send_due(start_ns, now, config.rate_per_s))
+            self._wait(min(wake_ns, self._next_check_ns()))
         if config.rate_per_s is not None:
-            until_ns = min(now_ns(), stop_ns)
-            self._send_due(start_ns, until_ns - 1, config.rate_per_s)
-            self._record_unsent(start_ns, until_ns, config.rate_per_s)
-        self._sending = False
+            self._send_due(start_ns, self._stop_ns - 1, config.rate_per_s)
+            self._record_unsent(start_ns, self._stop_ns, config.rate_per_s)
+        self._sending = self._back_to_back = False
 
     def _start_sending(self) -> None:
         self._sending = True
         if self._config.rate_per_s is None:
+            self._back_to_back = not self._pause_ns
             waiting, self._idle = self._idle, deque()
             for client in waiting:
                 self._send(client, now_ns())
@@ -146,24 +150,38 @@ class SqlWorker:
         self._sockets.close()
 
     def _wait(self, wake_ns: int) -> None:
-        """Sleep until a socket is ready or wake_ns has come, and serve the sockets."""
-        clients = self._sockets.clients
-        for fd, _ in self._sockets.poll(max(0, wake_ns - now_ns()) / NS_PER_S, _EVENTS_MAX):
-            client = clients.get(fd)
-            if client is None:
-                continue
-            if client.state is _BUSY:
-                self._on_reply(client)
-            elif client.state in (_IDLE, _PAUSED):
-                self._on_unasked(client)
-            elif client.on_setup_event(now_ns()):
-                self._on_idle(client)
+        """Sleep until a socket is ready or wake_ns has come, and serve the sockets.
+
+        A closed loop without pauses needs nothing else between two ticks, so it keeps serving until the next one.
+        """
+        poll, clients = self._sockets.poll, self._sockets.clients
+        now = now_ns()
+        wake_ns = min(wake_ns, now + (TICK_NS if self._back_to_back else SLEEP_MAX_NS))
+        while True:
+            for fd, _ in poll((wake_ns - now) / NS_PER_S if wake_ns > now else 0, _EVENTS_MAX):
+                client = clients.get(fd)
+                if client is None:
+                    continue
+                if client.state is _BUSY:
+                    self._on_reply(client)
+                elif client.state in (_IDLE, _PAUSED):
+                    self._on_unasked(client)
+                elif client.on_setup_event(now_ns()):
+                    self._on_idle(client)
+            if not self._back_to_back or (now := now_ns()) >= wake_ns:
+                return
+
+    def _next_check_ns(self) -> int:
+        return max(self._tick_ns, self._sockets.alarm_ns)
 
     def _check_deadlines(self, now: int) -> None:
+        self._tick_ns = now + TICK_NS
+        # No op that is sent from now on can time out earlier, so sending one need not set the alarm.
+        self._sockets.alarm_ns = now + self._timeout_ns
         for client in self._clients:
             if now < client.deadline_ns:
-                continue
-            if client.state is _WAITING:
+                self._sockets.wake_by(client.deadline_ns)
+            elif client.state is _WAITING:
                 if self._sending and self._config.rate_per_s is None and client.refused:
                     self._record_refused(client, now)
                 client.connect(now)
@@ -177,19 +195,21 @@ class SqlWorker:
     # One op: sent, answered, next. This is the hot path of a closed loop.
 
     def _send(self, client: SqlClient, at_ns: int) -> None:
-        call = next(client.calls)
-        self._recorder.invoke(client.index, self._f, call.value, at_ns, call.key)
+        value, params, key, _ = next(client.calls)
+        self._recorder.invoke(client.index, self._f, value, at_ns, key)
         client.state = _BUSY
         client.deadline_ns = at_ns + self._timeout_ns
-        pgconn, params = client.pgconn, call.params
+        pgconn = client.pgconn
         assert pgconn is not None
+        if len(self._formats) != len(params):
+            self._formats = [_BINARY] * len(params)
         try:
             # A message or two of a few hundred bytes with nothing else in flight: libpq's own flush sends it
             # whole.
-            if self._config.prepared:
-                pgconn.send_query_prepared(STATEMENT_NAME, params, [_BINARY] * len(params), _BINARY)
+            if self._prepared:
+                pgconn.send_query_prepared(STATEMENT_NAME, params, self._formats, _BINARY)
             else:
-                pgconn.send_query_params(self._statement, params, None, [_BINARY] * len(params), _BINARY)
+                pgconn.send_query_params(self._statement, params, None, self._formats, _BINARY)
         except OperationalError as error:
             self._lose(client, str(error))
 
@@ -218,12 +238,12 @@ class SqlWorker:
             return
         served_by = (client.committed_locally, rows.get_value(0, 1) or b"")
         tag = self._tags.get(served_by) or self._new_tag(served_by)
-        lsn = int.from_bytes(rows.get_value(0, 0) or b"", "big")
+        lsn = _from_bytes(rows.get_value(0, 0) or b"")
         self._recorder.complete(client.index, tag, lsn, at_ns)
         client.rows = None
         client.committed_locally = False
         client.failures = 0
-        if self._sending and self._config.rate_per_s is None and not self._pause_ns:
+        if self._back_to_back:
             self._send(client, at_ns + 1)  # an op of one process never touches the one before
         elif self._sending and self._pause_ns:
             client.rest(at_ns + self._pause_ns)
@@ -303,7 +323,7 @@ class SqlWorker:
         self._recorder.invoke(index, self._f, call.value, at_ns, call.key)
 
     def _send_due(self, start_ns: int, now: int, rate_per_s: float) -> int:
-        """Send the ops that are due and return when the next one is, ns."""
+        """Send the ops that are due and return when to come back, ns, unless a client becomes free before."""
         late_max_ns = int(self._config.late_max_s * NS_PER_S)
         while (due_ns := start_ns + self._due_ns(rate_per_s)) <= now:
             if self._idle:
@@ -311,7 +331,7 @@ class SqlWorker:
             elif now - due_ns > late_max_ns:
                 self._record_not_sent(due_ns)
             else:
-                break
+                return max(due_ns + late_max_ns + 1, now + TICK_NS)
             self._due_count += 1
         return due_ns
 
