@@ -27,6 +27,7 @@ BENCHES: Final = (
     "campaign",
     "commands",
     "destroy",
+    "drill",
     "faults",
     "healthcare",
     "idle",
@@ -53,8 +54,8 @@ BENCHES: Final = (
 def bench(name: str, runtime: str | None, as_json: bool) -> None:
     """Measure Outlast, beside a peer that does the same work where there is one.
 
-    NAME: bringup, campaign, commands, destroy, faults, healthcare, idle, linearizable, list-append, load, monitoring,
-    outage, pgaf, raftlog, raftlog-shards, recorder, report, search, soak or tls.
+    NAME: bringup, campaign, commands, destroy, drill, faults, healthcare, idle, linearizable, list-append, load,
+    monitoring, outage, pgaf, raftlog, raftlog-shards, recorder, report, search, soak or tls.
     """
     with Reporter(f"bench {name}", quiet=as_json) as progress:
         progress("measuring")

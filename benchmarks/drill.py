@@ -1,0 +1,68 @@
+"""``bench drill``: what one drill costs, beyond the outage that it measures.
+
+The drill is ``outlast drill primary-power-off --profile fast``, run as a user runs it, from the start of the command to
+its exit. CPU time is the whole machine's, so keep the machine quiet. Each figure is the median of three runs.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import statistics
+import subprocess
+import sys
+import time
+from dataclasses import dataclass
+from typing import Final
+
+import psutil
+
+from benchmarks.case import Case
+from outlast.errors import HarnessError
+from outlast.pace import scaled
+
+ARGUMENTS: Final = ("drill", "primary-power-off", "--profile", "fast", "--json")
+RUNS: Final = 3
+TIMEOUT_S: Final = 180.0
+
+
+@dataclass(frozen=True, slots=True)
+class DrillCost:
+    """One run, in seconds."""
+
+    cpu_s: float
+    wall_s: float
+    outage_s: float
+
+
+def cases(runs: int = RUNS) -> list[Case]:
+    """Return the cases; about two minutes."""
+    costs = [_run() for _ in range(runs)]
+    return [
+        Case("CPU time of the whole machine", statistics.median(cost.cpu_s for cost in costs), "s"),
+        Case(
+            "wall time beyond the outage",
+            statistics.median(cost.wall_s - cost.outage_s for cost in costs),
+            "s",
+        ),
+        Case("outage", statistics.median(cost.outage_s for cost in costs), "s"),
+    ]
+
+
+def _run() -> DrillCost:
+    """Run the drill once. Raises HarnessError unless it passes: the cost of another run would mean nothing."""
+    command = [sys.executable, "-c", "from outlast.cli.main import main; main()", *ARGUMENTS]
+    cpu_s, began_s = _machine_cpu_s(), time.monotonic()
+    done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(TIMEOUT_S), check=False)
+    cpu_s, wall_s = _machine_cpu_s() - cpu_s, time.monotonic() - began_s
+    if done.returncode != 0:
+        shown = " ".join(ARGUMENTS[:-1])
+        raise HarnessError(f"the drill exited with {done.returncode}", hint=f"outlast {shown} shows why")
+    report = json.loads(done.stdout)
+    shutil.rmtree(report["store"])
+    return DrillCost(cpu_s, wall_s, report["outage_s"])
+
+
+def _machine_cpu_s() -> float:
+    used = psutil.cpu_times()
+    return float(used.user + used.nice + used.system + used.irq + used.softirq)
