@@ -43,6 +43,7 @@ nav:
       - attach.md
       - soak.md
       - campaigns.md
+      - fast-forward.md
       - tuning.md
       - lab-settings.md
       - workloads.md

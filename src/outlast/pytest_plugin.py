@@ -60,7 +60,7 @@ INI: Final[dict[str, tuple[Literal["string", "args", "bool"], str]]] = {
 """Its settings in pytest.ini, pyproject.toml or tox.ini, with type and meaning."""
 
 MARKERS: Final = (
-    "ha_cluster(what, *, scope, route, **settings): the cluster that a test, class or module is given by ha_cluster",
+    "ha_cluster(what, *, scope, route, fast_forward, **settings): the cluster of a test, class or module",
     'ha_slow: takes long; pytest -m "not ha_slow" leaves it out',
     "ha_destructive: breaks the cluster; skipped on a cluster that was up already without --ha-run-destructive",
     "slow: the name of ha_slow until 0.2",
@@ -336,17 +336,22 @@ def _setting(text: str, where: str) -> tuple[str, Any]:
 
 def _make(wanted: ClusterRequest, config: pytest.Config) -> Any:
     from outlast import api
+    from outlast.errors import ConfigError
 
     limits = _limits(config)
-    if file := config.getoption("ha_attach"):
-        return api.attached(config.invocation_params.dir / file, limits=limits)
-    if (dsn := _dsn(config)) is not None:
-        return api.cluster(dsn=dsn, limits=limits)
-    if (lab := _lab(config)) is not None:
-        return api.cluster(lab=lab, limits=limits)
     settings = json.loads(wanted.settings) | dict(
         _setting(setting, "--ha-set") for setting in config.getoption("ha_set")
     )
+    # Unlike the other settings, this one is not about the cluster, so it holds on one that is up already.
+    faults = {key: settings[key] for key in ("fast_forward",) if key in settings}
+    if file := config.getoption("ha_attach"):
+        if faults.get("fast_forward") not in (None, False, "off"):
+            raise ConfigError("fast-forward is never used on an attached cluster", key="--ha-attach")
+        return api.attached(config.invocation_params.dir / file, limits=limits)
+    if (dsn := _dsn(config)) is not None:
+        return api.cluster(dsn=dsn, limits=limits, **faults)
+    if (lab := _lab(config)) is not None:
+        return api.cluster(lab=lab, limits=limits, **faults)
     return api.cluster(wanted.what, limits=limits, **settings)
 
 

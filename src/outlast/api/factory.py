@@ -14,6 +14,7 @@ from outlast.api.lab_cluster import OwnCluster
 from outlast.clusters import lookup
 from outlast.config import load_cluster
 from outlast.errors import ConfigError
+from outlast.history.fast_forward import FAST_FORWARD
 from outlast.routes.registry import with_route
 
 NAME_BYTES: Final = 3
@@ -38,25 +39,36 @@ def cluster(
     through. name: of the lab; unique without. keep: leave the lab up afterwards.
     lab: no new cluster, but that of a lab that is up; it is left up. dsn: no lab at all, but a PostgreSQL cluster of
     somebody's, at which is only looked.
+    fast_forward=True: when a fault powers a node off, skip the wait until the manager
+    detects it; other faults take their real time.
 
     A lab ends with the block and, at the latest, with the process, however that ends. Raises ConfigError for settings
     that make no sense, at once; entering raises UnavailableError where no lab can be made, and ClusterError.
     """
     limits = limits or Limits()
+    fast_forward = _is_on(settings.pop(FAST_FORWARD, False))
     if (lab is not None or dsn is not None) and (settings or route or (lab and dsn)):
         refused = ", ".join(
             (*settings, *(["route"] if route else []), *(["lab and dsn"] if lab and dsn else []))
         )
         raise ConfigError(f"{refused}: cannot be set for a cluster that is already up")
     if dsn is not None:
+        if fast_forward:
+            raise ConfigError("no fault is injected into a cluster given by dsn", key=FAST_FORWARD)
         return DsnCluster(dsn, limits)
     if lab is not None:
-        return OwnCluster(None, lab, limits, keep=True)
+        return OwnCluster(None, lab, limits, keep=True, fast_forward=fast_forward)
     texts = [f"{key}={json.dumps(value)}" for key, value in settings.items()]
     spec = with_route(load_cluster(what, texts), route)
     unique = f"{spec.name[:STEM_MAX]}-{secrets.token_hex(NAME_BYTES)}"
     lookup.lab_folder(name or unique)  # refuses a name that can't be one
-    return OwnCluster(spec, name or unique, limits, keep=keep)
+    return OwnCluster(spec, name or unique, limits, keep=keep, fast_forward=fast_forward)
+
+
+def _is_on(fast_forward: object) -> bool:
+    if not isinstance(fast_forward, bool) and fast_forward not in ("on", "off"):
+        raise ConfigError(f"must be True or False, got {fast_forward!r}", key=FAST_FORWARD)
+    return fast_forward in (True, "on")
 
 
 def attached(file: str | Path, *, limits: Limits | None = None) -> OwnCluster:

@@ -21,6 +21,7 @@ from outlast.api.base import ClusterHandle, Limits
 from outlast.api.connection_info import ConnectionInfo
 from outlast.api.loop_thread import LoopThread
 from outlast.api.recording import LONGEST_S, SEED_BITS, Recorded, Recording
+from outlast.checkers.fast_forward import FLATTERED
 from outlast.clock import deadline_ns, now_ns, seconds_between
 from outlast.clusters import lifecycle, lookup
 from outlast.clusters import operation as operate
@@ -33,6 +34,7 @@ from outlast.faults import journal
 from outlast.faults.aim import check_injection
 from outlast.faults.attached import adapted
 from outlast.faults.base import Fault, with_defaults
+from outlast.faults.fast_forward import unsupported_reason
 from outlast.faults.registry import fault as fault_named
 from outlast.history.history import JSON
 from outlast.hosts import certificates
@@ -83,13 +85,18 @@ class Injected:
 class OwnCluster(ClusterHandle):
     """A cluster on a lab. Made by ``outlast.cluster``; up inside its with block."""
 
-    def __init__(self, spec: ClusterSpec | None, lab: str, limits: Limits, *, keep: bool) -> None:
+    def __init__(
+        self, spec: ClusterSpec | None, lab: str, limits: Limits, *, keep: bool, fast_forward: bool = False
+    ) -> None:
+        if fast_forward and (reason := unsupported_reason(spec or lookup.attach(lab, lookup.LOOK).spec)):
+            raise ConfigError(reason)
         super().__init__(LoopThread(), lab, limits)
         self._wanted = spec
         self._running: Cluster | None = None
         self._injections: Injections | None = None
         self._operator: Future[None] | None = None
         self.keep = keep
+        self._fast_forward = fast_forward
         self.injected: list[Injected] = []
         self.recordings: list[Recording] = []
 
@@ -237,6 +244,11 @@ class OwnCluster(ClusterHandle):
                 raise FaultError(
                     f"{injected._kind.name} on {', '.join(record.targets)} {verb}: {record.evidence}"
                 )
+            for skip in await injections.fast_forward(open_injection) if self._fast_forward else ():
+                injected.evidence += f"; {skip}"
+                if not skip.skipped:
+                    await injections.heal(open_injection)
+                    raise FaultError(f"fast-forward did not take effect: {skip}")
             return open_injection
 
         injected._open = self._runner.run(inject())
@@ -319,6 +331,11 @@ class OwnCluster(ClusterHandle):
         second, None for as fast as answers come. limits: as a drill's checks (``outage_s``, ``availability``, …); the
         system's own promises without. params: the workload's own. name: under which the run is stored.
         """
+        if self._fast_forward and (flattered := [key for key in FLATTERED.values() if key in (limits or {})]):
+            reason = f"{', '.join(flattered)} cannot be judged with fast-forward, which skips detection"
+            raise ConfigError(
+                reason, key="limits", hint="remove the limit, or use a cluster without fast_forward"
+            )
         try:
             rate_per_s = None if rate is None else parse_rate_per_s(rate)
         except ValueError as error:

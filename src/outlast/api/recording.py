@@ -53,6 +53,8 @@ class Recorded:
     store: Path
     document: Mapping[str, JSON]
     checks: tuple[CheckResult, ...]
+    fast_forward: bool = False
+    """Whether detection was skipped, so that outage_s and availability are better than a real failover's."""
 
     def complaints(self, names: tuple[str, ...] = ()) -> list[str]:
         """Return what its checks complain of, with the first evidence; names: only those checks."""
@@ -237,4 +239,5 @@ def _recorded(result: RunResult) -> Recorded:
         store=result.folder,
         document=report.to_document(),
         checks=report.checks,
+        fast_forward=report.fast_forward,
     )

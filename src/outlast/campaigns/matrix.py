@@ -42,7 +42,7 @@ from outlast.report.suite_report import SKIPPED
 from outlast.routes.registry import with_route
 from outlast.run.drill import run_drill
 from outlast.run.preflight import preflight
-from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
+from outlast.run.prepare import PlannedDrill, check_fast_forward, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 
 LAB: Final = "lab:"
@@ -87,6 +87,7 @@ async def run_matrix(
     ]
     for name in plan.drills:
         _check_names([cell for cell in cells if cell.name == name])
+    _check_some(cells, check_fast_forward)
     folder = request.new_folder("matrix")
     done: list[CellReport] = []
     reports: list[RunReport] = []
@@ -133,6 +134,7 @@ def summarise(runs: Sequence[RunReport]) -> CellFigures:
     lost = [run.acked_lost for run in runs if run.acked_lost is not None]
     writers = [run.two_writers_s for run in runs if run.two_writers_s is not None]
     model = runs[0].model
+    is_judged = bool(outages) and not any(run.fast_forward for run in runs)
     return CellFigures(
         runs=len(runs),
         outage_s=figure_range(outages),
@@ -141,7 +143,7 @@ def summarise(runs: Sequence[RunReport]) -> CellFigures:
         acked_lost=int(sum(lost)) if lost else None,
         two_writers_s=max(writers) if writers else None,
         model=model,
-        within_model=max(outages) <= model.outage_s if outages and model.outage_s is not None else None,
+        within_model=max(outages) <= model.outage_s if is_judged and model.outage_s is not None else None,
         replay=runs[0].replay,
         stores=tuple(run.store for run in runs),
     )
@@ -160,10 +162,15 @@ def _cell(request: RunRequest, source: str, profile: str, name: str) -> _Cell:
 
 def _check_names(cells: Sequence[_Cell]) -> None:
     """Raise ConfigError when no cell of a drill has all its targets: that is a mistake, not a system's limit."""
+    _check_some(cells, check_targets)
+
+
+def _check_some(cells: Sequence[_Cell], check: Callable[[DrillSpec, ClusterSpec], None]) -> None:
+    """Raise the first ConfigError if a check refuses every cell."""
     errors = []
     for cell in cells:
         try:
-            check_targets(cell.drill, cell.spec)
+            check(cell.drill, cell.spec)
         except ConfigError as error:
             errors.append(error)
     if errors and len(errors) == len(cells):

@@ -55,7 +55,8 @@ class Finding:
     is none; margin is limit − value, or value − limit where the limit is the least that will do (at_least).
     anomalies: counts by name, only those found (n > 0). evidence: worst first, bounded by the checker. elapsed_s:
     seconds the check took. consistency: the level of transactions that was asked for, "" where there is none.
-    cause: why it does not pass; added after the check, for runs of a cluster.
+    cause: why it does not pass; added after the check, for runs of a cluster. judged: False for a figure that was
+    measured and deliberately held to no limit; its verdict is then ``pass``.
     """
 
     name: str
@@ -69,6 +70,7 @@ class Finding:
     at_least: bool = False
     consistency: str = ""
     cause: Cause | None = None
+    judged: bool = True
 
     @property
     def margin(self) -> float | None:

@@ -29,6 +29,7 @@ from outlast.cli.options import (
     RunOptions,
     bin_option,
     collect,
+    fast_forward_option,
     given,
     image_option,
     json_option,
@@ -128,6 +129,7 @@ class CampaignOptions(RunOptions):
     bin_option,
     route_option,
     click.option("--duration", type=Duration(), metavar="D", help=f"Of each load; of chaos {CHAOS_S:g}s."),
+    fast_forward_option,
     set_option,
     click.option(
         "--draw", type=click.IntRange(1, CELLS_MAX), metavar="N", help="Run a sample of N combinations."
@@ -191,6 +193,8 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> CampaignPlan:
         *("--runs", str(options.end().runs), "--seed", str(options.seed)),
     ]
     if is_chaos := what[0] == CHAOS:
+        if options.fast_forward:
+            raise ConfigError("does not go with chaos, which may draw no power-off", key="--fast-forward")
         names, duration_s, duration = [_scenario(what[1:])], options.duration or CHAOS_S, None
         command = [CHAOS, *names, "--duration", f"{duration_s:g}s"]
     else:

@@ -19,6 +19,7 @@ from outlast.cli.options import (
     bin_option,
     collect,
     duration_option,
+    fast_forward_option,
     given,
     image_option,
     json_option,
@@ -94,6 +95,7 @@ class DrillOptions(RunOptions):
     route_option,
     seed_option(),
     duration_option,
+    fast_forward_option,
     junit_option,
     keep_option,
     lab_option,
@@ -234,6 +236,8 @@ async def _alerts(options: DrillOptions, overrides: Sequence[str]) -> int:
 
     if options.junit_file is not None:
         raise ConfigError(f"--junit does not go with {ALERTS}", hint="its findings are in --json")
+    if options.fast_forward:
+        raise ConfigError(f"does not go with {ALERTS}, which tests detection", key="--fast-forward")
     if options.lab is not None:
         lookup.open_lab(options.lab)  # refuses a cluster that is not ours
     rules = None if options.rules_file is None else read_rule_file(options.rules_file)

@@ -4,13 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 import click
 
 from outlast.checkers.base import Verdict
-from outlast.cli.options import Duration, json_option, lab_option, seed_option
+from outlast.cli.options import (
+    Duration,
+    RunOptions,
+    collect,
+    fast_forward_option,
+    json_option,
+    lab_option,
+    seed_option,
+)
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say
 from outlast.clusters import lookup
 from outlast.clusters.service_registry import start_member
@@ -21,6 +29,7 @@ from outlast.faults import journal
 from outlast.faults.aim import check_injection
 from outlast.faults.attached import adapted
 from outlast.faults.base import Injection, with_defaults
+from outlast.faults.fast_forward import skip_detection, unavailable_reason
 from outlast.faults.registry import fault
 from outlast.faults.targets import aimed_params, resolve
 from outlast.history.history import means
@@ -34,45 +43,51 @@ SHOW_TIMEOUT_S: Final = 3.0
 HOLD_S: Final = 30.0
 
 
+@dataclass(frozen=True, slots=True)
+class InjectOptions(RunOptions):
+    """RunOptions, and those of ``inject`` alone. Here --set gives parameters of the fault."""
+
+    targets: tuple[str, ...] = ()
+    hold_s: float | None = None
+
+
 @click.command()
 @click.argument("name", metavar="FAULT")
-@click.option(
-    "--on",
-    "targets",
-    multiple=True,
-    required=True,
-    metavar="TARGET",
-    help="primary, one-standby, zone:a, link:a-b, …, or a node. Repeat it, or use commas, for several.",
+@collect(
+    InjectOptions,
+    click.option(
+        "--on",
+        "targets",
+        multiple=True,
+        required=True,
+        metavar="TARGET",
+        help="primary, one-standby, zone:a, link:a-b, …, or a node. Repeat it, or use commas, for several.",
+    ),
+    lab_option,
+    click.option("--set", "sets", multiple=True, metavar="PARAM=VALUE", help="A parameter of the fault."),
+    click.option("--for", "hold_s", type=Duration(), help="Wait this long, then heal it."),
+    fast_forward_option,
+    seed_option("Repeat the choices of an earlier injection."),
+    json_option,
 )
-@lab_option
-@click.option("--set", "sets", multiple=True, metavar="PARAM=VALUE", help="A parameter of the fault.")
-@click.option("--for", "hold_s", type=Duration(), help="Wait this long, then heal it.")
-@seed_option("Repeat the choices of an earlier injection.")
-@json_option
 @asynchronous
-async def inject(
-    name: str,
-    targets: Sequence[str],
-    lab: str | None,
-    sets: Sequence[str],
-    hold_s: float | None,
-    seed: int,
-    as_json: bool,
-) -> int:
+async def inject(name: str, options: InjectOptions) -> int:
     """Inject a fault into a running lab and check that it took effect. It lasts until ``outlast heal``.
 
     On an attached cluster no fault outlives the command: it lasts 30 s, or as long as --for says.
     """
-    target = join_targets(targets)
-    cluster = lookup.attach(lab, lookup.LOOK)
+    target, hold_s = join_targets(options.targets), options.hold_s
+    cluster = lookup.attach(options.lab, lookup.LOOK)
+    if options.fast_forward and (reason := unavailable_reason(cluster.spec, [(fault(name), target)])):
+        raise ConfigError(reason, key="--fast-forward")
     if hold_s is None and not lookup.is_attached(cluster.lab.name):
-        return await _inject(cluster, name, target, sets, seed, as_json)
+        return await _inject(cluster, name, target, options)
     from outlast.clusters.attached.session import in_use
 
     async with in_use(cluster):
         earlier = journal.entries(cluster.lab)
         try:
-            code = await _inject(cluster, name, target, sets, seed, as_json)
+            code = await _inject(cluster, name, target, options)
             if code == 0:
                 click.echo(f"healing in {hold_s or HOLD_S:g} s, or at Ctrl-C", err=True)
                 await asyncio.sleep(hold_s or HOLD_S)
@@ -84,13 +99,11 @@ async def inject(
     return code
 
 
-async def _inject(
-    cluster: Cluster, name: str, target: str, sets: Sequence[str], seed: int, as_json: bool
-) -> int:
+async def _inject(cluster: Cluster, name: str, target: str, options: InjectOptions) -> int:
     kind = adapted(fault(name), cluster)
-    params = with_defaults(kind, dict(_setting(text) for text in sets))
+    params = with_defaults(kind, dict(_setting(text) for text in options.sets))
     check_injection(kind, target, params, cluster)
-    rng = random.Random(seed)
+    rng = random.Random(options.seed)
     targets = await resolve(target, cluster, rng)
     params = dict(aimed_params(target, params, cluster))
     entry = await journal.inject(kind, cluster, targets, params, rng)
@@ -107,14 +120,18 @@ async def _inject(
         await wait_for(unseen, SHOW_TIMEOUT_S, f"{name} to show")
     except Exception as error:  # noqa: BLE001 - the fault is in; that its effect can't be seen is an answer, too
         evidence = evidence if bit is False else f"{error}"
-    if as_json:
+    skips = await skip_detection(cluster, kind, targets) if bit and options.fast_forward else []
+    evidence = "; ".join([evidence, *map(str, skips)])
+    is_skipped = any(skip.skipped for skip in skips)
+    if options.as_json:
         hit: list[JSON] = list(entry.injection.targets)
         print_json({"lab": cluster.lab.name, "fault": name, "targets": hit, "params": params,
-                    "effective": bit, "evidence": evidence, "means": list(means(entry.injection.details))})  # fmt: skip
+                    "fast_forward": is_skipped, "effective": bit, "evidence": evidence,
+                    "means": list(means(entry.injection.details))})  # fmt: skip
     else:
         verb = {True: "took effect", False: "did not take effect", None: "may have taken effect"}[bit]
         say(f"{name} on {', '.join(entry.injection.targets)} {verb}: {evidence}")
-    return 0 if bit else EXIT_CODES[Verdict.INVALID]
+    return 0 if bit and is_skipped == options.fast_forward else EXIT_CODES[Verdict.INVALID]
 
 
 @click.command()

@@ -10,7 +10,16 @@ import click
 
 from outlast.campaigns.matrix import LAB, MatrixPlan, run_matrix
 from outlast.cli.console import OUT, Reporter
-from outlast.cli.options import RunOptions, as_it_is, collect, json_option, seed_option, set_option, set_words
+from outlast.cli.options import (
+    RunOptions,
+    as_it_is,
+    collect,
+    fast_forward_option,
+    json_option,
+    seed_option,
+    set_option,
+    set_words,
+)
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json
 from outlast.cli.stored_runs import write_matrix
 from outlast.config import split_overrides
@@ -61,6 +70,7 @@ class MatrixOptions(RunOptions):
     ),
     seed_option("Of the first run of each cell; the next has one more.", top=2**62),
     click.option("--html", "html_file", metavar="FILE", help="Also write it as one self-contained web page."),
+    fast_forward_option,
     set_option,
     json_option,
 )
@@ -90,14 +100,14 @@ async def matrix(options: MatrixOptions) -> int:
     replay = [
         *("outlast", "matrix", "--systems", ",".join(systems), "--drills", options.drills),
         *("--profiles", options.profiles, "--runs", str(options.runs)),
-        *(*set_words(options.sets), "--seed", str(options.seed)),
+        *(*set_words(options.overrides()), "--seed", str(options.seed)),
     ]
     with Reporter("matrix") as progress:
 
         def shown(cell: CellReport) -> None:
             progress(f"{cell.drill} on {cell.system}, {cell.profile}: {cell.verdict}")
 
-        report = await run_matrix(plan, options.request(replay, progress, options.sets), shown)
+        report = await run_matrix(plan, options.request(replay, progress, options.overrides()), shown)
     if options.html_file is not None:
         write_matrix(options.html_file, report)
     if options.as_json:

@@ -23,6 +23,8 @@ F = TypeVar("F", bound=Callable[..., object])
 
 RUNTIMES: Final = ("netns", "docker")
 
+FAST_FORWARD_ON: Final = "fast_forward=on"
+
 SEED_MAX: Final = 2**63 - 1
 _DRAWN_BITS: Final = 31
 """Of a seed nobody chose: short enough to be read out."""
@@ -88,6 +90,7 @@ class RunOptions:
     keep: bool = False
     junit_file: str | None = None
     as_json: bool = False
+    fast_forward: bool = False
 
     def lab_words(self) -> list[str]:
         """Return the options that name the same running cluster again; none for a fresh lab."""
@@ -96,12 +99,14 @@ class RunOptions:
 
     def overrides(self, **more: str | None) -> tuple[str, ...]:
         """Return --set with the options that are settings, too. more: further ones, by key, where they were given."""
-        return (*self.sets, *settings(profile=self.profile, runtime=self.runtime, image=self.image, **more))
+        own = settings(profile=self.profile, runtime=self.runtime, image=self.image, **more)
+        return (*self.sets, *own, *([FAST_FORWARD_ON] if self.fast_forward else []))
 
     def words(self) -> list[str]:
         """Return the options that decide what a run does, as they were typed, and its seed: they repeat it."""
         names = ("system", "profile", "runtime", "image", "route")
         typed = given(*((f"--{name}", getattr(self, name)) for name in names))
+        typed += ["--fast-forward"] if self.fast_forward else []
         return [*self.lab_words(), *typed, *set_words(self.sets), "--seed", str(self.seed)]
 
     def request(
@@ -219,6 +224,11 @@ junit_option = click.option(
     "--junit", "junit_file", type=OutputFile(), metavar="F", help="Also write the verdicts to F as JUnit XML."
 )
 duration_option = click.option("--duration", metavar="D", help="Length of each drill's load: 60s, 10m, 24h.")
+fast_forward_option = click.option(
+    "--fast-forward",
+    is_flag=True,
+    help="Skip the wait until a powered-off node is detected. Outage and availability are then not judged.",
+)
 keep_option = click.option("--keep", is_flag=True, help="Leave the lab up afterwards.")
 
 
@@ -265,4 +275,8 @@ def given(*pairs: tuple[str, str | None]) -> list[str]:
 
 def set_words(overrides: Sequence[str]) -> list[str]:
     """Return overrides as the words that give them again."""
-    return given(*(("--set", text) for text in overrides))
+    return [
+        word
+        for text in overrides
+        for word in (["--fast-forward"] if text == FAST_FORWARD_ON else ["--set", text])
+    ]

@@ -15,6 +15,7 @@ from outlast.cli.options import (
     bin_option,
     collect,
     duration_option,
+    fast_forward_option,
     given,
     image_option,
     json_option,
@@ -61,6 +62,7 @@ class SuiteOptions(RunOptions):
     bin_option,
     seed_option(),
     duration_option,
+    fast_forward_option,
     click.option(
         "--html",
         "html_file",
@@ -77,7 +79,8 @@ class SuiteOptions(RunOptions):
 async def suite(name: str, options: SuiteOptions) -> int:
     """Run a suite: its drills and checks one after another; ``outlast ls suites`` names them.
 
-    --keep leaves the last lab up, and each on which a member did not pass.
+    --keep leaves the last lab up, and each on which a member did not pass. --fast-forward applies to the
+    drills that power a node off; the others run in real time.
     """
     loaded = load_suite(name) if options.only is None else load_suite(name).only(options.only.split(","))
     if options.html_file is not None:

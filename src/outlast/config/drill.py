@@ -288,6 +288,10 @@ class DrillSpec:
         default_factory=dict,
         description="Outlast's own help to the cluster: off, or by name, as {attach: off}",
     )
+    fast_forward: Switch = Field(
+        default=False,
+        description="skip the wait until a powered-off node is detected; outage and availability are not judged",
+    )
 
     def __post_init__(self) -> None:
         if self.duration_s <= 0:

@@ -102,7 +102,8 @@ class Fault(ABC):
     returns and the system gets over it by itself (a kill). Healing is called for in either case. probe_s: the
     shortest time between two calls of ``ended``. scope: the kinds of host that it applies to; any other target is
     refused before a lab starts. heal_powers_on: False if healing never powers a target on, so that it need not wait
-    while another fault keeps the target off.
+    while another fault keeps the target off. keeps_power_off: its targets are off until it is healed, so that it can
+    be fast-forwarded.
     """
 
     name: str
@@ -114,6 +115,7 @@ class Fault(ABC):
     scope: Scope = Scope.MEMBERS
     probe_s: float = 0.2
     heal_powers_on: bool = True
+    keeps_power_off: bool = False
 
     def available(self, cluster: Cluster) -> str | None:
         """Return why it can't be injected here, None when it can. The cluster may not be started yet."""

@@ -20,6 +20,7 @@ class HostPowerOff(Fault):
     name = "host_power_off"
     about = "a host loses its power; its unsynced files survive"
     mechanism = Mechanism.POWER
+    keeps_power_off = True
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

@@ -24,6 +24,7 @@ class PowerLoss(DiskFault):
     name = POWER_LOSS
     about = "hosts lose their power, and every write that was not fsynced"
     on = "one-standby"
+    keeps_power_off = True
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Disks, cables, processes."""

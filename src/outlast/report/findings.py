@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Final
 
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.transactions.glossary import meaning
 from outlast.history.history import JSON
+
+NOT_JUDGED: Final = "not judged"
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +29,12 @@ class CheckResult:
     elapsed_s: float = 0.0
     consistency: str = ""
     cause: Cause | None = None
+    judged: bool = True
+
+    @property
+    def label(self) -> str:
+        """Its verdict as reports show it."""
+        return self.verdict.value if self.judged else NOT_JUDGED
 
     @property
     def explained(self) -> dict[str, str]:
@@ -60,6 +68,7 @@ class CheckResult:
             round(finding.elapsed_s, 6),
             finding.consistency,
             finding.cause,
+            finding.judged,
         )
 
     @classmethod
@@ -83,6 +92,7 @@ class CheckResult:
             document.get("elapsed_s", 0.0),
             document.get("consistency", ""),
             Cause.from_document(document["cause"]) if document.get("cause") else None,
+            document.get("judged", True),
         )
 
     def to_document(self) -> dict[str, JSON]:
@@ -103,6 +113,7 @@ class CheckResult:
             "consistency": self.consistency,
             "explained": dict(self.explained),
             "cause": self.cause.to_document() if self.cause else None,
+            "judged": self.judged,
         }
 
 

@@ -51,6 +51,9 @@ def _suite(run: RunReport | CodeCheckReport) -> xml.Element:
     cases = [
         _case(run.drill, check.name, check.elapsed_s, check.verdict, _lines(check)) for check in run.checks
     ]
+    for case, check in zip(cases, run.checks, strict=True):
+        if not check.judged:
+            xml.SubElement(case, "skipped", message=_clean(check.summary))
     told = f"{run.title or run.drill}\nrepeat: {run.replay}\nstore: {document['store']}"
     cases.append(_case(run.drill, "verdict", run.duration_s, run.verdict, [run.verdict.value, told]))
     suite = xml.Element(
@@ -59,12 +62,14 @@ def _suite(run: RunReport | CodeCheckReport) -> xml.Element:
         tests=str(len(cases)),
         failures=str(sum(case.find("failure") is not None for case in cases)),
         errors=str(sum(case.find("error") is not None for case in cases)),
-        skipped="0",
+        skipped=str(sum(not check.judged for check in run.checks)),
         time=_seconds(run.duration_s),
         timestamp=f"{datetime.fromisoformat(run.started):%Y-%m-%dT%H:%M:%S}",
     )
     properties = xml.SubElement(suite, "properties")
     figures = {key: document.get(key) for key in _PROPERTIES}
+    if isinstance(run, RunReport) and run.fast_forward:
+        figures["fast_forward"] = run.fast_forward_note
     for check in run.checks:
         figures |= {f"{check.name}.value": check.value, f"{check.name}.limit": check.limit}
     for name, figure in figures.items():

@@ -23,7 +23,7 @@ def print_matrix(console: Console, matrix: MatrixReport) -> None:
     console.print(shown)
     told = "" if matrix.complete else ", not complete"
     console.print(literal_text(f"{matrix.verdict.upper()}  {matrix.runs} runs a cell{told}"))
-    for line in matrix.version_lines:
+    for line in (*matrix.fast_forward_lines, *matrix.version_lines):
         console.print(literal_text(f"      {line}"))
     console.print(literal_text(f"  store  {matrix.store}"))
     console.print(literal_text(f"  repeat {matrix.replay}"))

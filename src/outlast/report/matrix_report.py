@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from outlast.history.fast_forward import FAST_FORWARD, SKIPPED_DETECTION
 from outlast.history.history import JSON
 from outlast.report.postgresql_version import version_lines
 from outlast.report.run_report import ModelOutage, Number
@@ -118,6 +119,11 @@ class MatrixReport:
     duration_s: float
     cells: tuple[CellReport, ...]
     drills: Sequence[Mapping[str, JSON]]
+
+    @property
+    def fast_forward_lines(self) -> tuple[str, ...]:
+        """A warning if detection was skipped in its runs; else nothing."""
+        return (SKIPPED_DETECTION,) if any(run.get(FAST_FORWARD) for run in self.drills) else ()
 
     @property
     def version_lines(self) -> tuple[str, ...]:

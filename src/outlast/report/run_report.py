@@ -12,10 +12,12 @@ from pathlib import Path
 import numpy as np
 
 from outlast.checkers.base import Verdict
+from outlast.checkers.fast_forward import FLATTERED
 from outlast.checkers.too_busy import figures as lateness_figures
 from outlast.checkers.too_busy import unsent_share
 from outlast.history.access import writes
 from outlast.history.differences import SettingDifference, stored_differences
+from outlast.history.fast_forward import is_fast_forwarded
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
@@ -205,6 +207,8 @@ class RunReport:
     operator: OperatorReport = field(default_factory=OperatorReport)
     two_primaries: tuple[TwoPrimaries, ...] = ()
     differences: tuple[SettingDifference, ...] | None = None
+    fast_forward: bool = False
+    """Whether the detection of a powered-off node was skipped, so that outage and availability are too good."""
     load_end: LoadEnd | None = None
 
     @property
@@ -216,6 +220,15 @@ class RunReport:
     def acked_writes(self) -> int:
         """How many writes were acknowledged."""
         return self.ops.ok_writes
+
+    @property
+    def fast_forward_note(self) -> str:
+        """What a reader must know about a fast-forwarded run; "" for any other."""
+        if not self.fast_forward:
+            return ""
+        unjudged = (FLATTERED[check.name] for check in self.checks if not check.judged)
+        names = dict.fromkeys(("outage_s", "availability", *unjudged))
+        return f"fast-forward: detection was skipped; not judged: {', '.join(names)}"
 
     def check(self, name: str) -> CheckResult | None:
         """Return a check's result, None when there was no such check."""
@@ -249,6 +262,7 @@ class RunReport:
             "two_writers_s": self.two_writers_s,
             "replicas_equal": self.replicas_equal,
             "rejoin_s": self.rejoin_s,
+            "fast_forward": self.fast_forward,
             "plan": [dict(step) for step in self.plan],
             "faults": [fault.to_document() for fault in self.faults],
             "operator": self.operator.to_document(),
@@ -322,6 +336,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         load_end=LoadEnd.stored(notes),
         operator=OperatorReport.of(history, document),
         two_primaries=two_primaries(history),
+        fast_forward=is_fast_forwarded(history.faults),
     )
 
 

@@ -15,7 +15,9 @@ def tap(runs: Sequence[RunReport | CodeCheckReport]) -> str:
     lines = ["TAP version 13", f"1..{len(points)}"]
     for number, (run, check) in enumerate(points, start=1):
         name = " ".join(f"{run.drill}: {check.name}".replace("#", r"\#").split())
-        if check.verdict is Verdict.PASS:
+        if not check.judged:
+            lines.append(f"ok {number} - {name} # SKIP {' '.join(check.summary.split())}")
+        elif check.verdict is Verdict.PASS:
             lines.append(f"ok {number} - {name}")
         else:
             why = f"{check.verdict}: {check.summary}\nstore: {run.store}"

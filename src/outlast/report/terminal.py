@@ -15,7 +15,7 @@ from rich.text import Text
 from outlast.checkers.base import Verdict
 from outlast.history.history import JSON
 from outlast.report.differences import difference_lines
-from outlast.report.findings import CheckResult
+from outlast.report.findings import NOT_JUDGED, CheckResult
 from outlast.report.literal import literal_text
 from outlast.report.run_report import RunReport, lateness_words
 from outlast.report.suite_report import SKIPPED, MemberReport, SkippedReport
@@ -42,6 +42,8 @@ def print_run(console: Console, run: RunReport) -> None:
     )
     if run.postgresql.warning:
         console.print(literal_text(f"      {run.postgresql.warning}", "bold yellow"))
+    if run.fast_forward:
+        console.print(literal_text(f"      {run.fast_forward_note}", "bold yellow"))
     if run.title:
         console.print(literal_text(f"      {run.title}", "dim"))
     for check in run.checks:
@@ -95,6 +97,8 @@ def print_brief(console: Console, member: MemberReport) -> None:
     )
     if member.postgresql.warning:
         console.print(literal_text(f"  {member.postgresql.warning}", "bold yellow"))
+    if run is not None and run.fast_forward:
+        console.print(literal_text(f"  {run.fast_forward_note}", "bold yellow"))
     if member.expectation is not None:
         console.print(literal_text(f"  {member.expectation.outcome}"))
     for line in [] if run is None else _remarks(run):
@@ -141,6 +145,7 @@ def _figures(run: RunReport) -> Table:
     ]
     table = Table(box=None, pad_edge=False, padding=(0, 2), show_header=False)
     availability = run.availability
+    unjudged = NOT_JUDGED if run.fast_forward else ""
     rows: list[tuple[str, JSON, str, str]] = [
         (
             "acked_lost",
@@ -148,13 +153,13 @@ def _figures(run: RunReport) -> Table:
             _limit(limits.get("lost_writes", limits.get("restorable"))),
             f"of {run.acked_writes} acknowledged writes",
         ),
-        ("outage_s", run.outage_s, _limit(limits.get("outage")), ", ".join(parts)),
+        ("outage_s", run.outage_s, unjudged or _limit(limits.get("outage")), ", ".join(parts)),
         ("two_writers_s", run.two_writers_s, _limit(limits.get("split_brain")), ""),
         ("replicas_equal", _yes(run.replicas_equal), "", ""),
         (
             "availability",
             "" if availability is None else f"{availability:.4f}",
-            "",
+            unjudged,
             f"{run.ops.ok} ok, {run.ops.fail} fail, {run.ops.info} unknown"
             + (f", among them {run.ops.probes} probes that do not count" if run.ops.probes else ""),
         ),
@@ -172,7 +177,7 @@ def _print_check(console: Console, check: CheckResult) -> None:
     console.print(
         Text.assemble(
             "  check  ",
-            (check.verdict.value, _STYLES.get(check.verdict, "")),
+            (check.label, _STYLES.get(check.label, "")),
             literal_text(f"  {check.name}: {check.summary}{_margin(check)}"),
         )
     )

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.checkers.base import Checker, Finding, Verdict, run_checker, worst
+from outlast.checkers.fast_forward import with_fast_forward
 from outlast.checkers.rejoin import last_healing_ns, whole_again_s
 from outlast.checkers.too_busy import AsPlanned, excused
 from outlast.clock import now_ns, seconds_between, timestamp
@@ -24,6 +25,7 @@ from outlast.config import DrillSpec, stored_cluster, to_document
 from outlast.errors import ClusterError
 from outlast.history.changes import read_changes
 from outlast.history.differences import DIFFERENCES
+from outlast.history.fast_forward import FAST_FORWARD
 from outlast.history.history import (
     JSON,
     FaultRecord,
@@ -216,6 +218,7 @@ async def judge_and_store(
 def _in_context(findings: Sequence[Finding], history: History, document: RunDocument) -> list[Finding]:
     """Return the findings with their causes, those invalid that our own slowness may have made, and what else it has
     spoilt. Overload never excuses a finding whose cause it cannot produce."""
+    findings = with_fast_forward(findings, history, requested=document.drill.get(FAST_FORWARD) is True)
     planned = run_checker(AsPlanned(), history, CHECK_TIMEOUT_S)
     diagnostician = diagnostician_for(document)
     judged = [

@@ -19,7 +19,9 @@ from outlast.errors import ClusterError, OutlastError, StalledError
 from outlast.faults import journal
 from outlast.faults.attached import adapted
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism
+from outlast.faults.fast_forward import skip_detection
 from outlast.faults.targets import aimed_params, resolve
+from outlast.history.fast_forward import FAST_FORWARD, DetectionSkip
 from outlast.history.history import JSON, POWER_LOSS, Ending, FaultRecord
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.run.fault_watch import ends, interruption, was_reset
@@ -54,6 +56,7 @@ class OpenInjection:
     place: int
     healing: asyncio.Task[None] | None = None
     watch: asyncio.Task[None] | None = None
+    skipping: asyncio.Task[None] | None = None
     is_due: bool = False
     """Its healing has been asked for."""
 
@@ -135,6 +138,24 @@ class Injections:
         proof.add_done_callback(self._proofs.discard)
         await proof
         return opened
+
+    async def fast_forward(self, opened: OpenInjection) -> list[DetectionSkip]:
+        """Skip the detection of the nodes that an injection is proved to have powered off, and record that."""
+        if self.records[opened.place].effective is not True or opened.is_due:
+            return []
+
+        async def skip() -> None:
+            skips.extend(await skip_detection(self._cluster, opened.fault, opened.injection.targets))
+            if skips:
+                noted: JSON = [one.to_document() for one in skips]
+                self._update(opened, details={**self.records[opened.place].details, FAST_FORWARD: noted})
+                self._say("; ".join(map(str, skips)))
+
+        skips: list[DetectionSkip] = []
+        # Never cut short: a lease that was revoked and not recorded would let a flattered outage be judged.
+        opened.skipping = asyncio.create_task(skip())
+        await asyncio.shield(opened.skipping)
+        return skips
 
     async def finish_proofs(self) -> None:
         """Wait for the operations and the probes of effects that are under way: cut short, they would spoil the run."""
@@ -354,6 +375,8 @@ class Injections:
 
     async def _heal_now(self, opened: OpenInjection, *, may_wait: bool) -> None:
         self._stop_watching(opened)
+        if opened.skipping is not None:
+            await asyncio.wait([opened.skipping])
         record = self._update(opened, healing_ns=now_ns())
         if record.ending == Ending.HUNG and record.ended_ns is None:
             self._update(

@@ -113,6 +113,8 @@ class Nemesis(Injections):
             return  # it is in the records, which make the run invalid
         finally:
             self._overdue.discard(place)
+        if step.fast_forward:
+            await self.fast_forward(opened)
         if step.heal == "never":
             self._hand_over(opened)
         if step.heal in ("end", "never"):

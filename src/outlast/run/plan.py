@@ -17,13 +17,15 @@ from outlast.history.history import JSON
 @dataclass(frozen=True, slots=True)
 class PlannedInjection:
     """One planned injection. at_s: seconds from the start of the load. on: a symbolic target or a node's name.
-    heal: ``after_failover``, ``end`` or seconds after the injection."""
+    heal: ``after_failover``, ``end`` or seconds after the injection. fast_forward: whether detection is skipped if
+    it powers a node off."""
 
     at_s: float
     fault: str
     on: str
     params: Mapping[str, JSON]
     heal: str | float
+    fast_forward: bool = False
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is printed and stored."""
@@ -46,8 +48,9 @@ def make_plan(drill: DrillSpec) -> tuple[PlannedInjection, ...]:
             raise ConfigError(
                 error.reason, file=f"drill {drill.name}", key=f"timeline.{place}", hint=error.hint
             ) from error
+        heal = entry.heal if entry.fault else 0.0
         steps += [
-            PlannedInjection(at_s, name, entry.on or "primary", params, entry.heal if entry.fault else 0.0)
+            PlannedInjection(at_s, name, entry.on or "primary", params, heal, drill.fast_forward)
             for at_s in entry.times_s(drill.duration_s)
         ]
     return tuple(sorted(steps, key=lambda step: step.at_s))

@@ -18,7 +18,10 @@ from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.config.document import did_you_mean, dotted
 from outlast.config.drill import check_targets
 from outlast.config.until import until_conflict
-from outlast.errors import ConfigError, UnavailableError
+from outlast.errors import ConfigError, UnavailableError, UnsuitableError
+from outlast.faults.fast_forward import unavailable_reason
+from outlast.faults.registry import fault
+from outlast.history.fast_forward import FAST_FORWARD
 from outlast.routes.registry import check_route, own_route
 from outlast.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
 from outlast.run.client_timeouts import check_timeouts
@@ -107,8 +110,18 @@ def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:
         if isinstance(workload, Restricted):
             workload.check_cluster(spec, with_defaults(workload, asked.params))
     check_limits_on(drill, spec)
+    check_fast_forward(drill, spec)
     if (error := missing_checker_extra(drill)) is not None:
         raise error
+
+
+def check_fast_forward(drill: DrillSpec, spec: ClusterSpec) -> None:
+    """Raise UnsuitableError if the drill asks for fast-forward and that cannot take effect. Needs no lab."""
+    faults = ((fault(entry.fault), entry.on) for entry in drill.timeline if entry.fault and entry.on)
+    if drill.fast_forward and (reason := unavailable_reason(spec, faults)):
+        raise UnsuitableError(
+            reason, file=f"drill {drill.name}", key=FAST_FORWARD, hint="run it without fast-forward"
+        )
 
 
 def _no_servers(workload: str, spec: ClusterSpec) -> UnavailableError:

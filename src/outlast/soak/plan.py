@@ -123,7 +123,10 @@ def soak_drill(times: SoakTimes, targets: Sequence[str], overrides: Sequence[str
         "checks": checks,
         "needs": [*(["switchable"] if targets else []), "has-servers", "has-primary"],
     }
-    return stored_drill(document, "the soak", overrides)
+    drill = stored_drill(document, "the soak", overrides)
+    if drill.fast_forward:
+        raise ConfigError("cannot take effect in a soak, which powers no node off", key="fast_forward")
+    return drill
 
 
 def _writer(pace: float) -> dict[str, JSON]:

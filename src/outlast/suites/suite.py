@@ -66,6 +66,7 @@ from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.run.unjudged import Unjudged, code_report, error_finding
 from outlast.suites.expected import Case, Expected, expected_of, judged
+from outlast.suites.fast_forward import asks_for_fast_forward, in_real_time, refusal, without_fast_forward
 from outlast.suites.labs import SuiteLabs
 from outlast.systems.base import CAPABILITIES, Cluster
 from outlast.systems.wait import wait_until_ready
@@ -178,6 +179,7 @@ async def run_suite(
     members = [of_drill(name, suite, request) for name in suite.drills] + [
         _of_case(case, request) for case in suite.cases
     ]
+    members = _with_fast_forward(members, suite, request)
     spec = members[0].spec if members and not suite.checks else _cluster(request, suite, None)
     specs = {
         check: _cluster(request, replace(suite, settings=(*suite.settings, *check.settings)), None)
@@ -283,6 +285,21 @@ def _member(name: str, suite: Suite, request: RunRequest) -> _Member:
     sets = (*suite.settings, *request.cluster_overrides, *request.drill_overrides)
     source = request.system or suite.system or drill.cluster.preset or spec.system
     return _Member(name, drill.title, planned, spec, source, sets, expected_of(name, spec), elsewhere)
+
+
+def _with_fast_forward(members: list[_Member], suite: Suite, request: RunRequest) -> list[_Member]:
+    """Return the members with fast-forward only where it can take effect. Raises ConfigError if that is nowhere."""
+    if not asks_for_fast_forward(request.drill_overrides):
+        return members
+    reasons = [refusal(member.planned.drill, member.spec, member.expected) for member in members]
+    if all(reasons):
+        raise ConfigError(next(filter(None, reasons), "it has no drills"), file=f"suite {suite.name}")
+    return [
+        member
+        if reason is None
+        else replace(member, planned=in_real_time(member.planned), sets=without_fast_forward(member.sets))
+        for member, reason in zip(members, reasons, strict=True)
+    ]
 
 
 def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:

@@ -175,7 +175,7 @@ _PARTS: Final = {
 
 def outage_splits(history: History, gaps: Mapping[str, Gap], run: RunReport) -> list[OutageSplit]:
     """Return each workload's outage beside the manager's model."""
-    model_s = run.model.outage_s
+    model_s = None if run.fast_forward else run.model.outage_s
     check = run.check("outage")
     limit = None if check is None else check.limit
     limit_s = float(limit) if isinstance(limit, int | float) and not isinstance(limit, bool) else None
@@ -207,7 +207,7 @@ def outage_splits(history: History, gaps: Mapping[str, Gap], run: RunReport) -> 
 
 
 def _verdict(check: CheckResult | None) -> str:
-    return "" if check is None else check.verdict.value
+    return "" if check is None or not check.judged else check.verdict.value
 
 
 def _count(value: Number) -> str:

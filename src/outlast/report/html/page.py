@@ -57,6 +57,7 @@ CHECK_TITLES: Final = {
     "replicas_equal": "Do all nodes hold the same?",
     "fault_effects": "Did the faults bite, and were they healed?",
     "availability": "How many operations were acknowledged?",
+    "fast_forward": "Was detection skipped, as requested?",
     "rejoin": "Did every node come back?",
     "recovery": "Did the cluster become whole again?",
     "linearizable": "Did it behave like a single copy?",
@@ -96,6 +97,7 @@ class CheckSection:
     consistency: str = ""
     allowed: str = ""
     cause: Cause | None = None
+    judged: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,6 +166,7 @@ def check_section(history: History, check: CheckResult) -> CheckSection:
         consistency=check.consistency,
         allowed=check.allowed,
         cause=check.cause,
+        judged=check.judged,
     )
 
 

@@ -281,14 +281,35 @@ async def delete(lab: Lab, members: Sequence[NodeSpec], key: str, timeout_s: flo
     await _ask_any(lab, members, "deleterange", timeout_s, key=key)
 
 
+async def leased(
+    lab: Lab, members: Sequence[NodeSpec], key: str, timeout_s: float = 1.0
+) -> tuple[str, str] | None:
+    """Return a key's value and the id of its lease; None if it is not set or has no lease. Raises ConnectionError."""
+    pairs = (await _ask_any(lab, members, "range", timeout_s, key=key)).field("kvs")
+    if not isinstance(pairs, list) or not pairs or not pairs[0].get("lease"):
+        return None
+    return base64.b64decode(str(pairs[0]["value"])).decode(), str(pairs[0]["lease"])
+
+
+async def revoke(lab: Lab, members: Sequence[NodeSpec], lease: str, timeout_s: float = 2.0) -> None:
+    """End a lease, which deletes its keys as its expiry would. Raises ConnectionError when no member does it."""
+    await _post_any(lab, members, "/v3/kv/lease/revoke", {"ID": lease}, timeout_s)
+
+
 async def _ask_any(
     lab: Lab, members: Sequence[NodeSpec], verb: str, timeout_s: float, **fields: str
 ) -> Answer:
     body = {name: base64.b64encode(text.encode()).decode() for name, text in fields.items()}
+    return await _post_any(lab, members, f"/v3/kv/{verb}", body, timeout_s)
+
+
+async def _post_any(
+    lab: Lab, members: Sequence[NodeSpec], path: str, body: Mapping[str, str], timeout_s: float
+) -> Answer:
     for member in members:
         with contextlib.suppress(OSError):
             at = member.address, CLIENT_PORT
-            answer = await request(Secured(lab), at, "POST", f"/v3/kv/{verb}", timeout_s=timeout_s, body=body)
+            answer = await request(Secured(lab), at, "POST", path, timeout_s=timeout_s, body=body)
             if answer.status == 200:
                 return answer
     raise ConnectionError("no member of etcd answers")

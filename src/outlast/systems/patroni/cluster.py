@@ -75,6 +75,23 @@ class PatroniCluster(PatroniServers):
         await self._ask_to_move(leader or target, "/failover", {"candidate": target})
         return await self._new_leader(leader)
 
+    async def skip_detection(self, node: str) -> str:
+        """Revoke a powered-off node's lease in etcd. Patroni sees its keys go, exactly as when the lease expires."""
+        site = site_of(self.spec, node)
+        members = [member for member in site.dcs if self.lab.hosts[member.name].is_on]
+        member_key = await etcd.leased(self.lab, members, site.key(f"members/{node}"))
+        leader_key = await etcd.leased(self.lab, members, site.key("leader"))
+        leases = {member_key[1]} if member_key else set()
+        # After a restart of Patroni the leader key may still hang on its previous lease.
+        if leader_key and leader_key[0] == node:
+            leases.add(leader_key[1])
+        # Checked after the reads: a lease that was read while the host was off belongs to no live process.
+        if self.lab.hosts[node].is_on:
+            raise ClusterError(f"{node} is powered on")
+        for lease in leases:
+            await etcd.revoke(self.lab, members, lease)
+        return "its lease in etcd was revoked" if leases else "it has no lease in etcd any more"
+
     async def obstacles(self) -> Mapping[str, str]:
         """Return why Patroni would not promote a standby: what its member and its tags say, and the pause.
 

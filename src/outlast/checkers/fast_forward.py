@@ -1,0 +1,52 @@
+"""What fast-forward means for a verdict: figures that the skipped time would flatter are measured and not judged."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast.checkers.base import Finding, Verdict
+from outlast.history.fast_forward import FAST_FORWARD, detection_skips, is_fast_forwarded
+from outlast.history.history import History
+
+FLATTERED: Final[Mapping[str, str]] = {
+    "outage": "outage_s",
+    "availability": "availability",
+    "writable_again": "writable_again_s",
+    "stale_reads": "stale_read_s",
+}
+"""The checks whose figures include the time to detect a dead node, each with the name of its limit."""
+
+
+def with_fast_forward(findings: Sequence[Finding], history: History, *, requested: bool) -> list[Finding]:
+    """Return a run's findings with one on fast-forward, if that was requested or attempted.
+
+    Where detection was skipped, the flattered checks are marked as not judged. Where it never was, they stand, and
+    the run is ``invalid`` because it did not do what was asked.
+    """
+    attempts = "; ".join(map(str, detection_skips(history.faults)))
+    if not attempts and not requested:
+        return list(findings)
+    if not is_fast_forwarded(history.faults):
+        reason = attempts or "no database node was proved to be powered off"
+        return [
+            *findings,
+            Finding(FAST_FORWARD, Verdict.INVALID, f"fast-forward did not take effect: {reason}"),
+        ]
+    return [*map(_not_judged, findings), Finding(FAST_FORWARD, Verdict.PASS, attempts)]
+
+
+def _not_judged(finding: Finding) -> Finding:
+    # Without a value there is no figure to flatter: for example, no write was ever acknowledged again.
+    if finding.name not in FLATTERED or finding.value is None:
+        return finding
+    never_ended = any(piece.details.get("ended") is False for piece in finding.evidence)
+    verdict = finding.verdict
+    if verdict is Verdict.FAIL:
+        verdict = Verdict.UNKNOWN if never_ended else Verdict.PASS
+    limit = "" if finding.limit is None else f" against its limit of {finding.limit}"
+    summary = (
+        f"{finding.summary}; {FLATTERED[finding.name]} is not judged{limit}, because detection was skipped"
+    )
+    return replace(finding, verdict=verdict, summary=summary, limit=None, judged=verdict is not Verdict.PASS)

@@ -1,0 +1,81 @@
+"""Fast-forward: skip the time that a manager takes to detect a host which is proved to be powered off.
+
+Drills, ``outlast inject`` and the API all ask here. ``checkers/fast_forward.py`` says what it means for a verdict.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+from typing import Final
+
+from outlast.clock import now_ns
+from outlast.clusters.system_registry import system
+from outlast.config import ClusterSpec
+from outlast.config.cluster import ATTACHED
+from outlast.config.target_lists import split_targets
+from outlast.config.zones import ZONE
+from outlast.errors import ClusterError
+from outlast.faults.base import Fault
+from outlast.history.fast_forward import DetectionSkip
+from outlast.pace import scaled_deadline_ns
+from outlast.systems.base import Cluster
+from outlast.systems.detection import SkipsDetection
+
+STORE_TIMEOUT_S: Final = 5.0
+"""Long enough for a store to elect a new leader, if its old one lost power together with the node."""
+RETRY_S: Final = 0.1
+_NODE_TARGETS: Final = ("primary", "one-standby", "sync-standby", "minority", "majority", "all")
+
+
+def unsupported_reason(spec: ClusterSpec) -> str | None:
+    """Return why no fault on such a cluster can be fast-forwarded, or None."""
+    if spec.system == ATTACHED:
+        return (
+            "fast-forward is never used on an attached cluster: Outlast cannot prove that a host there is off"
+        )
+    if not issubclass(system(spec.system).cluster_type, SkipsDetection):
+        return f"fast-forward is not supported by {spec.system}: it has no lease that Outlast can revoke"
+    return None
+
+
+def unavailable_reason(spec: ClusterSpec, faults: Iterable[tuple[Fault, str]]) -> str | None:
+    """Return why none of these faults, each with its target, can be fast-forwarded; None if one can."""
+    if reason := unsupported_reason(spec):
+        return reason
+    if any(kind.keeps_power_off and _has_node(on, spec) for kind, on in faults):
+        return None
+    return (
+        "fast-forward needs a fault that leaves a database node powered off, such as host_power_off: "
+        "a live node needs its timeout to step down"
+    )
+
+
+def _has_node(on: str, spec: ClusterSpec) -> bool:
+    nodes = {node.name for node in spec.nodes}
+    zones = {f"{ZONE}{name}" for name, members in spec.zones.items() if not nodes.isdisjoint(members)}
+    return not {*_NODE_TARGETS, *nodes, *zones}.isdisjoint(split_targets(on))
+
+
+async def skip_detection(cluster: Cluster, kind: Fault, targets: Iterable[str]) -> list[DetectionSkip]:
+    """Fast-forward a fault whose effect has been proved, and return the outcome for each database node.
+
+    Does nothing for a fault that leaves its hosts alive, nor for hosts other than database nodes.
+    """
+    if not kind.keeps_power_off or not isinstance(cluster, SkipsDetection):
+        return []
+    nodes = {node.name for node in cluster.spec.nodes}
+    return await asyncio.gather(*(_skip(cluster, target) for target in targets if target in nodes))
+
+
+async def _skip(cluster: SkipsDetection, node: str) -> DetectionSkip:
+    deadline = scaled_deadline_ns(STORE_TIMEOUT_S)
+    while True:
+        try:
+            return DetectionSkip(node, True, await cluster.skip_detection(node))
+        except ClusterError as error:
+            return DetectionSkip(node, False, error.message)
+        except OSError as error:
+            if now_ns() > deadline:
+                return DetectionSkip(node, False, str(error))
+        await asyncio.sleep(RETRY_S)

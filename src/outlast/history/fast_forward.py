@@ -1,0 +1,50 @@
+"""What fast-forward did after a power-off, as a run stores it in the details of the fault."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass
+from typing import Final
+
+from outlast.history.history import JSON, FaultRecord
+
+FAST_FORWARD: Final = "fast_forward"
+"""The name of the drill's key, of the entry in a fault's details, and of the check."""
+
+SKIPPED_DETECTION: Final = "fast-forward: detection was skipped; outage and availability are not judged"
+"""What a report on many runs says."""
+
+
+@dataclass(frozen=True, slots=True)
+class DetectionSkip:
+    """The outcome for one node. evidence: what was done, or why it could not be done."""
+
+    node: str
+    skipped: bool
+    evidence: str
+
+    def __str__(self) -> str:
+        return (
+            f"detection of {self.node} {'was' if self.skipped else 'could not be'} skipped: {self.evidence}"
+        )
+
+    def to_document(self) -> dict[str, JSON]:
+        """Return it as it is stored and printed."""
+        return asdict(self)
+
+
+def detection_skips(faults: Iterable[FaultRecord]) -> list[DetectionSkip]:
+    """Return every attempt to skip detection, in order."""
+    stored = (fault.details.get(FAST_FORWARD) for fault in faults)
+    return [
+        DetectionSkip(str(entry.get("node")), bool(entry.get("skipped")), str(entry.get("evidence")))
+        for entries in stored
+        if isinstance(entries, list)
+        for entry in entries
+        if isinstance(entry, dict)
+    ]
+
+
+def is_fast_forwarded(faults: Iterable[FaultRecord]) -> bool:
+    """Whether the detection of at least one node was skipped."""
+    return any(skip.skipped for skip in detection_skips(faults))

@@ -1,0 +1,54 @@
+"""A figure that skipped detection would flatter is not judged, and every other one is."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from histories import Story, fault, refused, steady
+from reports import run_of
+
+from outlast.checkers.availability import Availability
+from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.fast_forward import with_fast_forward
+from outlast.checkers.lost_writes import LostWrites
+from outlast.checkers.outage import Outage
+from outlast.history.fast_forward import FAST_FORWARD, DetectionSkip
+from outlast.history.op import NEVER
+from outlast.report.findings import CheckResult
+from outlast.report.junit import junit
+from outlast.report.tap import tap
+
+FAILOVER = [*steady(0, 2), *refused(2, 5), *steady(5, 10, start=100)]
+
+
+def judged(story: Story, *, skipped: bool = True) -> dict[str, Finding]:
+    details = {FAST_FORWARD: [DetectionSkip("n1", skipped, "evidence").to_document()]}
+    history = replace(story, faults=[replace(fault(2), details=details)]).history()
+    checkers = (Outage(limit=1), Availability("append", 0.99), LostWrites("append", 0))
+    findings = [checker.check(history, NEVER) for checker in checkers]
+    return {finding.name: finding for finding in with_fast_forward(findings, history, requested=True)}
+
+
+def test_outage_and_availability_are_measured_and_shown_as_not_judged() -> None:
+    findings = judged(Story(FAILOVER))
+    outage = findings["outage"]
+    assert (outage.verdict, outage.limit, round(outage.value)) == (Verdict.PASS, None, 3)
+    assert "not judged against its limit of 1" in outage.summary
+    assert [name for name, finding in findings.items() if not finding.judged] == ["outage", "availability"]
+    report = run_of("d", "pass", *map(CheckResult.of, findings.values()), fast_forward=True)
+    assert junit([report]).count("<skipped ") == tap([report]).count("# SKIP") == 2
+    assert "detection was skipped" in junit([report])
+
+
+def test_a_lost_write_still_fails() -> None:
+    assert judged(Story(FAILOVER, values=[1, 2, 100]))["lost_writes"].verdict is Verdict.FAIL
+
+
+def test_an_outage_that_never_ends_does_not_pass() -> None:
+    outage = judged(Story([*steady(0, 2), *refused(2, 10)]))["outage"]
+    assert (outage.verdict, outage.judged) == (Verdict.UNKNOWN, True)
+
+
+def test_without_a_revoked_lease_the_limits_stand_and_the_run_is_invalid() -> None:
+    findings = judged(Story(FAILOVER), skipped=False)
+    assert (findings["outage"].verdict, findings[FAST_FORWARD].verdict) == (Verdict.FAIL, Verdict.INVALID)
