@@ -23,6 +23,7 @@ _QUOTED_MAX = 40
 
 _DURATION = re.compile(r"(?P<number>\d+(?:\.\d+)?)\s*(?P<unit>ns|us|ms|s|m|min|h|d)?")
 _SECONDS = {"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "min": 60.0, "h": 3600.0, "d": 86400.0}
+_SIZE = re.compile(r"(?P<number>\d{1,20}(?:\.\d+)?)\s*(?:(?P<prefix>[kmgt])(?P<binary>i)?)?b?", re.IGNORECASE)
 _RATE = re.compile(r"(?P<number>\d+(?:\.\d+)?)\s*(?:/\s*(?P<unit>s|m|min|h))?")
 
 
@@ -41,6 +42,15 @@ def parse_duration_s(text: str | int | float) -> float:
     if match is None:
         raise ValueError(f"{_short(text)} is not a duration; write 5s, 150ms, 2m or a number of seconds")
     return parse_duration_s(float(match["number"]) * _SECONDS[match["unit"] or "s"])  # float() may say inf
+
+
+def parse_size_bytes(text: str) -> int:
+    """Return a size in bytes from ``"4096"``, ``"500MB"`` or ``"4GiB"``. Raises ValueError for anything else."""
+    match = _SIZE.fullmatch(text.strip())
+    if match is None:
+        raise ValueError(f"{_short(text)} is not a size; write 500MB, 4GiB or a number of bytes")
+    power = "kmgt".index(match["prefix"].lower()) + 1 if match["prefix"] else 0
+    return int(float(match["number"]) * (1024 if match["binary"] else 1000) ** power)
 
 
 def parse_rate_per_s(text: str | int | float) -> float:

@@ -148,7 +148,7 @@ def judge(
     together; None gives them DEFAULT_TIMEOUT_S. Each checker has an equal share of what is left, so that none
     uses up the time of another. initial: what registers and counters hold before the history begins, None for
     nil, "" or 0. A checker that crashes or runs out of time or memory gives ``unknown``. A history in which
-    nothing was acknowledged passes nothing: it is ``invalid``, as is one whose events were all dropped. An op that
+    nothing was acknowledged passes nothing: it is ``invalid``, as is one without client ops. An op that
     the model does not know gives ``unknown``. Raises ConfigError for an unknown name,
     HistoryError for values that the model cannot take.
     """
@@ -163,7 +163,7 @@ def judge(
         if any(finding.verdict is Verdict.FAIL for finding in findings):
             share_s = min(share_s, _AFTER_FAILURE_S)
         findings.append(run_checker(checker, history, share_s, passing=(HistoryError,)))
-    if len(ops) and not ops.outcome_is(Outcome.OK).any():
+    if not ops.outcome_is(Outcome.OK).any():
         findings = [
             nothing_acknowledged(each.name) if each.verdict is Verdict.PASS else each for each in findings
         ]

@@ -16,7 +16,8 @@ from outlast.clock import deadline_ns
 from outlast.errors import ConfigError, HistoryError
 from outlast.former_name import current_format
 from outlast.history.formats import FORMATS, MODEL_OF, guess_format, read_history, read_history_text
-from outlast.history.formats.guess import guess_of
+from outlast.history.formats.guess import guess_of, guess_text_format
+from outlast.history.formats.limits import DEFAULT_MAX_BYTES, ReadingTimeoutError
 from outlast.history.history import JSON, History
 from outlast.history.sketch import sketch
 
@@ -27,7 +28,7 @@ class Checked:
 
     verdict: the worst of the checks'. checks: one Finding a checker: ``name``, ``verdict``, ``summary``, ``anomalies``
     (how many, by name), ``evidence``, ``elapsed_s``. format, model, consistency: by what it was read and judged.
-    guessed: whether the format was guessed. history: what was read.
+    guessed: whether the format was guessed. history: what was read; without ops if the deadline ended reading.
     """
 
     verdict: Verdict
@@ -47,14 +48,16 @@ def check(
     deadline_s: float = DEFAULT_TIMEOUT_S,
     *,
     initial: JSON = None,
+    max_bytes: int | None = DEFAULT_MAX_BYTES,
 ) -> Checked:
     """Judge a history: a file, a folder, or the text itself.
 
     path_or_text: a string with a line break is a text, and so is one that names no file and begins as a history does.
     format: one of FORMATS, None to have it guessed. model: one of MODELS, None where the format is made for one.
-    consistency: for transactions. deadline_s: for all checkers together, who say ``unknown`` beyond it. initial: what
-    registers and counters hold before the history begins. Raises ConfigError for a name that is none and HistoryError,
-    naming file and line, for a history that cannot be read or that the model cannot take.
+    consistency: for transactions. deadline_s: for reading and all checkers together; beyond it the verdict is
+    ``unknown``. initial: what registers and counters hold before the history begins. max_bytes: the limit on a file's
+    size, uncompressed; None for no limit. Raises ConfigError for a name that is none and HistoryError, naming file and
+    line, for a history that cannot be read, that is too large or that the model cannot take.
     """
     format = current_format(format)
     if format is not None and format not in FORMATS:
@@ -63,17 +66,23 @@ def check(
         _check_names(model, consistency, initial)  # before a long file is read
     text = path_or_text if isinstance(path_or_text, str) and _is_text(path_or_text) else None
     guessed = format is None
-    if text is not None:
-        history, format = read_history_text(text, format)
-        model = _model(model, format)
-    else:
-        path = Path(path_or_text)
-        format = guess_format(path) if format is None else format
-        model = _model(model, format)
-        _check_names(model, consistency, initial)
-        history = read_history(path, format, model=model)
+    deadline = deadline_ns(deadline_s)
+    if format is None:
+        format = guess_format(Path(path_or_text)) if text is None else guess_text_format(text)
+    model = _model(model, format)
+    _check_names(model, consistency, initial)
     try:
-        checks = judge(history, model, consistency, deadline_ns(deadline_s), initial=initial)
+        if text is None:
+            history = read_history(
+                Path(path_or_text), format, model=model, deadline=deadline, max_bytes=max_bytes
+            )
+        else:
+            history, _ = read_history_text(text, format, deadline=deadline)
+    except ReadingTimeoutError as error:
+        unread = Finding("reading", Verdict.UNKNOWN, f"{error.message}; --deadline gives it more time")
+        return Checked(unread.verdict, (unread,), format, model, consistency, guessed, History(sketch("")))
+    try:
+        checks = judge(history, model, consistency, deadline, initial=initial)
     except HistoryError as error:
         if text is not None or str(path_or_text) in error.message:
             raise

@@ -40,8 +40,9 @@ def unjudgeable(ops: Ops, model: str) -> tuple[Verdict, str] | None:
     if model == "queue" and KAFKA_FUNCTIONS & set(ops.f_names):  # Jepsen calls that a queue too
         model = "kafka"
     known, dropped = _FUNCTIONS[model], dropped_from(ops)
-    if dropped is not None and not len(ops):
-        return Verdict.INVALID, f"no client operations: {dropped}{_advice(dropped)}"
+    if not len(ops):
+        why = "the history is empty" if dropped is None else f"{dropped}{_advice(dropped)}"
+        return Verdict.INVALID, f"no client operations: {why}"
     if dropped is not None and (missed := dropped.acknowledged & (known | set(ops.f_names))):
         return (
             Verdict.UNKNOWN,
@@ -62,8 +63,6 @@ def _advice(dropped: Dropped) -> str:
 
 def _first_unknown(ops: Ops, model: str) -> int | None:
     """Return the first op that may have happened and that the model does not know."""
-    if not len(ops):
-        return None
     strange = ~any_of(ops, tuple(_FUNCTIONS[model])) & ~ops.outcome_is(Outcome.FAIL)
     # As in Elle, a list of micro-operations is a transaction whatever its function is called.
     texts = ops.payload if model in _TRANSACTIONAL else None

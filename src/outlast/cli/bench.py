@@ -25,6 +25,7 @@ CHECKOUT: Final = Path(outlast.__file__).parents[2]
 BENCHES: Final = (
     "bringup",
     "campaign",
+    "check",
     "commands",
     "destroy",
     "drill",
@@ -54,7 +55,7 @@ BENCHES: Final = (
 def bench(name: str, runtime: str | None, as_json: bool) -> None:
     """Measure Outlast, beside a peer that does the same work where there is one.
 
-    NAME: bringup, campaign, commands, destroy, drill, faults, healthcare, idle, linearizable, list-append, load,
+    NAME: bringup, campaign, check, commands, destroy, drill, faults, healthcare, idle, linearizable, list-append, load,
     monitoring, outage, pgaf, raftlog, raftlog-shards, recorder, report, search, soak or tls.
     """
     with Reporter(f"bench {name}", quiet=as_json) as progress:

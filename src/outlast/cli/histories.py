@@ -18,17 +18,14 @@ from outlast.checkers.offline import check as check_history
 from outlast.cli.console import ERR
 from outlast.cli.options import OutputFile, json_option
 from outlast.cli.output import EXIT_CODES, print_json, say, warn
-from outlast.cli.stored_runs import find_store
-from outlast.config import stored_drill
 from outlast.errors import ConfigError, OutlastError
 from outlast.former_name import FORMER_NAME
 from outlast.history.formats import FORMATS, guess_format
+from outlast.history.formats.limits import DEFAULT_MAX_BYTES
 from outlast.history.history import JSON
-from outlast.history.store import load_run, save_document
 from outlast.report.findings import CheckResult
 from outlast.report.literal import literal_text
-from outlast.run.conclude import judge_again
-from outlast.units import parse_duration_s
+from outlast.units import parse_duration_s, parse_size_bytes
 
 _SHOWN: Final = (
     *("name", "verdict", "anomalies", "elapsed_s", "summary", "value", "limit", "evidence"),
@@ -52,6 +49,7 @@ class _JudgeOptions:
     consistency: str | None
     initial: str | None
     deadline: str | None
+    max_size: str | None
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "format_", _ELLE_NAMES.get(self.format_ or "", self.format_))
@@ -59,11 +57,19 @@ class _JudgeOptions:
 
     @property
     def deadline_s(self) -> float:
-        """Seconds for all checkers. Raises ConfigError for what is not a duration."""
+        """Seconds for reading and all checkers. Raises ConfigError for what is not a duration."""
         try:
             return DEFAULT_TIMEOUT_S if self.deadline is None else parse_duration_s(self.deadline)
         except ValueError as error:
             raise ConfigError(str(error), key="--deadline") from None
+
+    @property
+    def max_bytes(self) -> int:
+        """The limit on a history's size. Raises ConfigError for what is not a size."""
+        try:
+            return DEFAULT_MAX_BYTES if self.max_size is None else parse_size_bytes(self.max_size)
+        except ValueError as error:
+            raise ConfigError(str(error), key="--max-size") from None
 
     @property
     def initial_value(self) -> JSON:
@@ -93,7 +99,14 @@ class _JudgeOptions:
     metavar="V",
     help=f"Initial value, as JSON; for {', '.join(INITIALS)}.",
 )
-@click.option("--deadline", metavar="T", help="Time limit for all checkers together; 600s by default.")
+@click.option(
+    "--deadline", metavar="T", help="Time limit for reading and checking together; 600s by default."
+)
+@click.option(
+    "--max-size",
+    metavar="SIZE",
+    help=f"Refuse a history that is larger, uncompressed; {DEFAULT_MAX_BYTES >> 30}GiB by default.",
+)
 @click.option(
     "--html", "html_file", type=OutputFile(), metavar="FILE", help="Write the findings as an HTML page."
 )
@@ -132,6 +145,7 @@ def check(
         asked_for.consistency or STRICT,
         asked_for.deadline_s,
         initial=asked_for.initial_value,
+        max_bytes=asked_for.max_bytes,
     )
     if checked.guessed and not as_json and ours is None:
         ERR.print(
@@ -152,13 +166,14 @@ def check(
 
 def stored(source: str, format_: str | None) -> Path | None:
     """Return the folder of a stored run, None for a history of someone else's."""
-    if format_ == "outlast":
-        return find_store(source)
-    if format_ is not None or Path(source).is_file():
-        return None
-    with contextlib.suppress(OSError):
-        if Path(source).is_dir() and guess_format(Path(source)) != "outlast":
+    if format_ != "outlast":
+        if format_ is not None or Path(source).is_file():
             return None
+        with contextlib.suppress(OSError):
+            if Path(source).is_dir() and guess_format(Path(source)) != "outlast":
+                return None
+    from outlast.cli.stored_runs import find_store  # here: checking a file needs none of the reports
+
     return find_store(source)
 
 
@@ -168,7 +183,13 @@ def _answer_as_elle(sources: Sequence[str], asked: _JudgeOptions) -> int:
     try:
         for source in sources:
             checked = check_history(
-                Path(source), asked.format_, asked.model, level, asked.deadline_s, initial=asked.initial_value
+                Path(source),
+                asked.format_,
+                asked.model,
+                level,
+                asked.deadline_s,
+                initial=asked.initial_value,
+                max_bytes=asked.max_bytes,
             )
             verdicts.append(checked.verdict)
             sys.stdout.write(f"{source}\t{_ELLE_WORDS.get(checked.verdict, 'unknown')}\n")
@@ -179,6 +200,11 @@ def _answer_as_elle(sources: Sequence[str], asked: _JudgeOptions) -> int:
 
 
 def _check_run(folder: Path, html_file: str | None, as_json: bool) -> int:
+    # Here: these take half a second to import, and checking a file needs none of them.
+    from outlast.config import stored_drill
+    from outlast.history.store import load_run, save_document
+    from outlast.run.conclude import judge_again
+
     history, document = load_run(folder)
     again = document  # a check in code has nothing to be judged by again
     if document.drill:

@@ -34,7 +34,7 @@ def test_a_level_an_initial_value_and_a_deadline_are_taken() -> None:
     zero = "{:process 0, :type :invoke, :f :read} {:process 0, :type :ok, :f :read, :value 0}"
     assert outlast.check(zero, model="register").verdict == "fail"
     assert outlast.check(zero, model="register", initial=0, deadline_s=5).verdict == "pass"
-    assert outlast.check("", model="register").verdict == "pass"
+    assert outlast.check("", model="register").verdict == "invalid"
 
 
 def test_what_makes_no_sense_is_an_error_that_names_it(tmp_path: Path) -> None:

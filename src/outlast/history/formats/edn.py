@@ -8,10 +8,13 @@ dict, sets frozenset, or ``Members`` where Python would take two members for one
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from fractions import Fraction
+from itertools import islice
 from typing import Any, Final
 
 from outlast.errors import HistoryError
+from outlast.history.formats.limits import check_deadline
 
 _TOKEN: Final = re.compile(
     r"""(?:[\s,]+ | ;[^\n]*)*+(       # commas are white space
@@ -160,7 +163,16 @@ def _misplaced(
     return HistoryError(f"{closer} cannot close {opened}", file=file, line=line)
 
 
-def read_forms(text: str, file: str | None = None) -> list[tuple[Any, int]]:
+def _tokens(text: str) -> Iterator[re.Match[str]]:
+    """Yield the tokens of a text. Raises ReadingTimeoutError."""
+    matches = _TOKEN.finditer(text)
+    for match in matches:
+        yield match
+        yield from islice(matches, 10_000)
+        check_deadline()
+
+
+def read_forms(text: str, file: str | None = None, *, depth_max: int = DEPTH_MAX) -> list[tuple[Any, int]]:
     """Return the forms of an EDN text, each with the offset at which it begins.
 
     A text that is one vector or list gives that collection's items, as Knossos reads histories. Raises
@@ -173,19 +185,19 @@ def read_forms(text: str, file: str | None = None) -> list[tuple[Any, int]]:
     stack: list[tuple[str, list[Any], int]] = []
     items, depth = forms, 0
     atoms: dict[str, Any] = {}
-    for match in _TOKEN.finditer(text):
+    for match in _tokens(text):
         token = match[1]
         if not token:
             break
         first = token[0]
         if token in _CLOSER:
             start = match.start(1)
-            if depth == DEPTH_MAX:
+            if depth == depth_max:
                 line = line_of(text, start)
                 raise HistoryError(f"is nested deeper than {DEPTH_MAX} levels", file=file, line=line)
             stack.append((token, items, start))
             items = []
-            if depth == 0:
+            if depth == 0 and not starts:
                 inner_starts = []
             depth += 1
             continue
@@ -219,7 +231,7 @@ def read_forms(text: str, file: str | None = None) -> list[tuple[Any, int]]:
         items.append(value)
         if depth == 0:
             starts.append(start)
-        elif depth == 1:
+        elif depth == 1 and not starts:
             inner_starts.append(start)
     if stack:
         opener, _, start = stack[-1]

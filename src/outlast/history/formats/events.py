@@ -8,7 +8,7 @@ backwards between processes (Knossos' own multi-register sample does).
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from itertools import count
 from typing import Any, Final
@@ -18,6 +18,7 @@ import numpy as np
 from outlast.errors import HistoryError
 from outlast.history.dropped import Dropped, ForeignOps
 from outlast.history.formats.encoding import I64_MAX, encode_value, encode_values, frozen_key
+from outlast.history.formats.limits import check_deadline
 from outlast.history.op import I64, NEVER, NONE, Ops, Outcome
 from outlast.history.values import written
 
@@ -25,7 +26,7 @@ __all__ = ["NAMELESS", "TIME_NS_MAX", "EventPairer", "absurd_time", "encode_valu
 
 TIME_NS_MAX: Final = 1 << 62
 """146 years: beyond any clock, and small enough that sums and differences of two times fit a column."""
-_PROCESS_MAX: Final = int(np.iinfo(np.int32).max)
+PROCESS_MAX: Final = int(np.iinfo(np.int32).max)
 
 NAMELESS: Final = None
 """The process of events that name none; its ops have process −1 and no order of their own."""
@@ -44,7 +45,48 @@ def absurd_time(time: float, file: str | None, line: int | None = None) -> Histo
     )
 
 
-def _is_tuple(f: str, value: Any) -> bool:
+def still_open(process: Any, f: str, op: int, file: str | None, line: int | None = None) -> HistoryError:
+    """Return the error for an invocation by a process that has an op open."""
+    return HistoryError(
+        f"process {written(process)} invokes :{f} while its op number {op} is still open",
+        file=file,
+        line=line,
+        hint="a process does one thing at a time: give each client a process of its own",
+    )
+
+
+def never_invoked(process: Any, file: str | None, line: int | None = None) -> HistoryError:
+    """Return the error for a completion by a process that has no op open."""
+    return HistoryError(
+        f"process {written(process)} completes an op that it never invoked", file=file, line=line
+    )
+
+
+def other_function(
+    process: Any, began: str, f: str, file: str | None, line: int | None = None
+) -> HistoryError:
+    """Return the error for a completion of another function than was invoked."""
+    return HistoryError(
+        f"process {written(process)} invoked :{began} but completes :{f}", file=file, line=line
+    )
+
+
+def time_backwards(
+    process: Any, invoke_ns: int, complete_ns: int, file: str | None, line: int | None = None
+) -> HistoryError:
+    """Return the error for a completion that is earlier than its invocation."""
+    message = (
+        f"time goes backwards: process {written(process)} completes at {complete_ns}, invoked at {invoke_ns}"
+    )
+    return HistoryError(message, file=file, line=line)
+
+
+def may_be_independent(f: str, key: Any, value: Any) -> bool:
+    """Whether an invocation can belong to a history of independent tuples."""
+    return key is None and (f not in _QUESTIONS or is_tuple(f, value))
+
+
+def is_tuple(f: str, value: Any) -> bool:
     """Whether a value is one of Jepsen's independent tuples [key value], as far as its own look tells."""
     if (
         not isinstance(value, list)
@@ -85,14 +127,11 @@ class EventPairer:
     ) -> None:
         """Add an invocation. Raises HistoryError when the process has an op open already."""
         if process in self._open:
-            raise HistoryError(
-                f"process {written(process)} invokes :{f} while its op number {self._open[process]} is still open",
-                file=self.file,
-                line=line,
-                hint="a process does one thing at a time: give each client a process of its own",
-            )
+            raise still_open(process, f, self._open[process], self.file, line)
+        if not len(self._rows) % 1024:
+            check_deadline()
         self._processes.setdefault(process)
-        if self._independent and (key is not None or (f in _QUESTIONS and not _is_tuple(f, value))):
+        if self._independent and not may_be_independent(f, key, value):
             self._independent = False
         self._open[process] = len(self._rows)
         at = self._clock(time_ns, line)
@@ -129,21 +168,13 @@ class EventPairer:
         backwards within the op."""
         index = self._open.pop(process, None)
         if index is None:
-            raise HistoryError(
-                f"process {written(process)} completes an op that it never invoked", file=self.file, line=line
-            )
+            raise never_invoked(process, self.file, line)
         row = self._rows[index]
         if f is not None and self._f.get(f) != row[1]:
             began = next(name for name, code in self._f.items() if code == row[1])
-            raise HistoryError(
-                f"process {written(process)} invoked :{began} but completes :{f}", file=self.file, line=line
-            )
+            raise other_function(process, began, f, self.file, line)
         if time_ns is not None and row[10] is not None and time_ns < row[10]:
-            raise HistoryError(
-                f"time goes backwards: process {written(process)} completes at {time_ns}, invoked at {row[10]}",
-                file=self.file,
-                line=line,
-            )
+            raise time_backwards(process, row[10], time_ns, self.file, line)
         if outcome is Outcome.OK:
             row[3] = value
         row[5], row[7], row[8] = self._clock(time_ns, line), self._events, int(outcome)
@@ -174,14 +205,14 @@ class EventPairer:
         """
         n = len(self._rows)
         functions = list(self._f)
-        if n and self._independent and all(_is_tuple(functions[row[1]], row[3]) for row in self._rows):
+        if n and self._independent and all(is_tuple(functions[row[1]], row[3]) for row in self._rows):
             for row in self._rows:
                 row[2], row[3] = frozen_key(row[3][0]), row[3][1]
         columns: list[Any] = list(zip(*self._rows, strict=True)) if n else [()] * 11
         encoded = encode_values([functions[code] for code in columns[1]], columns[3])
         payload = [text for _, text in encoded]
-        processes, process_names = self._process_codes()
-        key, key_names = _key_codes(columns[2])
+        processes, process_names = process_codes(self._processes)
+        key, key_names = key_codes(columns[2])
         return ForeignOps(
             process=np.array([processes[process] for process in columns[0]], dtype=np.int32),
             f=np.array(columns[1], dtype=np.int16),
@@ -207,24 +238,25 @@ class EventPairer:
             else None,
         )
 
-    def _process_codes(self) -> tuple[dict[Any, int], dict[int, str] | None]:
-        """Return the number of each process, and the names of those that are no small integers themselves."""
-        small = {p for p in self._processes if type(p) is int and 0 <= p <= _PROCESS_MAX}
-        codes: dict[Any, int] = {process: process for process in small}
-        free = (number for number in count() if number not in small)
-        names: dict[int, str] = {}
-        for process in self._processes:
-            if process is NAMELESS:
-                codes[process] = -1
-            elif process not in small:
-                codes[process] = next(free)
-                names[codes[process]] = str(process)
-        taken = {str(process) for process in self._processes if not isinstance(process, str)}
-        names |= {codes[process]: written(process) for process in self._processes if process in taken}
-        return codes, names or None
+
+def process_codes(processes: Collection[Any]) -> tuple[dict[Any, int], dict[int, str] | None]:
+    """Return the number of each process, and the names of those that are no small integers themselves."""
+    small = {p for p in processes if type(p) is int and 0 <= p <= PROCESS_MAX}
+    codes: dict[Any, int] = {process: process for process in small}
+    free = (number for number in count() if number not in small)
+    names: dict[int, str] = {}
+    for process in processes:
+        if process is NAMELESS:
+            codes[process] = -1
+        elif process not in small:
+            codes[process] = next(free)
+            names[codes[process]] = str(process)
+    taken = {str(process) for process in processes if not isinstance(process, str)}
+    names |= {codes[process]: written(process) for process in processes if process in taken}
+    return codes, names or None
 
 
-def _key_codes(keys: Sequence[Any]) -> tuple[I64, tuple[str, ...] | None]:
+def key_codes(keys: Sequence[Any]) -> tuple[I64, tuple[str, ...] | None]:
     """Return the column of keys, and their names where they are not all integers themselves."""
     distinct = dict.fromkeys(key for key in keys if key is not None)
     if all(type(key) is int and -I64_MAX < key < I64_MAX for key in distinct):

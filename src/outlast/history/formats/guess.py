@@ -43,6 +43,14 @@ def guess_format(path: Path) -> str:
     return guess
 
 
+def guess_text_format(text: str) -> str:
+    """Return the format of a text. Raises HistoryError for one that looks like none that we know."""
+    guess = guess_of(text[:_HEAD].encode())
+    if guess is None:
+        raise HistoryError("the text looks like no history that we know", hint="say its format")
+    return guess
+
+
 def guess_of(head: bytes, name: str = "") -> str | None:
     """Return the format that a file begins like, None when it is none that we know. name: of the file."""
     if head[:1] == b"S" and b"\0" in head[:9] and head[9:10] in _RECORDS and name != dbcop.FILE:

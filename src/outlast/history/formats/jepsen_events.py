@@ -13,16 +13,38 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
 from itertools import chain
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from outlast.errors import HistoryError
 from outlast.history.formats.edn import Keyword
 from outlast.history.formats.events import NAMELESS, TIME_NS_MAX, EventPairer, absurd_time
+from outlast.history.formats.limits import ReadingTimeoutError
 from outlast.history.op import Ops, Outcome
 
 REBALANCED: Final = "rebalanced"
 """The error of an op of a Kafka test that was answered with a :rebalance-log: what it polled need not be in order."""
+STRAY_INFO: Final = "of type :info without an invocation"
+"""Why a client's remark is dropped."""
 _OUTCOMES: Final = {":ok": Outcome.OK, ":fail": Outcome.FAIL, ":info": Outcome.INFO}
+
+
+class Event(NamedTuple):
+    """What matters of an event. outcome: None for an invocation. dropped: why it is no client's, else None."""
+
+    f: str
+    outcome: Outcome | None
+    process: Any = NAMELESS
+    key: Any = None
+    value: Any = None
+    time_ns: int | None = None
+    error: str | None = None
+    dropped: str | None = None
+
+
+def at_line(error: HistoryError, line: int) -> HistoryError:
+    """Return an error that names no line, with a line."""
+    message = str(error).removeprefix(f"{error.file}: ")
+    return HistoryError(message, file=error.file, line=line, hint=error.hint)
 
 
 def event_ops(
@@ -47,12 +69,11 @@ def event_ops(
             _invoke_next(pairer, following, process)
     for form, place in chain(held, source):
         try:
-            _take(pairer, form, following)
+            _take(pairer, read_event(form, file), following)
         except HistoryError as error:
-            if error.line is not None:
+            if error.line is not None or isinstance(error, ReadingTimeoutError):
                 raise
-            message = str(error).removeprefix(f"{file}: ")
-            raise HistoryError(message, file=file, line=line_of(place), hint=error.hint) from None
+            raise at_line(error, line_of(place)) from None
     return pairer.ops()
 
 
@@ -92,38 +113,38 @@ def _function(event: dict[str, Any]) -> str:
     return "txn" if f is None else str(f).removeprefix(":")
 
 
-def _take(pairer: EventPairer, form: Any, following: _Following | None) -> None:
+def read_event(form: Any, file: str | None) -> Event:
+    """Return the event that a form is. Raises HistoryError, without a line, for a form that is none."""
     if not isinstance(form, dict):
         shown = f"{form!r:.60}" if isinstance(form, str | int | float) else f"a {type(form).__name__}"
-        raise HistoryError(f"an event is a map, this is {shown}", file=pairer.file)
+        raise HistoryError(f"an event is a map, this is {shown}", file=file)
     process, kind = form.get(":process", NAMELESS), form.get(":type")
     if isinstance(process, list | dict):
-        raise HistoryError(f"a :process is a number or a name, not {str(process)[:60]}", file=pairer.file)
-    time_ns, f = form.get(":time"), _function(form)
+        raise HistoryError(f"a :process is a number or a name, not {str(process)[:60]}", file=file)
+    time_ns, f, outcome = form.get(":time"), _function(form), _outcome(form)
     if not _is_client(form):
-        pairer.drop(f"of process {process}, which is not a client", f if kind == ":ok" else None)
-        return
+        return Event(f, outcome, dropped=f"of process {process}, which is not a client")
     if isinstance(time_ns, float) and not abs(time_ns) <= TIME_NS_MAX:
-        raise absurd_time(time_ns, pairer.file)
-    time_ns = time_ns if type(time_ns) is int else None
-    if kind == ":invoke":
-        pairer.invoke(process, f, form.get(":key"), form.get(":value"), time_ns=time_ns)
-    elif (outcome := _outcome(form)) is not None:
-        if kind == ":info" and not pairer.is_open(process):
-            pairer.drop("of type :info without an invocation")
-            return
-        error = form.get(":error")
-        if error is None and form.get(":rebalance-log"):
-            error = REBALANCED
-        pairer.complete(
-            process,
-            outcome,
-            form.get(":value"),
-            f=f,
-            time_ns=time_ns,
-            error=None if error is None else str(error),
-        )
-        _invoke_next(pairer, following, process)
-    else:
+        raise absurd_time(time_ns, file)
+    if outcome is None and kind != ":invoke":
         shown = "no :type" if kind is None else f"the :type {str(kind).removeprefix(':')}"
-        raise HistoryError(f"an event with {shown}; it is :invoke, :ok, :fail or :info", file=pairer.file)
+        raise HistoryError(f"an event with {shown}; it is :invoke, :ok, :fail or :info", file=file)
+    error = form.get(":error")
+    if error is None and form.get(":rebalance-log"):
+        error = REBALANCED
+    time_ns = time_ns if type(time_ns) is int else None
+    text = None if error is None else str(error)
+    return Event(f, outcome, process, form.get(":key"), form.get(":value"), time_ns, text)
+
+
+def _take(pairer: EventPairer, event: Event, following: _Following | None) -> None:
+    f, outcome, process, key, value, time_ns, error, dropped = event
+    if dropped is not None:
+        pairer.drop(dropped, f if outcome is Outcome.OK else None)
+    elif outcome is None:
+        pairer.invoke(process, f, key, value, time_ns=time_ns)
+    elif outcome is Outcome.INFO and not pairer.is_open(process):
+        pairer.drop(STRAY_INFO)
+    else:
+        pairer.complete(process, outcome, value, f=f, time_ns=time_ns, error=error)
+        _invoke_next(pairer, following, process)

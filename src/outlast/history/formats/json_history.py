@@ -7,11 +7,14 @@ Source: ligurio/elle-cli, cli.clj read-json-history.
 
 from __future__ import annotations
 
+import io
 import re
 from collections.abc import Iterator
+from itertools import islice
 from typing import Any, Final, TextIO
 
 from outlast.history.formats.edn import Keyword
+from outlast.history.formats.fast_events import Syntax
 from outlast.history.formats.jepsen_events import event_ops
 from outlast.history.formats.json_values import json_values
 from outlast.history.op import Ops
@@ -22,13 +25,27 @@ _NO_CLIENTS: Final = ("nemesis", ":nemesis")
 
 
 def read_json(stream: TextIO, file: str | None = None) -> Ops:
-    """Return the client ops of a history in JSON. Raises HistoryError, naming the line. O(length)."""
+    """Return the client ops of a history in JSON: the general reader. Raises HistoryError, naming the line."""
     return event_ops(_events(stream, file), file)
 
 
-def _events(stream: TextIO, file: str | None) -> Iterator[tuple[Any, int]]:
-    for value, line in json_values(stream, file):
+def _events(stream: TextIO, file: str | None, first_line: int = 1) -> Iterator[tuple[Any, int]]:
+    for value, line in json_values(stream, file, first_line):
         yield _event(value) if isinstance(value, dict) else value, line
+
+
+def _ending(opening: str, rest: str, line: int, file: str | None) -> Iterator[tuple[Any, int]]:
+    """Read the rest of a file as if the events before it were one empty object."""
+    return islice(_events(io.StringIO(opening.strip() + "{}" + rest), file, line), 1, None)
+
+
+JSON_EVENTS: Final = Syntax(
+    is_json=True,
+    opening=re.compile(r"[ \t\r\n]*\["),
+    records=lambda text, _: list(_ending("", text, 0, None)),
+    ending=_ending,
+    general=read_json,
+)
 
 
 def _event(value: dict[str, Any]) -> dict[str, Any]:

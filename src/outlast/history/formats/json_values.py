@@ -13,12 +13,12 @@ _NEAR: Final = 16
 """An error this close to the end of what was read may be the end's own: a literal, number or escape cut in two."""
 
 
-def json_values(stream: TextIO, file: str | None) -> Iterator[tuple[Any, int]]:
+def json_values(stream: TextIO, file: str | None, line: int = 1) -> Iterator[tuple[Any, int]]:
     """Yield each value with the line it begins on. Raises HistoryError, naming the line, for what is no JSON.
 
-    Holds one chunk and one value at a time. O(length).
+    line: the line on which the stream begins. Holds one chunk and one value at a time. O(length).
     """
-    text = _Text(stream, file)
+    text = _Text(stream, file, line)
     if text.skip("") == "[":
         text.advance(1)
         while (following := text.skip(",")) != "]":
@@ -36,9 +36,9 @@ def json_values(stream: TextIO, file: str | None) -> Iterator[tuple[Any, int]]:
 class _Text:
     """What was read and not yet taken. line: of the character at ``at``."""
 
-    def __init__(self, stream: TextIO, file: str | None) -> None:
+    def __init__(self, stream: TextIO, file: str | None, line: int) -> None:
         self.stream, self.file = stream, file
-        self.buffer, self.at, self.line = "", 0, 1
+        self.buffer, self.at, self.line = "", 0, line
         self.size = _CHUNK
         self.decode = json.JSONDecoder().raw_decode
 
@@ -80,9 +80,10 @@ class _Text:
             except json.JSONDecodeError as error:
                 cut = error.msg.startswith("Unterminated") or len(self.buffer) - error.pos < _NEAR
                 self.size *= 2  # a long value is decoded again as often as its length doubles
+                problem = self.error(f"no JSON: {error.msg}", error.pos)  # before reading on moves the buffer
                 if cut and self.more():
                     continue
-                raise self.error(f"no JSON: {error.msg}", error.pos) from None
+                raise problem from None
             except ValueError:  # Python's own limit
                 raise self.error("a number of more than 4,300 digits") from None
             line = self.line

@@ -1,0 +1,132 @@
+"""Events as columns: each is a shape and the integers in its slots. An odd event is a shape of its own."""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Sequence
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+
+from outlast.errors import HistoryError
+from outlast.history.formats.jepsen_events import Event, at_line, read_event
+from outlast.history.formats.shapes import slot_of, template
+from outlast.history.op import I64
+
+Objects = npt.NDArray[np.object_]
+
+
+class GeneralReaderNeededError(Exception):
+    """The history is of a rare kind that columns cannot hold, such as one without invocations."""
+
+
+class EventColumns:
+    """All events of a file. It is filled first and read afterwards.
+
+    shapes: by number. runs: the number of each run's text. problem: of the first event that makes no sense; no event
+    after it is kept.
+    """
+
+    def __init__(self, file: str | None) -> None:
+        self.file = file
+        self.shapes: list[Event] = []
+        self.runs: dict[bytes, int] = {}
+        self.problem: HistoryError | None = None
+        self._shape, self._first_slot, self._line, self._slots = (array("q") for _ in range(4))
+
+    def __len__(self) -> int:
+        return len(self._shape)
+
+    @property
+    def slot_count(self) -> int:
+        """How many slots were added."""
+        return len(self._slots)
+
+    def add_shape(self, event: Event) -> int:
+        """Add a shape, and return its number."""
+        self.shapes.append(event)
+        return len(self.shapes) - 1
+
+    def add_slots(self, slots: I64) -> None:
+        """Add the integers of the next slots."""
+        self._slots.frombytes(slots.tobytes())
+
+    def add(self, shape: I64, first_slot: I64, line: I64) -> None:
+        """Add events that have shapes."""
+        if self.problem is None:
+            self._shape.frombytes(shape.tobytes())
+            self._first_slot.frombytes(first_slot.tobytes())
+            self._line.frombytes(line.tobytes())
+
+    def add_form(self, form: Any, line: int) -> None:
+        """Add an event as the general reader has read it."""
+        if self.problem is not None:
+            return
+        try:
+            self._shape.append(self.add_shape(read_event(form, self.file)))
+        except HistoryError as error:
+            self.problem = at_line(error, line)
+        else:
+            self._first_slot.append(0)
+            self._line.append(line)
+
+    @property
+    def shape(self) -> I64:
+        """The shape of each event."""
+        return np.frombuffer(self._shape, dtype=np.int64)
+
+    def line(self, event: int) -> int:
+        """Return the line on which an event begins."""
+        return self._line[event]
+
+    def integers(self, events: I64, by_shape: Sequence[int]) -> I64:
+        """Return a field of some events, given for each shape as an integer or a placeholder."""
+        shape = self.shape[events]
+        values = np.array(by_shape, dtype=np.int64)[shape]
+        slot = np.array([slot_of(value) for value in by_shape], dtype=np.int16)[shape]
+        if len(self._slots):
+            np.copyto(values, self._slot(events, slot), where=slot >= 0)
+        return values
+
+    def texts(self, events: I64, by_shape: Sequence[str | None]) -> Objects:
+        """Return a field of some events, given for each shape as a text with placeholders, or None."""
+        shape = self.shape[events]
+        texts = np.array(by_shape, dtype=object)[shape]
+        templates = [template(text) if text else ("", []) for text in by_shape]
+        filled = np.flatnonzero(np.array([bool(slots) for _, slots in templates])[shape])
+        filled = filled[grouped(shape[filled])]
+        for group in np.split(filled, np.flatnonzero(np.diff(shape[filled])) + 1) if len(filled) else ():
+            text, slots = templates[shape[group[0]]]
+            texts[group] = self._filled(events[group], text, slots)
+        return texts
+
+    def _filled(self, events: I64, text: str, slots: list[tuple[int, bool]]) -> Objects:
+        """Return a template filled for each event. Where few distinct texts are likely, each is made once."""
+        rows = self._slot(events, np.array([slot for slot, _ in slots])[:, None])
+        which: I64 | slice = slice(None)
+        if len(slots) <= 2 and rows.min() >= 0 and rows.max() < 1 << 31:
+            _, distinct, which = np.unique(rows[0] << 31 | rows[-1], return_index=True, return_inverse=True)
+            rows = rows[:, distinct]
+        columns = [
+            (self._run_texts[row] if is_run else row).tolist()
+            for row, (_, is_run) in zip(rows, slots, strict=True)
+        ]
+        return np.array([text % row for row in zip(*columns, strict=True)], dtype=object)[which]
+
+    def _slot(self, events: I64, slot: npt.NDArray[Any]) -> I64:
+        places = np.frombuffer(self._first_slot, dtype=np.int64)[events] + slot
+        values: I64 = np.frombuffer(self._slots, dtype=np.int64).take(places, mode="clip")
+        return values
+
+    @cached_property
+    def _run_texts(self) -> Objects:
+        """The runs as compact JSON, without their brackets."""
+        return np.array([run.replace(b", ", b",").replace(b" ", b",").decode() for run in self.runs], object)
+
+
+def grouped(codes: I64) -> I64:
+    """Return the stable order that sorts codes. Numpy sorts 16 bits in linear time."""
+    narrow = len(codes) and int(codes.max()) - int(codes.min()) < 1 << 16
+    return np.argsort((codes - codes.min()).astype(np.uint16) if narrow else codes, kind="stable")

@@ -1,0 +1,165 @@
+"""The fast path for Jepsen's events in EDN and JSON: a text becomes columns of events, a chunk at a time.
+
+A record whose skeleton has a shape costs a look-up. Any other record is read by the general reader, alone or joined
+with those after it until it parses. So is the end of the file, which is where syntax errors are raised.
+"""
+
+from __future__ import annotations
+
+import re
+from array import array
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any, Final, TextIO
+
+import numpy as np
+
+from outlast.errors import HistoryError
+from outlast.history.formats.event_columns import EventColumns, GeneralReaderNeededError
+from outlast.history.formats.limits import ReadingTimeoutError, check_deadline
+from outlast.history.formats.pairing import paired
+from outlast.history.formats.shapes import SLOTS_MAX, shape_of, with_placeholders
+from outlast.history.formats.skeletons import NUMBER, RUN, skeletons
+from outlast.history.op import I64, Ops
+
+CHUNK_CHARACTERS: Final = 1 << 18
+"""Small enough for numpy's work on a chunk to stay in the processor's cache."""
+_SKELETONS_MAX: Final = 50_000
+_SKELETON_BYTES_MAX: Final = 4096
+_NO_SHAPE: Final = -1
+
+
+@dataclass(frozen=True, slots=True)
+class Syntax:
+    """A notation of histories, as its general reader takes it.
+
+    Args:
+        is_json: whether it is JSON and not EDN.
+        opening: matches the text up to the bracket that is around all events, if there is one.
+        records: given a text that ends in a brace and whether there is such a bracket, returns its forms, each with the
+            number of line breaks before it. Raises HistoryError unless the brace ends the last form.
+        ending: given the opening, the rest of the text, the line on which that begins and the file, yields the forms
+            with their lines. Raises HistoryError as the general reader does.
+        general: the general reader.
+    """
+
+    is_json: bool
+    opening: re.Pattern[str]
+    records: Callable[[str, bool], list[tuple[Any, int]]]
+    ending: Callable[[str, str, int, str | None], Iterator[tuple[Any, int]]]
+    general: Callable[[TextIO, str | None], Ops]
+
+
+def read_events(stream: TextIO, file: str | None, syntax: Syntax) -> Ops:
+    """Return the client ops of a history, or raise HistoryError, exactly as the general reader does. O(length)."""
+    if stream.seekable():
+        start = stream.tell()
+        try:
+            return read_fast(stream, file, syntax)
+        except GeneralReaderNeededError:
+            stream.seek(start)
+    return syntax.general(stream, file)
+
+
+def read_fast(stream: TextIO, file: str | None, syntax: Syntax) -> Ops:
+    """Return the client ops of a history. Raises HistoryError, or GeneralReaderNeededError for a rare kind of file."""
+    head = stream.read(CHUNK_CHARACTERS)
+    opening = found[0] if (found := syntax.opening.match(head)) else ""
+    columns = EventColumns(file)
+    reader = _RecordReader(syntax, columns, bool(opening), 1 + opening.count("\n"))
+    rest = reader.take(_encoded(head[len(opening) :]))
+    while more := stream.read(max(CHUNK_CHARACTERS, len(rest))):  # a long record doubles the chunk
+        check_deadline()
+        rest = reader.take(rest + _encoded(more))
+    if not len(columns):
+        raise GeneralReaderNeededError
+    try:
+        for form, line in syntax.ending(opening, _decoded(rest), reader.line, file):
+            columns.add_form(form, line)
+    except HistoryError as error:
+        if syntax.is_json and not isinstance(error, ReadingTimeoutError):
+            paired(columns)  # JSON is read event by event, so an error of an earlier event comes first
+        raise
+    return paired(columns)
+
+
+def _encoded(text: str) -> bytes:
+    return text.encode(errors="surrogatepass")
+
+
+def _decoded(text: bytes) -> str:
+    return text.decode(errors="surrogatepass")
+
+
+class _RecordReader(dict[bytes, int]):
+    """Reads records into columns. As a dict it gives each skeleton's row of ``table``, which it learns on demand.
+
+    table: for each skeleton its bytes, slots, line breaks, line breaks before its event, and shape.
+    line: the line on which the text not yet taken begins.
+    """
+
+    def __init__(self, syntax: Syntax, columns: EventColumns, wrapped: bool, line: int) -> None:
+        self.syntax, self.columns, self.wrapped, self.line = syntax, columns, wrapped, line
+        self.table = array("q")
+
+    def __missing__(self, skeleton: bytes) -> int:
+        slots = skeleton.count(NUMBER) + skeleton.count(RUN)
+        shape, lead, row = _NO_SHAPE, 0, len(self.table) // 5
+        if len(skeleton) <= _SKELETON_BYTES_MAX and slots <= SLOTS_MAX:
+            self[skeleton] = row
+            forms = self._forms(with_placeholders(skeleton) + b"}") or []
+            if len(forms) == 1 and (event := shape_of(forms[0][0])) is not None:
+                shape, lead = self.columns.add_shape(event), forms[0][1]
+        self.table.extend((len(skeleton) + 1, slots, skeleton.count(b"\n"), lead, shape))
+        return row
+
+    def take(self, text: bytes) -> bytes:
+        """Read the records at the start of a text, and return the rest."""
+        if len(self) > _SKELETONS_MAX:
+            self.clear()
+            del self.table[:]
+        cut = skeletons(text, self.columns.runs, is_json=self.syntax.is_json)
+        count = len(cut.records)
+        rows = np.fromiter(map(self.__getitem__, cut.records), dtype=np.int64, count=count)
+        size, slots, breaks, lead, shape = np.frombuffer(self.table, np.int64).reshape(-1, 5).take(rows, 0).T
+        first_slot, line = _starts(slots), _starts(breaks) + self.line
+        offset = _starts(size) + cut.removed[first_slot]
+        event_slot, event_line = first_slot + self.columns.slot_count, line[:-1] + lead
+        done = 0
+        for odd in [*np.flatnonzero(shape == _NO_SHAPE).tolist(), count]:
+            if odd < done:
+                continue
+            if odd > done:
+                self.columns.add(shape[done:odd], event_slot[done:odd], event_line[done:odd])
+            done = self._take_odd(text, offset, odd, int(line[odd]))
+            if done == odd:
+                break
+        self.columns.add_slots(cut.slots[: first_slot[done]])
+        self.line = int(line[done])
+        return text[offset[done] :]
+
+    def _take_odd(self, text: bytes, offset: I64, first: int, line: int) -> int:
+        """Read a record without a shape, with as many more as it needs. Return the next record; first if none parse."""
+        end, last = first, len(offset) - 1
+        while end < last:
+            end = min(last, end + 1 + (end - first) // 8)
+            if (forms := self._forms(text[offset[first] : offset[end]])) is not None:
+                for form, lead in forms:
+                    self.columns.add_form(form, line + lead)
+                return end
+        return first
+
+    def _forms(self, text: bytes) -> list[tuple[Any, int]] | None:
+        check_deadline()
+        try:
+            return self.syntax.records(_decoded(text), self.wrapped)
+        except ReadingTimeoutError:
+            raise
+        except HistoryError:
+            return None
+
+
+def _starts(sizes: I64) -> I64:
+    starts = np.zeros(len(sizes) + 1, dtype=np.int64)
+    np.cumsum(sizes, out=starts[1:])
+    return starts

@@ -1,0 +1,71 @@
+"""Bounds on reading a history: its size, also after decompression, and the time that reading takes.
+
+They hold for every reader within ``limited``, so that the readers need not pass them to one another.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from typing import Final
+
+from outlast.clock import now_ns
+from outlast.errors import HistoryError
+
+DEFAULT_MAX_BYTES: Final = 1 << 30
+"""About six million register operations as Jepsen writes them."""
+
+
+class ReadingTimeoutError(HistoryError):
+    """The deadline passed before the history was read."""
+
+    exit_code = 2
+
+
+@dataclass(slots=True)
+class ReadLimits:
+    """deadline: monotonic ns. max_bytes: for all files together. sizes: the bytes of each file so far."""
+
+    deadline: int | None = None
+    max_bytes: int | None = None
+    sizes: dict[str, int] = field(default_factory=dict)
+
+    def count(self, file: str, size: int) -> None:
+        """Note that a file holds at least size bytes. Raises HistoryError beyond max_bytes."""
+        if self.max_bytes is None or size <= self.sizes.get(file, 0):
+            return
+        self.sizes[file] = size
+        if sum(self.sizes.values()) > self.max_bytes:
+            raise HistoryError(
+                f"the history is larger than the limit of {self.max_bytes:,} bytes, uncompressed",
+                file=file,
+                hint="raise the limit with --max-size, such as --max-size 4GiB (max_bytes in Python); "
+                "checking takes about three times the history's size in memory",
+            )
+
+
+_LIMITS: Final[ContextVar[ReadLimits | None]] = ContextVar("read_limits", default=None)
+
+
+@contextmanager
+def limited(deadline: int | None, max_bytes: int | None) -> Iterator[None]:
+    """Bound all reading within the block."""
+    token = _LIMITS.set(ReadLimits(deadline, max_bytes))
+    try:
+        yield
+    finally:
+        _LIMITS.reset(token)
+
+
+def current_limits() -> ReadLimits:
+    """Return the limits in force; outside ``limited`` there are none."""
+    return _LIMITS.get() or ReadLimits()
+
+
+def check_deadline() -> None:
+    """Raise ReadingTimeoutError if the deadline has passed."""
+    limits = _LIMITS.get()
+    if limits is not None and limits.deadline is not None and now_ns() > limits.deadline:
+        raise ReadingTimeoutError("the deadline passed while the history was being read")

@@ -1,0 +1,237 @@
+"""Pairs columns of events into ops with numpy: what ``EventPairer`` does one event at a time."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any, Final
+
+import numpy as np
+
+from outlast.errors import HistoryError
+from outlast.history.dropped import Dropped, ForeignOps
+from outlast.history.formats import events as general
+from outlast.history.formats.encoding import I64_MAX, encode_values, frozen_key
+from outlast.history.formats.event_columns import EventColumns, GeneralReaderNeededError, grouped
+from outlast.history.formats.jepsen_events import STRAY_INFO, at_line
+from outlast.history.formats.limits import check_deadline
+from outlast.history.op import I32, I64, NEVER, NONE, Ops, Outcome
+
+_INVOKE: Final = -1
+_NO_CLIENT: Final = -2
+"""Kinds of event, beside the outcomes."""
+
+
+def paired(columns: EventColumns) -> Ops:
+    """Return the client ops of events. Raises HistoryError for the first that makes no sense. O(n log n)."""
+    pairs = _Pairs(columns)
+    check_deadline()
+    invoked, completed = pairs.invoked, pairs.completed
+    count, ended = len(invoked), completed >= 0
+    outcome = np.where(ended, pairs.kind[completed], int(Outcome.INFO)).astype(np.uint8)
+    key, key_names, value, payload = _values(
+        columns, invoked, np.where(outcome == int(Outcome.OK), completed, invoked)
+    )
+    check_deadline()
+    f, f_order = _by_first_use(pairs.f[invoked])
+    process, process_names = pairs.process_column()
+    error, error_names = _errors(columns, completed)
+    position, clock = pairs.positions_and_clock()
+    return ForeignOps(
+        process=process,
+        f=f.astype(np.int16),
+        f_names=tuple(pairs.functions[code] for code in f_order),
+        key=key,
+        value=value,
+        invoke_ns=clock[invoked],
+        complete_ns=np.where(ended, clock[completed], NEVER),
+        invoke_pos=position[invoked],
+        complete_pos=np.where(ended, position[completed], NEVER),
+        outcome=outcome,
+        node=np.full(count, -1, dtype=np.int16),
+        node_names=(),
+        timeline=np.zeros(count, dtype=np.int32),
+        lsn=np.zeros(count, dtype=np.int64),
+        error=error,
+        error_names=error_names,
+        payload=payload,
+        key_names=key_names,
+        process_names=process_names,
+        dropped=pairs.dropped(),
+    )
+
+
+class _Pairs:
+    """Which event completes which.
+
+    By event: kind; f, an index into functions; time, NONE without one; kept, whether it is part of an op.
+    By op: the events invoked and completed, the latter −1 if there is none; process, an integer or NONE plus an index
+    into names.
+    """
+
+    def __init__(self, columns: EventColumns) -> None:
+        self.columns, shapes = columns, columns.shapes
+        kinds = [_NO_CLIENT if s.dropped else _INVOKE if s.outcome is None else s.outcome for s in shapes]
+        self.kind = np.array(kinds, dtype=np.int8)[columns.shape]
+        self.invoked = np.flatnonzero(self.kind == _INVOKE)
+        times = [NONE if shape.time_ns is None else _bounded(shape.time_ns) for shape in shapes]
+        if not len(self.invoked):
+            raise GeneralReaderNeededError
+        codes: dict[str, int] = {}
+        self.f = np.array([codes.setdefault(s.f, len(codes)) for s in shapes], dtype=np.int32)[columns.shape]
+        self.functions = list(codes)
+        self.time = columns.integers(np.arange(len(columns)), times)
+        names: dict[str | None, int] = {}
+        self._processes = [
+            NONE + names.setdefault(s.process, len(names))
+            if s.process is None or isinstance(s.process, str)
+            else _bounded(s.process)
+            for s in shapes
+        ]
+        self.names = list(names)
+        self.process = columns.integers(self.invoked, self._processes)
+        self.kept = self.kind != _NO_CLIENT
+        self.completed = self._pair(self._previous())
+
+    def _previous(self) -> I64:
+        """Return for each event the one before it of the same client, −1 if there is none."""
+        events = np.flatnonzero(self.kept)
+        process = self.columns.integers(events, self._processes)
+        order = grouped(process)
+        events, process = events[order], process[order]
+        previous = np.full(len(self.kind), -1, dtype=np.int64)
+        previous[events[1:]] = np.where(process[1:] == process[:-1], events[:-1], -1)
+        return previous
+
+    def _pair(self, previous: I64) -> I64:
+        """Return the completion of each op. A process has an op open exactly when its last event was an invocation."""
+        invokes, completes = self.kind == _INVOKE, self.kind >= 0
+        is_open = (previous >= 0) & invokes[previous]
+        self.kept &= is_open | (self.kind != int(Outcome.INFO))
+        mismatch = (self.f != self.f[previous]) | ((self.time != NONE) & (self.time < self.time[previous]))
+        wrong = np.where(is_open, invokes | mismatch, completes & self.kept)
+        if wrong.any():
+            event = int(wrong.argmax())
+            error = self._error(event, int(previous[event]) if is_open[event] else None)
+            raise at_line(error, self.columns.line(event))
+        if self.columns.problem is not None:
+            raise self.columns.problem
+        following = np.full(len(self.kind), -1, dtype=np.int64)
+        following[previous[is_open]] = np.flatnonzero(is_open)
+        return following[self.invoked]
+
+    def _error(self, event: int, opened: int | None) -> HistoryError:
+        """Return why an event is wrong. opened: the invocation that its process has open."""
+        file, f = self.columns.file, self.functions[self.f[event]]
+        process = self._process(int(self.columns.integers(np.array([event]), self._processes)[0]))
+        if opened is None:
+            return general.never_invoked(process, file)
+        if self.kind[event] == _INVOKE:
+            return general.still_open(process, f, int(np.searchsorted(self.invoked, opened)), file)
+        if self.f[event] != self.f[opened]:
+            return general.other_function(process, self.functions[self.f[opened]], f, file)
+        return general.time_backwards(process, int(self.time[opened]), int(self.time[event]), file)
+
+    def _process(self, code: int) -> Any:
+        return self.names[code - NONE] if code < NONE + len(self.names) else code
+
+    def process_column(self) -> tuple[I32, dict[int, str] | None]:
+        """Return the number of each op's process, and the names of those that are no small integers themselves."""
+        if self.process.min() >= 0 and self.process.max() <= general.PROCESS_MAX:
+            return self.process.astype(np.int32), None
+        which, order = _by_first_use(self.process)
+        processes = [self._process(code) for code in order]
+        codes, names = general.process_codes(dict.fromkeys(processes))
+        return np.array([codes[process] for process in processes], dtype=np.int32)[which], names
+
+    def positions_and_clock(self) -> tuple[I64, I64]:
+        """Return for each event its place among those kept, and its time, raised to be later than all before it."""
+        count = np.cumsum(self.kept)
+        clock = np.where(self.kept, np.maximum(self.time, 0), 0)
+        clock -= count
+        np.maximum.accumulate(np.maximum(clock, 0, out=clock), out=clock)
+        clock += count
+        count -= 1
+        return count, clock
+
+    def dropped(self) -> Dropped | None:
+        """Return the events that are part of no op."""
+        left = Counter(self.columns.shape[~self.kept].tolist())
+        counts: Counter[str] = Counter()
+        for shape, count in left.items():
+            counts[self.columns.shapes[shape].dropped or STRAY_INFO] += count
+        shapes = (self.columns.shapes[shape] for shape in left)
+        acknowledged = frozenset(shape.f for shape in shapes if shape.outcome is Outcome.OK)
+        return Dropped(dict(counts), acknowledged) if counts else None
+
+
+def _bounded(number: Any) -> int:
+    """Return a time or a process that a column can hold."""
+    if type(number) is not int or abs(number) > general.TIME_NS_MAX:
+        raise GeneralReaderNeededError
+    return number
+
+
+def _by_first_use(codes: I64 | I32) -> tuple[I64, list[int]]:
+    """Return codes numbered again in the order in which they first occur, and the old code of each new one."""
+    order = grouped(codes.astype(np.int64))
+    begins = np.flatnonzero(np.diff(codes[order], prepend=codes[order[0]] ^ 1))
+    firsts = order[begins]
+    numbers = np.empty(len(codes), dtype=np.int64)
+    numbers[order] = np.repeat(np.argsort(np.argsort(firsts)), np.diff(begins, append=len(codes)))
+    return numbers, codes[np.sort(firsts)].tolist()
+
+
+def _used(columns: EventColumns, events: I64) -> list[int]:
+    """Return the shapes of some events."""
+    shapes: list[int] = np.flatnonzero(np.bincount(columns.shape[events])).tolist()
+    return shapes
+
+
+def _values(
+    columns: EventColumns, invoked: I64, valued: I64
+) -> tuple[I64, tuple[str, ...] | None, I64, list[str | None] | None]:
+    """Return the columns key, key_names, value and payload. valued: the event that has each op's value."""
+    shapes, asking, used = columns.shapes, _used(columns, invoked), _used(columns, valued)
+    functions, values = [shapes[each].f for each in used], [shapes[each].value for each in used]
+    independent = all(
+        general.may_be_independent(shapes[each].f, shapes[each].key, shapes[each].value) for each in asking
+    ) and all(map(general.is_tuple, functions, values))
+    if independent:
+        key, names = _keys(columns, valued, {each: shapes[each].value[0] for each in used})
+        values = [value[1] for value in values]
+    else:
+        key, names = _keys(columns, invoked, {each: shapes[each].key for each in asking})
+    numbers: list[int] = [NONE] * len(shapes)
+    texts: list[str | None] = [None] * len(shapes)
+    for each, (number, text) in zip(used, encode_values(functions, values), strict=True):
+        numbers[each], texts[each] = number, text
+    payload = columns.texts(valued, texts).tolist() if any(texts) else None
+    return key, names, columns.integers(valued, numbers), payload
+
+
+def _keys(columns: EventColumns, events: I64, keys: dict[int, Any]) -> tuple[I64, tuple[str, ...] | None]:
+    """Return the column of keys and their names, given the key of each shape that occurs."""
+    numbers = [NONE] * len(columns.shapes)
+    others = {}
+    for shape, key in keys.items():
+        if type(key) is int and -I64_MAX < key < I64_MAX:
+            numbers[shape] = key
+        elif key is not None:
+            others[shape] = frozen_key(key)
+    column = columns.integers(events, numbers)
+    if not others:
+        return column, None
+    pairs = zip(columns.shape[events].tolist(), column.tolist(), strict=True)
+    return general.key_codes([others.get(shape, None if key == NONE else key) for shape, key in pairs])
+
+
+def _errors(columns: EventColumns, completed: I64) -> tuple[I32, tuple[str, ...]]:
+    """Return the column of errors and their names, in the order of the completions."""
+    texts = [shape.error for shape in columns.shapes]
+    has_error = np.array([text is not None for text in texts])[columns.shape[completed]]
+    ops = np.flatnonzero(has_error & (completed >= 0))
+    ops = ops[np.argsort(completed[ops])]
+    names: dict[str, int] = {}
+    column = np.full(len(completed), -1, dtype=np.int32)
+    column[ops] = [names.setdefault(text, len(names)) for text in columns.texts(completed[ops], texts)]
+    return column, tuple(names)

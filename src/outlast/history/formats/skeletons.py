@@ -1,0 +1,124 @@
+"""Takes the integers out of a text with numpy, and cuts what is left into records.
+
+``{:process 3, :value [7 8 9]}`` has the skeleton ``{:process NUMBER, :value [RUN]}``. Most records of a history share a
+few skeletons. Nothing here knows strings or comments: the reader of a skeleton finds out what its slots stand for.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from outlast.history.op import I64, U8, Mask
+
+NUMBER: Final = b"\xff"
+"""The slot of an integer. Neither mark occurs in UTF-8."""
+RUN: Final = b"\xfe"
+"""The slot of three or more integers that fill a pair of square brackets."""
+
+_PAD: Final = b"_" * 24
+"""Put around a text, so that looking before and after a number needs no check of bounds."""
+_DIGITS_MAX: Final = 19
+"""Of a slot; so many only below 4·10¹⁸, which holds nanoseconds since 1970 and fits every column."""
+_RECORD_END: Final = re.compile(rb"\}(?=[\s,]*[{#;])")
+"""Where a record probably ends. A wrong cut leaves a piece that does not parse, which is joined with the next."""
+_LAST_DIGITS: Final = np.array(
+    [0x0F0F0F0F0F0F0F0F >> 8 * (8 - n) << 8 * (8 - n) for n in range(9)], np.uint64
+)
+"""By n: the mask of the values of the last n digits in a little-endian word."""
+_FOLDS: Final = ((8, 10, 0x00FF00FF00FF00FF), (16, 100, 0x0000FFFF0000FFFF), (32, 10_000, 0xFFFFFFFF))
+
+
+def _table(characters: bytes) -> Mask:
+    table = np.zeros(256, dtype=np.bool_)
+    table[list(characters)] = True
+    return table
+
+
+_BEFORE: Final = {False: _table(b" \t\n,[("), True: _table(b" \t\n,[:")}
+_AFTER: Final = _table(b" \t\n,])}")
+
+
+@dataclass(frozen=True, slots=True)
+class Skeletons:
+    """records: their skeletons, each without its closing brace; the text after the last one is left out.
+
+    slots: the integer of each slot, in order; for a run, its number in the table of runs.
+    removed (slots + 1): by how many bytes the skeletons are shorter than the text, before each slot.
+    """
+
+    records: list[bytes]
+    slots: I64
+    removed: I64
+
+
+def skeletons(text: bytes, runs: dict[bytes, int], *, is_json: bool) -> Skeletons:
+    """Return the records of a text in UTF-8. runs: numbers the texts of runs; new ones are added. O(length)."""
+    padded = _PAD + text + _PAD
+    data = np.frombuffer(padded, dtype=np.uint8)
+    digit = (data - np.uint8(ord("0"))) < 10
+    edges = np.flatnonzero(digit[1:] != digit[:-1]) + 1
+    first, end = edges[::2].copy(), edges[1::2].copy()
+    negative = data[first - 1] == ord("-")
+    start, digits, leading = first - negative, end - first, data[first]
+    plain = _BEFORE[is_json].take(data[start - 1]) & _AFTER.take(data[end])
+    plain &= (leading != ord("0")) | (end - start == 1)
+    plain &= digits - (leading < ord("4")) < _DIGITS_MAX
+    keep = ~digit
+    if not plain.all():  # part of a word or a float: its digits stay
+        keep[_spans(first[~plain], end[~plain])] = True
+        start, end, digits, negative = start[plain], end[plain], digits[plain], negative[plain]
+    opens, closes = _runs(data, start, end, is_json=is_json)
+    if len(opens):
+        run_start, run_end = start[opens], end[closes]
+        inside = _spans(opens + 1, closes + 1)
+        keep[_spans(run_start, run_end)] = False
+        end[opens] = run_end
+        start, end, digits, negative = (np.delete(each, inside) for each in (start, end, digits, negative))
+    slots = _integers(padded, end, digits)
+    np.negative(slots, out=slots, where=negative)
+    marked = data.copy()
+    marked[start], keep[start] = NUMBER[0], True
+    if len(opens):
+        marked[run_start] = RUN[0]
+        texts = [padded[low:high] for low, high in zip(run_start.tolist(), run_end.tolist(), strict=True)]
+        slots[np.searchsorted(start, run_start)] = [runs.setdefault(each, len(runs)) for each in texts]
+    records = _RECORD_END.split(marked[keep][len(_PAD) : -len(_PAD)].tobytes())
+    removed = np.zeros(len(start) + 1, dtype=np.int64)
+    np.cumsum(end - start - 1, out=removed[1:])
+    return Skeletons(records[:-1], slots, removed)
+
+
+def _spans(low: I64, high: I64) -> I64:
+    """Return all numbers of the ranges [low, high)."""
+    sizes = high - low
+    return np.repeat(high - np.cumsum(sizes), sizes) + np.arange(int(sizes.sum()))
+
+
+def _runs(data: U8, start: I64, end: I64, *, is_json: bool) -> tuple[I64, I64]:
+    """Return the first and the last integer of each run, as indices into start and end."""
+    gap, after = start[1:] - end[:-1], data[end[:-1]]
+    linked = (after == ord(",")) & ((gap == 1) | ((gap == 2) & (data[end[:-1] + 1] == ord(" "))))
+    if not is_json:
+        linked |= (after == ord(" ")) & (gap == 1)
+    changes = np.flatnonzero(np.diff(linked, prepend=False, append=False))
+    opens, closes = changes[::2], changes[1::2]
+    whole = (closes - opens >= 2) & (data[start[opens] - 1] == ord("[")) & (data[end[closes]] == ord("]"))
+    whole &= data[start[opens] - 2] != ord("\\")  # in EDN, \[ is a character
+    return opens[whole], closes[whole]
+
+
+def _integers(text: bytes, end: I64, digits: I64) -> I64:
+    """Return the values of the digits before each end, eight digits at a time."""
+    words = np.ndarray((len(text) - 7,), dtype="<u8", buffer=text, strides=(1,))
+    word = words[end - 8] & _LAST_DIGITS.take(np.minimum(digits, 8))
+    for bits, factor, mask in _FOLDS:
+        word = (word * np.uint64(factor) + (word >> np.uint64(bits))) & np.uint64(mask)
+    values: I64 = word.astype(np.int64)
+    longer = np.flatnonzero(digits > 8)
+    if len(longer):
+        values[longer] += _integers(text, end[longer] - 8, digits[longer] - 8) * 10**8
+    return values
