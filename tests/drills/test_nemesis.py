@@ -26,8 +26,9 @@ DRILL = "\n".join(
 
 
 async def test_a_heal_that_fails_is_loud_passes_nothing_and_can_be_made_up_for(
-    run: Any, cluster: Cluster
+    run: Any, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("outlast.run.sql_final_read.CATCH_UP_TIMEOUT_S", 2.0)  # the paused standby never does
     real = fault("replay_pause")
 
     class Stuck(type(real)):  # type: ignore[misc]
@@ -41,7 +42,10 @@ async def test_a_heal_that_fails_is_loud_passes_nothing_and_can_be_made_up_for(
     said: list[str] = []
     text = DRILL + "\nrecovery: 3s\n"
     outcome = await run(text, injector=stuck, say=said.append)
-    assert outcome.verdict is not Verdict.PASS
+    verdicts = {one["name"]: one["verdict"] for one in outcome.document.findings}
+    assert (outcome.verdict, verdicts["replicas_equal"]) == (Verdict.FAIL, "fail"), (
+        "the standby is still paused"
+    )
     assert any("could not be healed: the wrench slipped" in words for words in said)
     effects = next(one for one in outcome.document.findings if one["name"] == "fault_effects")
     assert (effects["verdict"], effects["summary"]) == (

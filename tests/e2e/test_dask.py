@@ -84,7 +84,7 @@ def test_a_worker_runs_a_drill_file_and_the_store_of_what_did_not_pass_comes_bac
     assert "--resources labs=" in refused.json["error"]["hint"]
     fleet.add_workers(1)
     done = outlast(*fleet.campaign("--runs", "1", "--set", "checks.leader_changes=1"))
-    assert done.code in (1, 2), done.err
+    assert done.code == 2, done.err
     row = json.loads(Path(done.json["store"], "runs.jsonl").read_text())
     assert Path(row["store"]).is_relative_to(runs_folder())
     assert outlast("report", row["store"], "--json").json["acked"] == row["acked"] > 0

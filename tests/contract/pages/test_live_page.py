@@ -129,13 +129,13 @@ def test_a_wrong_token_is_refused_and_shown_nothing(open_page: OpenPage, served:
     page.get_by_role("button", name="Open").click()
     page.wait_for_selector("html[data-ready]")
     assert page.evaluate("document.cookie") == ""  # scripts cannot read it
-    for headers in (
-        {"Authorization": "Bearer wrong"},
-        {"Host": "evil.example"},
-        {"Origin": "http://evil.example"},
+    for headers, refusal in (
+        ({"Authorization": "Bearer wrong"}, 401),
+        ({"Host": "evil.example"}, 403),
+        ({"Origin": "http://evil.example"}, 403),
     ):
         status, answer = served.ask("api/v1/labs/lab/failover", {}, **headers)
-        assert status in (401, 403), answer
+        assert status == refusal, answer
 
 
 def test_another_site_in_the_same_browser_can_do_nothing(

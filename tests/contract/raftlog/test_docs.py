@@ -62,8 +62,10 @@ def test_requests_in_the_document_are_those_that_are_served() -> None:
         assert f"{name} {low}–{high}" in TEXT.replace("\n", " "), name
 
 
-@pytest.mark.parametrize("module", ["raftlog", "raftlog.sim", "raftlog.testing.conformance"])
-def test_programs_in_the_document_run(module: str) -> None:
+@pytest.mark.parametrize(
+    ("module", "code"), [("raftlog", 0), ("raftlog.sim", 0), ("raftlog.testing.conformance", 64)]
+)
+def test_programs_in_the_document_run(module: str, code: int) -> None:
     found = subprocess.run(
         [sys.executable, "-m", module, "--help"],
         capture_output=True,
@@ -71,5 +73,5 @@ def test_programs_in_the_document_run(module: str) -> None:
         timeout=scaled(60),
         check=False,
     )
-    assert found.returncode in (0, 1, 64)
-    assert "usage" in found.stdout + found.stderr or "scenario" in found.stderr
+    assert found.returncode == code
+    assert "usage" in found.stdout + found.stderr

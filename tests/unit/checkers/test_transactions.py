@@ -257,11 +257,26 @@ def test_write_skew_passes_snapshot_isolation_and_says_what_it_allows() -> None:
     assert finding.evidence[-1].details["strongest"] == ["strong-snapshot-isolation"]
 
 
-def test_deadline_gives_unknown_or_what_is_certain() -> None:
-    ops = careless_history(random.Random(3), True)
-    finding = ListAppend().check(History(ops), 0)
-    assert finding.verdict in ("fail", "unknown", "pass")
-    assert np.array_equal(ops.outcome, np.zeros(len(ops), dtype=np.uint8))
+@pytest.mark.parametrize(("level", "verdict"), [("serializable", "fail"), ("snapshot-isolation", "unknown")])
+def test_past_the_deadline_an_unnamed_cycle_fails_only_a_level_that_allows_none(
+    level: str, verdict: str
+) -> None:
+    write_skew = sketch(
+        '0 invoke txn\n1 invoke txn\n0 ok txn [["r","x",[]],["append","y",1]]\n'
+        '1 ok txn [["r","y",[]],["append","x",2]]'
+    )
+    finding = ListAppend(level).check(History(write_skew), 0)
+    assert (finding.verdict, finding.anomalies) == (verdict, {"G2-item": 1})
+
+
+def test_past_the_deadline_strict_serializability_is_still_decided() -> None:
+    verdicts = set()
+    for seed in range(30):
+        history = History(careless_history(random.Random(seed), True))
+        verdict = ListAppend().check(history, 0).verdict
+        assert verdict == ListAppend().check(history, deadline_ns(60)).verdict, seed
+        verdicts.add(verdict)
+    assert verdicts == {"pass", "fail"}
 
 
 def test_elements_may_be_any_integers() -> None:

@@ -193,5 +193,5 @@ def test_raftlog_refuses_odd_words_in_a_line(
         code = raftlog.cli.main()
     except SystemExit as stop:
         code = int(str(stop.code))
-    assert code in (2, 64, 69)
+    assert code == (69 if "--admin" in words else 64)  # unreachable, or bad usage
     assert "raftlog" in capsys.readouterr().err

@@ -132,5 +132,5 @@ def test_a_conninfo_that_would_break_the_lab_is_refused(options: str, message: s
 @pytest.mark.parametrize("source", ["patroni", "primary-power-off"])
 def test_validate_refuses_a_cluster_or_drill_that_would_make_no_backup(source: str) -> None:
     done = outlast_in_process("validate", source, "--set", "backup=on", "--set", ALWAYS)
-    assert done.code != 0
+    assert done.code == 64
     assert "archive-mode-check" in done.err

@@ -69,7 +69,9 @@ def test_after_a_mistake_the_restore_says_what_is_lost() -> None:
 @pytest.mark.parametrize("name", LIMITS)
 def test_a_limit_is_of_its_kind(name: str) -> None:
     kind = LIMITS[name].kind
-    assert parse_limit(name, kind is LimitKind.FACT or 1) in (True, 1)
+    right = True if kind is LimitKind.FACT else 1
+    parsed = parse_limit(name, right)
+    assert (parsed, isinstance(parsed, bool)) == (right, kind is LimitKind.FACT)
     wrong: Any = 1 if kind is LimitKind.FACT else True
     with pytest.raises(ValueError):
         parse_limit(name, wrong)

@@ -121,7 +121,7 @@ def test_an_outage_without_a_promotion_quotes_its_reason_and_so_does_the_story(t
     asked = [Row(500 + number, 3.1 + number, outcome=Outcome.FAIL) for number in range(56)]
     history = replace(Story([*steady(0, 3), *asked], faults=[fault(3)], end=60).history(), said=said)
     finding = quoted(Outage("append", 10).check(history, 0), history)
-    assert finding.verdict is not Verdict.PASS
+    assert finding.verdict is Verdict.FAIL
     assert finding.evidence[-1].message == f"4.000 s: patroni on n2 says: {REFUSAL} (30 times)"
     assert not any("early" in one.message for one in finding.evidence)
     assert any(REFUSAL in moment.text for moment in story(history, (), (), 60))

@@ -66,17 +66,17 @@ def test_what_there_is_not_is_404_with_a_reason(client: TestClient, path: str) -
 
 
 @pytest.mark.parametrize(
-    "path",
+    ("path", "status"),
     [
-        "/runs/..%2f..%2fetc/report",
-        "/runs/%2e%2e/report",
-        "/static/..%2fapp.py",
-        "/static/app.py",
-        "/api/v1/labs/-x",
+        ("/runs/..%2f..%2fetc/report", 404),
+        ("/runs/%2e%2e/report", 422),
+        ("/static/..%2fapp.py", 404),
+        ("/static/app.py", 404),
+        ("/api/v1/labs/-x", 422),
     ],
 )
-def test_names_lead_nowhere_else(client: TestClient, path: str) -> None:
-    assert client.get(path).status_code in (404, 422)
+def test_names_lead_nowhere_else(client: TestClient, path: str, status: int) -> None:
+    assert client.get(path).status_code == status
 
 
 @pytest.mark.parametrize(
@@ -98,15 +98,15 @@ def test_names_lead_nowhere_else(client: TestClient, path: str) -> None:
 )
 def test_what_makes_no_sense_is_refused_with_a_reason(client: TestClient, path: str, body: object) -> None:
     answer = client.post(path, json=body)
-    assert answer.status_code in (404, 422), answer.text
+    assert answer.status_code == (404 if "/labs/none/" in path else 422), answer.text
     assert error_of(answer)
     assert client.get("/api/v1/jobs").json() == {"jobs": []}
 
 
 def test_no_json_at_all_is_refused(client: TestClient) -> None:
-    for text in (b"", b"{", b"\xff\xfe", b"[" * 10_000):
+    for text, status in ((b"", 422), (b"{", 422), (b"\xff\xfe", 422), (b"[" * 10_000, 400)):
         answer = client.post("/api/v1/drills", content=text, headers={"content-type": "application/json"})
-        assert answer.status_code in (400, 422)
+        assert answer.status_code == status, text[:10]
         assert error_of(answer)
 
 
