@@ -9,7 +9,7 @@ BIN    := $(VENV)/bin
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help install dev systems demo test check proof flakes docs dist clean
+.PHONY: help install dev systems demo lint check test test-all proof flakes docs dist clean
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -37,34 +37,51 @@ demo: install ## cut the power of a primary and say what was lost
 	@echo "installed. From here it takes about a minute: a cluster comes up, its primary loses power under load, the rest is judged."
 	@$(BIN)/outlast drill primary-power-off
 
-LOG    := $(VENV)/tests.jsonl
-PYTEST := OUTLAST_TESTS_LOG=$(LOG) $(BIN)/pytest -q
+# A test's directory decides which target runs it. REST is whatever is not named, so a new directory cannot be missed.
+UNIT  := tests/unit tests/tidy
+PURE  := $(UNIT) tests/integration
+QUICK := tests/smoke tests/sim tests/oracle tests/negative
+EVERY := $(filter-out tests/proof tests/__pycache__,$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
+LONG  := tests/e2e tests/drills
+REST  := $(LONG) $(filter-out $(PURE) $(QUICK) $(LONG),$(EVERY))
 
-check: dev ## format, lint, types, import contracts, unit tests: some minutes on two cores
+LOG    := $(VENV)/tests.jsonl
+PYTEST := $(BIN)/pytest -q
+LOGGED := OUTLAST_TESTS_LOG=$(LOG) $(PYTEST)
+ON_TWO := -n 2 --dist worksteal -m "not slow"
+
+# A lab mostly waits, so several are up at once. What measures time has the machine to itself, afterwards.
+AT_ONCE ?= 3
+define with_labs
+$(LOGGED) -n $(AT_ONCE) --dist loadgroup -m "not slow and not alone" $(1) || failed=1; \
+$(LOGGED) -m "alone and not slow" $(1) || failed=1; \
+$(BIN)/python tests/support/record.py $(LOG) || failed=1
+endef
+
+lint: dev ## format, lint, types and import contracts
 	@$(BIN)/ruff format --check --quiet src tests benchmarks
 	@$(BIN)/ruff check --quiet src tests benchmarks
 	@$(BIN)/mypy --no-error-summary
-	@$(BIN)/lint-imports --no-cache >/dev/null || $(BIN)/lint-imports --no-cache
-	@rm -f $(LOG)
-	@$(PYTEST) -n 2 tests/unit tests/tidy
+	@$(BIN)/lint-imports >/dev/null || $(BIN)/lint-imports
 
-# A lab idles at 1 % of a core, so several are up at once. What measures time has the machine to itself, afterwards.
-AT_ONCE ?= 3
-REAL    := tests/e2e tests/drills tests/contract tests/oracle tests/sim tests/negative # the longest first
+check: lint ## lint and the unit tests: under a minute once the caches are warm
+	@$(PYTEST) $(ON_TWO) $(UNIT)
 
-test: check ## all tests, real clusters included
-	@failed=0; \
-	$(PYTEST) -n $(AT_ONCE) --dist loadgroup -m "not slow and not alone" $(REAL) || failed=1; \
-	$(PYTEST) -m "alone and not slow" $(REAL) || failed=1; \
-	$(BIN)/python tests/support/record.py $(LOG) || failed=1; \
+test: dev ## tests without a lab, and smoke drills on real clusters; needs neither root nor Debian packages
+	@rm -f $(LOG); failed=0; \
+	$(LOGGED) $(ON_TWO) $(PURE) || failed=1; \
+	$(call with_labs,$(QUICK)); \
 	exit $$failed
 
+test-all: lint test ## both of those, then every system, fault and runtime, packaging and the docs site
+	@failed=0; $(call with_labs,$(REST)); exit $$failed
+
 proof: dev ## what takes longer: drills of known verdict, 100,000 histories a model, 200 kills at random moments
-	@$(BIN)/pytest -q -m slow tests/contract tests/drills tests/e2e tests/sim
-	@$(BIN)/pytest -q tests/proof
-	@OUTLAST_ORACLE_HISTORIES=100000 $(BIN)/pytest -q -n 2 --timeout 0 tests/oracle
-	@OUTLAST_EXAMPLES=3000 $(BIN)/pytest -q -n 2 --timeout 0 tests/unit/config/test_loader_properties.py
-	@OUTLAST_KILLS=200 $(BIN)/pytest -q tests/e2e/test_nothing_left.py
+	@$(PYTEST) -m slow $(EVERY)
+	@$(PYTEST) tests/proof
+	@OUTLAST_ORACLE_HISTORIES=100000 $(PYTEST) -n 2 --timeout 0 tests/oracle
+	@OUTLAST_EXAMPLES=3000 $(PYTEST) -n 2 --timeout 0 tests/integration/config/test_loader_properties.py
+	@OUTLAST_KILLS=200 $(PYTEST) tests/e2e/test_nothing_left.py
 
 flakes: dev ## repeat a test and give its rate of failure: make flakes TEST=tests/…::test_name N=50
 	@$(BIN)/python tests/support/flakes.py "$(TEST)" $(or $(N),20)

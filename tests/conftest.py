@@ -3,17 +3,23 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import inspect
+import itertools
 import os
 import signal
+from collections.abc import Generator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from outlast import pace
+from outlast.gc_pause import pause_gc
 
 pytest_plugins = ["record"]
+
+_STATE_NUMBERS = itertools.count()
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -35,6 +41,15 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_report_header() -> str:
     return pace.describe()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Keep the garbage collector away from the modules and test items, which live as long as the session."""
+    with pause_gc():
+        collected = yield
+        gc.freeze()
+    return collected
 
 
 @pytest.hookimpl(tryfirst=True)  # before xdist's, which makes the groups part of the tests' names
@@ -66,9 +81,20 @@ def _shared_fixture(item: pytest.Item) -> str | None:
 
 
 @pytest.fixture(autouse=True)
-def _own_state_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """No test sees or touches a person's own labs and runs. The seed cache is shared: it is only read."""
-    monkeypatch.setenv("OUTLAST_STATE", str(tmp_path / "state"))
+def _own_state_folder(
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """No test sees or touches a person's own labs and runs. The seed cache is shared: it is only read.
+
+    The folder is ``tmp_path / "state"`` for a test that uses tmp_path. Others get a path that is not created:
+    making a tmp_path lists all earlier ones, which costs more than most unit tests.
+    """
+    folder: Path = (
+        request.getfixturevalue("tmp_path") / "state"
+        if "tmp_path" in request.fixturenames
+        else tmp_path_factory.getbasetemp() / f"{next(_STATE_NUMBERS)}-state"
+    )
+    monkeypatch.setenv("OUTLAST_STATE", str(folder))
 
 
 @pytest.hookimpl(tryfirst=True)

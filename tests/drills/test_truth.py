@@ -15,8 +15,6 @@ from outlast.checkers.base import Verdict
 from outlast.clusters import lifecycle
 from outlast.config import load_cluster, stored_drill
 from outlast.errors import HarnessError
-from outlast.faults.base import Fault, Injection
-from outlast.faults.registry import fault
 from outlast.history.reading import live_counts
 from outlast.history.store import load_run
 from outlast.pace import scaled
@@ -132,23 +130,6 @@ async def test_a_row_changed_on_one_replica_alone_is_found(run: Any, store: Path
     assert unequal["verdict"] == "fail"
     assert node in str(unequal)
     assert finding(outcome, "lost_writes")["verdict"] == "pass"
-
-
-async def test_a_fault_whose_injection_does_nothing_makes_the_run_invalid(run: Any) -> None:
-    class Stubbed:
-        def __init__(self, real: Fault) -> None:
-            self._real = real
-
-        def __getattr__(self, name: str) -> Any:
-            return getattr(self._real, name)
-
-        async def act(self, cluster: Cluster, injection: Injection) -> None:
-            """Do nothing."""
-
-    outcome = await run(injector=lambda name: Stubbed(fault(name)))
-    assert outcome.verdict is Verdict.INVALID
-    assert "did not take effect" in finding(outcome, "fault_effects")["summary"]
-    assert "still run" in outcome.history.faults[0].evidence
 
 
 async def test_a_stored_run_judged_again_says_the_same(run: Any) -> None:

@@ -1,4 +1,4 @@
-"""Labs of containers, from outside: one cluster for all that ``make test`` asks, drills for ``make proof``."""
+"""Labs of containers, from outside: one cluster for all that ``make test-all`` asks, drills for ``make proof``."""
 
 from __future__ import annotations
 

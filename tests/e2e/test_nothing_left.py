@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 from program import USERS, command, outlast
+from residue import traces
 from waiting import until
 
 from outlast.hosts.state import labs_folder, state_folder
@@ -28,23 +29,6 @@ DRILL = (
     "timeline:\n  - {at: 0.5s, fault: host_power_off, on: one-standby, heal: 0.5s}\n"
     "duration: 1.5s\n"
 )
-
-
-def traces(state: Path) -> list[str]:
-    """Return every process and mount of the machine that has to do with a state folder."""
-    found = []
-    for entry in Path("/proc").iterdir():
-        if not entry.name.isdecimal() or entry.name == str(os.getpid()):
-            continue
-        try:
-            line = (entry / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace")
-            where = str((entry / "cwd").readlink())
-        except OSError:
-            continue
-        if str(state) in line or where.startswith(str(state)):
-            found.append(f"process {entry.name}: {line or where}")
-    mounts = Path("/proc/self/mounts").read_text().splitlines()
-    return found + [line for line in mounts if str(state) in line]
 
 
 def init_pid() -> int | None:

@@ -1,4 +1,4 @@
-"""What the sessions of one ``make test`` add up to: which tests skipped, and what took longest.
+"""What the sessions of one ``make test`` or ``make test-all`` add up to: which tests skipped, and what took longest.
 
 A pytest plugin that appends to the file that ``OUTLAST_TESTS_LOG`` names; as a program, it prints that file's sum.
 """

@@ -1,7 +1,8 @@
-"""What `make` says is so: it ends with 0 when every test passed, and then alone."""
+"""The Makefile runs every test exactly once, and ends with 0 only when all passed."""
 
 from __future__ import annotations
 
+import shutil
 import signal
 import subprocess
 from pathlib import Path
@@ -10,37 +11,61 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 PYTEST = """#!/bin/sh
-echo "$@" >> {calls}
-case "$*" in *"{which}"*) {does} ;; esac
+(IFS='|'; echo "$*") >> calls
+[ "$(wc -l < calls)" != {session} ] || {does}
 """
+NEW = ("tests/a_new_directory", "tests/test_a_new_file.py")
+PLACES = {
+    *NEW,
+    *(f"tests/{path.relative_to(ROOT / 'tests').parts[0]}" for path in (ROOT / "tests").rglob("test_*.py")),
+}
+SESSIONS = {"test": 3, "test-all": 5}
 
 
-def make(folder: Path, which: str, does: str) -> tuple[int, list[str]]:
-    """Run `make test` with a pytest that does as told in one of its sessions; returns the exit code and all calls."""
-    programs, calls = folder / "bin", folder / "calls"
-    programs.mkdir()
-    (programs / "pytest").write_text(PYTEST.format(calls=calls, which=which, does=does))
-    (programs / "pytest").chmod(0o755)
-    (programs / "python").write_text("#!/bin/sh\n")
-    (programs / "python").chmod(0o755)
-    done = subprocess.run(
-        ["make", "-o", "check", "test", f"BIN={programs}"], cwd=ROOT, capture_output=True, check=False
-    )
-    return done.returncode, calls.read_text().splitlines()
+def make(folder: Path, *targets: str, session: int = 0, does: str = ":") -> tuple[int, list[list[str]]]:
+    """Run make with a stand-in for pytest that does as told in one session; return the exit code and all calls."""
+    shutil.copy(ROOT / "Makefile", folder)
+    for place in PLACES:
+        path = folder / place
+        path.parent.mkdir(exist_ok=True)
+        path.touch() if path.suffix else path.mkdir()
+    (folder / "bin").mkdir()
+    for name, text in (("pytest", PYTEST.format(session=session, does=does)), ("python", "#!/bin/sh\n")):
+        (folder / "bin" / name).write_text(text)
+        (folder / "bin" / name).chmod(0o755)
+    command = ["env", "-u", "MAKEFLAGS", "make", "-o", "dev", "-o", "lint", *targets, "BIN=bin"]
+    done = subprocess.run(command, cwd=folder, capture_output=True, check=False)
+    return done.returncode, [line.split("|") for line in (folder / "calls").read_text().splitlines()]
 
 
-def test_all_passing_is_success(tmp_path: Path) -> None:
-    code, calls = make(tmp_path, "-q", "exit 0")
+def selects(call: list[str], place: str, *, slow: bool, alone: bool) -> bool:
+    """Return whether a call of pytest runs a test with these markers. A marker expression is valid Python."""
+    expression = call[call.index("-m") + 1] if "-m" in call else "True"
+    return place in call and bool(eval(expression, {"slow": slow, "alone": alone}))
+
+
+@pytest.mark.parametrize("alone", [False, True])
+def test_ci_runs_every_test_that_is_not_slow_exactly_once(alone: bool, tmp_path: Path) -> None:
+    code, calls = make(tmp_path, "test", "test-all")
     assert code == 0
-    assert len(calls) == 2
+    for place in PLACES - {"tests/proof"}:
+        assert sum(selects(call, place, slow=False, alone=alone) for call in calls) == 1, place
+        assert not any(selects(call, place, slow=True, alone=alone) for call in calls), place
 
 
-@pytest.mark.parametrize("session", ["not alone", "alone and"])
-@pytest.mark.parametrize("does", [f"kill -{signal.SIGKILL.value} $$", "exit 1", "exit 2", "exit 5"])
+def test_proof_runs_every_slow_test(tmp_path: Path) -> None:
+    _, calls = make(tmp_path, "proof")
+    for place in PLACES:
+        assert any(selects(call, place, slow=True, alone=False) for call in calls), place
+
+
+@pytest.mark.parametrize(
+    ("target", "session"), [("test", 1), ("test", 2), ("test", 3), ("test-all", 4), ("test-all", 5)]
+)
+@pytest.mark.parametrize("does", [f"kill -{signal.SIGKILL.value} $$", "exit 1", "exit 5"])
 def test_a_session_that_is_killed_or_fails_fails_the_run_and_is_not_tried_again(
-    session: str, does: str, tmp_path: Path
+    target: str, session: int, does: str, tmp_path: Path
 ) -> None:
-    code, calls = make(tmp_path, session, does)
-    assert code != 0
-    assert len(calls) == 2
-    assert not any("last-failed" in call for call in calls)
+    code, calls = make(tmp_path, target, session=session, does=does)
+    assert code == 2
+    assert len(calls) == SESSIONS[target]

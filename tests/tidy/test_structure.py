@@ -13,6 +13,8 @@ from typing import Final, TypeAlias
 
 import pytest
 
+from outlast.gc_pause import pause_gc
+
 ROOT: Final = Path(__file__).parents[2]
 PACKAGES: Final = ("outlast", "raftlog")
 FUNCTION_LINES_MAX: Final = 70
@@ -26,27 +28,38 @@ Function: TypeAlias = ast.FunctionDef | ast.AsyncFunctionDef
 
 @dataclass(frozen=True, slots=True)
 class Module:
-    """A parsed file of ``src``. name: as it is imported."""
+    """A parsed file of ``src``. name: as it is imported; nodes: its classes, functions and imports, at any depth."""
 
     name: str
-    path: Path
     text: str
-    tree: ast.Module
+    nodes: tuple[ast.AST, ...]
 
 
 def read_module(path: Path) -> Module:
     """Parse a file below ``src``."""
     text = path.read_text(encoding="utf-8")
     name = ".".join(path.relative_to(ROOT / "src").with_suffix("").parts).removesuffix(".__init__")
-    return Module(name, path, text, ast.parse(text))
+    return Module(name, text, tuple(definitions(ast.parse(text))))
 
 
-MODULES: Final = [read_module(path) for path in sorted((ROOT / "src").rglob("*.py"))]
+def definitions(node: ast.AST) -> Iterator[ast.AST]:
+    """Yield classes, functions and imports. Expressions hold none, and are most of a tree."""
+    for child in ast.iter_child_nodes(node):
+        if isinstance(child, ast.ClassDef | Function | ast.Import | ast.ImportFrom):
+            yield child
+        if isinstance(child, ast.stmt | ast.ExceptHandler | ast.match_case):
+            yield from definitions(child)
 
 
-def functions(tree: ast.AST) -> Iterator[Function]:
+@pytest.fixture(scope="module")
+def modules() -> list[Module]:
+    with pause_gc():
+        return [read_module(path) for path in sorted((ROOT / "src").rglob("*.py"))]
+
+
+def functions(module: Module) -> Iterator[Function]:
     """Yield every function and method, nested ones among them."""
-    return (node for node in ast.walk(tree) if isinstance(node, Function))
+    return (node for node in module.nodes if isinstance(node, Function))
 
 
 def parameters(function: Function) -> int:
@@ -58,7 +71,7 @@ def parameters(function: Function) -> int:
 def imports(module: Module, names: set[str]) -> set[str]:
     """Return the modules among names that a module imports, for the type checker alone among them."""
     found = set()
-    for node in ast.walk(module.tree):
+    for node in module.nodes:
         if isinstance(node, ast.Import):
             found |= {alias.name for alias in node.names}
         elif isinstance(node, ast.ImportFrom) and node.module is not None:
@@ -68,51 +81,49 @@ def imports(module: Module, names: set[str]) -> set[str]:
 
 
 @pytest.mark.parametrize("package", PACKAGES)
-def test_a_class_name_stands_for_one_class(package: str) -> None:
+def test_a_class_name_stands_for_one_class(package: str, modules: list[Module]) -> None:
     places = defaultdict(list)
-    for module in MODULES:
+    for module in modules:
         if module.name.split(".")[0] == package:
-            for node in ast.walk(module.tree):
+            for node in module.nodes:
                 if isinstance(node, ast.ClassDef):
                     places[node.name].append(module.name)
     assert {name: where for name, where in places.items() if len(where) > 1} == {}
 
 
-def test_no_modules_import_each_other_in_a_circle() -> None:
-    names = {module.name for module in MODULES}
+def test_no_modules_import_each_other_in_a_circle(modules: list[Module]) -> None:
+    names = {module.name for module in modules}
     try:
-        TopologicalSorter({module.name: imports(module, names) for module in MODULES}).prepare()
+        TopologicalSorter({module.name: imports(module, names) for module in modules}).prepare()
     except CycleError as error:
         pytest.fail(f"a circle of imports: {' → '.join(error.args[1])}")
 
 
-def test_a_function_can_be_seen_at_once() -> None:
+def test_a_function_can_be_seen_at_once(modules: list[Module]) -> None:
     lengths = {
         f"{module.name}.{node.name}": (node.end_lineno or node.lineno) - node.lineno + 1
-        for module in MODULES
-        for node in functions(module.tree)
+        for module in modules
+        for node in functions(module)
     }
     assert {name: lines for name, lines in lengths.items() if lines > FUNCTION_LINES_MAX} == {}
 
 
-def test_a_function_takes_few_parameters() -> None:
+def test_a_function_takes_few_parameters(modules: list[Module]) -> None:
     counts = {
-        f"{module.name}.{node.name}": parameters(node)
-        for module in MODULES
-        for node in functions(module.tree)
+        f"{module.name}.{node.name}": parameters(node) for module in modules for node in functions(module)
     }
     assert {name: count for name, count in counts.items() if count > PARAMETERS_MAX} == {}
 
 
-def test_a_file_holds_one_idea() -> None:
-    lengths = {module.name: module.text.count("\n") for module in MODULES}
+def test_a_file_holds_one_idea(modules: list[Module]) -> None:
+    lengths = {module.name: module.text.count("\n") for module in modules}
     assert {name: lines for name, lines in lengths.items() if lines > FILE_LINES_MAX} == {}
 
 
-def test_every_public_name_is_documented() -> None:
+def test_every_public_name_is_documented(modules: list[Module]) -> None:
     """Ruff sees to it in ``make check``; this sees to it that nobody tells ruff not to."""
     ruff = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["ruff"]["lint"]
     assert set(ruff["select"]) >= DOCUMENTED
     assert not DOCUMENTED & set(ruff["ignore"])
     assert not [files for files in ruff["per-file-ignores"] if files.startswith("src")]
-    assert [module.name for module in MODULES if "noqa: D" in module.text] == []
+    assert [module.name for module in modules if "noqa: D" in module.text] == []

@@ -58,11 +58,11 @@ ELSEWHERE = (Mechanism.CERTIFICATE, Mechanism.UPGRADE)
 """These need other clusters: e2e/test_tls.py, drills/test_upgrades.py."""
 
 IN_CONTAINERS_TOO = ("process_kill", "host_power_off", "net_delay")
-"""What ``make test`` tries of containers: a signal, their power, their packets."""
+"""What ``make test-all`` tries of containers: a signal, their power, their packets."""
 
 
 def each(shortly: Callable[[str, str], bool], only: str = "") -> pytest.MarkDecorator:
-    """Parametrise a test over runtimes and faults. shortly: whether ``make test`` runs it for these two."""
+    """Parametrise a test over runtimes and faults. shortly: whether ``make test-all`` runs it for these two."""
     return pytest.mark.parametrize(
         ("runtime", "name"),
         [

@@ -59,7 +59,9 @@ def test_a_rule_that_was_broken_does_not_pass(was: str, becomes: str, tmp_path: 
     text = (tmp_path / "alerts.yml").read_text()
     assert was in text
     (tmp_path / "alerts.yml").write_text(text.replace(was, becomes))
-    assert _test_rules(tmp_path).returncode != 0
+    done = _test_rules(tmp_path)
+    assert done.returncode == 1
+    assert "alertname: " in done.stdout + done.stderr, "a rule test must fail, not the parser"
 
 
 def test_every_alert_has_a_test_in_which_it_fires() -> None:

@@ -27,7 +27,6 @@ def go_deaf(connection: socket.socket) -> None:
     )
 
 
-@pytest.mark.slow
 def test_a_vanished_end_is_dropped_and_a_silent_one_kept(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(listener, "KEEPALIVE", dict.fromkeys(listener.KEEPALIVE, 1))
     address = f"127.0.0.1:{free_ports(1)[0]}"

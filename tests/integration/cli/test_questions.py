@@ -89,7 +89,7 @@ def test_what_is_given_as_an_option_is_not_asked_and_giving_up_leaves_nothing(tm
     assert (code, out) == (130, "")
     assert "Timing" not in talk.said
     assert "Nodes" not in talk.said
-    assert list(tmp_path.iterdir()) == [] or [one.name for one in tmp_path.iterdir()] == ["state"]
+    assert [path for path in tmp_path.rglob("*") if not path.is_dir()] == []
 
 
 def test_ctrl_c_ends_it_at_a_question() -> None:
