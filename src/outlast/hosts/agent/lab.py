@@ -6,6 +6,7 @@ Its own agent and its gate serve in the lab's folder; what they run in, and what
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import errno
 import fcntl
 import ipaddress
@@ -15,6 +16,7 @@ import shutil
 import socket
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, Generic, NotRequired, TypedDict, TypeVar
@@ -34,6 +36,7 @@ from outlast.pace import scaled, scaled_deadline_ns
 STATE_NAME: Final = "lab.json"
 LOCK_NAME: Final = "lab.lock"
 LAUNCH_TIMEOUT_S: Final = 20.0
+UNLINK_THREADS: Final = 16
 
 H = TypeVar("H", bound=AgentHost)
 
@@ -244,4 +247,23 @@ def remove_tree(folder: Path) -> None:
         if not isinstance(info[1], FileNotFoundError):
             raise info[1]
 
+    with contextlib.suppress(OSError):  # rmtree meets the same error, and raises it
+        _unlink_files(folder)
     shutil.rmtree(folder, onerror=passed_over)
+
+
+def _unlink_files(folder: Path) -> None:
+    """Unlink the files below a folder, many at once. Symbolic links are not followed.
+
+    A lab has thousands of small files, and on a disk mounted with ``discard`` each unlink can wait for the device.
+    """
+
+    def unlink(directory: int, names: list[str]) -> None:
+        for name in names:
+            with contextlib.suppress(OSError):
+                os.unlink(name, dir_fd=directory)
+
+    with ThreadPoolExecutor(UNLINK_THREADS) as pool:
+        for _path, _directories, names, directory in os.fwalk(folder):
+            shares = [names[first::UNLINK_THREADS] for first in range(min(UNLINK_THREADS, len(names)))]
+            wait([pool.submit(unlink, directory, share) for share in shares])
