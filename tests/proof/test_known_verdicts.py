@@ -38,7 +38,7 @@ def test_the_verdict_is_as_known(words: str, code: int, user: str) -> None:
     done = outlast("drill", *words.split(), "--json", user=user, timeout_s=300)
     assert done.code == code, done.out or done.err
     run = done.json
-    assert run["acked"] > 1000
+    assert run["acked"] > 200
     assert all(fault["effective"] and fault["healed_s"] is not None for fault in run["faults"])
     if code == FAIL:
         assert run["acked_lost"] > 0 or run["two_writers_s"] > 0

@@ -68,7 +68,7 @@ def test_every_panel_shows_something_on_the_system_it_is_for(board: Dashboard, t
             node["published_port"] for node in up.json["nodes"] if node["name"].startswith("prometheus")
         )
         if board.file == "drill":
-            assert outlast("drill", "switchover", "--lab", "panels", "--json").code == 0
+            assert outlast("drill", "switchover", "--duration", "20s", "--lab", "panels", "--json").code == 0
         assert empty_panels(board, port) == []
         for healthy in (
             "outlast_node_up",

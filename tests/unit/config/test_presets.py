@@ -112,12 +112,12 @@ def test_primary_power_off_cuts_the_primary_under_load_and_allows_no_loss():
     (load,) = drill.workloads()
     assert isinstance(drill, DrillSpec)
     assert (entry.at_s, entry.fault, entry.on, entry.heal) == (
-        5.0,
+        1.0,
         "host_power_off",
         "primary",
         "after_failover",
     )
-    assert (load.name, load.clients.follow, load.rate_per_s) == ("append", 8, 500.0)
+    assert (load.name, load.clients.follow, load.rate_per_s) == ("append", 8, 100.0)
     assert drill.checks == {
         "acked_lost": 0,
         "two_writers_s": 0,

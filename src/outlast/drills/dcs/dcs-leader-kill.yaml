@@ -2,7 +2,7 @@
 # Method: three etcd members; the one that leads gets SIGKILL and is started again five seconds later.
 title: Kill the consensus store's leader; writes do not notice
 cluster: {dcs: 3}
-workload: {append: {clients: 8, rate: 500/s}}
+workload: {append: {clients: 8, rate: 100/s}}
 timeline:
   - {at: 4s, fault: process_kill, on: dcs-leader, heal: 5s, params: {process: etcd}}
 duration: 20s

@@ -15,4 +15,5 @@ timeline:
   - {at: 4s, fault: net_blackhole, on: postgres-replica2, heal: 10s, params: {peers: postgres-primary, direction: both}}
   - {at: 6s, fault: host_power_off, on: primary, heal: after_failover}
 duration: 40s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, by_priority: true, outage_s: 30, leader_changes: 1}

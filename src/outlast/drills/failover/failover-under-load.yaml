@@ -7,4 +7,5 @@ workload: {append: {clients: 8, rate: 300/s}}
 timeline:
   - {at: 3s, fault: host_power_off, on: primary, heal: after_failover}
 duration: 32s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 30, rejoin_s: 60, leader_changes: 1}

@@ -6,4 +6,5 @@ workload: {vectors: {clients: 4, rate: 40/s}}
 timeline:
   - {at: 3s, fault: host_power_off, on: primary, heal: after_failover}
 duration: 32s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 30, leader_changes: 1}

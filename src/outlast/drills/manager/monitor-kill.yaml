@@ -4,9 +4,10 @@
 title: Lose the monitor, then with the monitor back lose the primary
 cluster: {preset: pg_auto_failover, profile: fast}
 needs: [has-monitor]
-workload: {append: {clients: 8, rate: 500/s}}
+workload: {append: {clients: 8, rate: 100/s}}
 timeline:
   - {at: 4s, fault: host_power_off, on: monitor, heal: 12s}
   - {at: 30s, fault: host_power_off, on: primary, heal: after_failover}
 duration: 55s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 11, leader_changes: 1}

@@ -4,6 +4,7 @@
 title: An old primary comes back as a standby by itself
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:
-  - {at: 4s, fault: host_power_off, on: primary, heal: after_failover}
+  - {at: 2s, fault: host_power_off, on: primary, heal: after_failover}
 duration: 60s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, rejoin_s: 60, leader_changes: 1}

@@ -16,4 +16,5 @@ timeline:
   - {at: 4s, fault: host_power_off, on: primary, heal: after_failover}
   - {at: 45s, fault: host_power_off, on: primary, heal: after_failover}
 duration: 72s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, by_priority: true, outage_s: 30, leader_changes: 2}

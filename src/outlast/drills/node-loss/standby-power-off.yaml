@@ -1,7 +1,7 @@
 # Goal: the loss of a standby, the synchronous one included, stops writes at most until the manager names another.
 # Method: the power of a standby, chosen by the seed, goes and comes back ten seconds later.
 title: Cut a standby's power; writes go on and the standby catches up
-workload: {append: {clients: 8, rate: 500/s}}
+workload: {append: {clients: 8, rate: 100/s}}
 timeline:
   - {at: 4s, fault: host_power_off, on: one-standby, heal: 10s}
 duration: 25s

@@ -3,6 +3,7 @@
 title: Move a healthy primary; writes pause for a moment and none is lost
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:
-  - {at: 4s, action: switchover, on: primary}
+  - {at: 2s, action: switchover, on: primary}
 duration: 20s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 15, leader_changes: 1}

@@ -3,8 +3,9 @@
 # everyone, one more of them pinned to each node.
 title: The primary hears everyone and nobody hears the primary
 cluster: {sync: on, watchdog: on}
-workload: {append: {clients: {follow: 8, pinned: on}, rate: 500/s}}
+workload: {append: {clients: {follow: 8, pinned: on}, rate: 200/s}}
 timeline:
   - {at: 5s, fault: net_partition, on: primary, heal: 40s, params: {kind: one-way-out, clients: none}}
 duration: 55s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true}

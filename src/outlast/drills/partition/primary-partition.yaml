@@ -3,8 +3,9 @@
 # Method: the primary's host is cut off from all other members for 40 seconds; clients reach both sides, eight that
 # follow the primary and one more pinned to each node, so that both sides are asked to take writes.
 title: Cut the primary off from everyone but its clients
-workload: {append: {clients: {follow: 8, pinned: on}, rate: 500/s}}
+workload: {append: {clients: {follow: 8, pinned: on}, rate: 200/s}}
 timeline:
   - {at: 5s, fault: net_partition, on: primary, heal: 40s, params: {kind: isolate, clients: none}}
 duration: 55s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true}

@@ -8,4 +8,5 @@ timeline:
   - {at: 3s, action: switchover, on: primary}
   - {at: 18s, fault: host_power_off, on: primary, heal: after_failover}
 duration: 50s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, rejoin_s: 60, leader_changes: 2}

@@ -7,4 +7,5 @@ workload: {log: {clients: 8, rate: 300/s}}
 timeline:
   - {at: 4s, fault: process_kill, on: primary, heal: 8s, params: {process: server}}
 duration: 18s
+until: recovered
 checks: {acked_lost: 0, outage_s: 5s, rejoin_s: 5s, replicas_equal: true, leader_changes: 1}

@@ -8,4 +8,5 @@ workload: {log: {clients: {follow: 8, pinned: on}, rate: 300/s}}
 timeline:
   - {at: 4s, fault: net_partition, on: primary, heal: 8s, params: {kind: isolate}}
 duration: 20s
+until: recovered
 checks: {acked_lost: 0, outage_s: 10s, rejoin_s: 5s, replicas_equal: true, leader_changes: 1}

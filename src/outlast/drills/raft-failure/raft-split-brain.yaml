@@ -8,4 +8,5 @@ workload: {log: {clients: {follow: 8, pinned: on}, rate: 200/s}}
 timeline:
   - {at: 4s, fault: net_partition, on: majority, heal: 8s, params: {kind: isolate}}
 duration: 24s
+until: recovered
 checks: {acked_lost: 0, accepted_without_majority: 0, writable_again_s: 10s, outage_s: 20s, replicas_equal: true}

@@ -8,4 +8,5 @@ timeline:
   - {at: 3s, fault: process_kill, on: one-standby, heal: 4s, params: {process: server}}
   - {at: 10s, fault: process_kill, on: primary, heal: 4s, params: {process: server}}
 duration: 20s
+until: recovered
 checks: {acked_lost: 0, outage_s: 5s, rejoin_s: 5s, replicas_equal: true}

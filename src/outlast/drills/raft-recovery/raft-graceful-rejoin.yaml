@@ -7,4 +7,5 @@ workload: {log: {clients: 8, rate: 300/s}}
 timeline:
   - {at: 4s, fault: process_stop, on: one-standby, heal: 6s, params: {process: server}}
 duration: 15s
+until: recovered
 checks: {acked_lost: 0, outage_s: 2s, rejoin_s: 5s, replicas_equal: true}

@@ -8,4 +8,5 @@ workload: {log: {clients: 8, rate: 200/s}}
 timeline:
   - {at: 4s, action: restart, on: all}
 duration: 20s
+until: recovered
 checks: {acked_lost: 0, outage_s: 5s, replicas_equal: true}

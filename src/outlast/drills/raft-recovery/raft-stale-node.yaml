@@ -7,4 +7,5 @@ workload: {log: {clients: 16, rate: 500/s}}
 timeline:
   - {at: 3s, fault: host_power_off, on: one-standby, heal: 10s}
 duration: 20s
+until: recovered
 checks: {acked_lost: 0, outage_s: 2s, rejoin_s: 5s, replicas_equal: true}

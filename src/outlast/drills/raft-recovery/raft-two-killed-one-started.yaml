@@ -8,4 +8,5 @@ timeline:
   - {at: 4s, fault: process_kill, on: one-standby, heal: 16s, params: {process: server}}
   - {at: 5s, fault: process_kill, on: one-standby, heal: 6s, params: {process: server}}
 duration: 28s
+until: recovered
 checks: {acked_lost: 0, accepted_without_majority: 0, writable_again_s: 10s, outage_s: 16s, replicas_equal: true}

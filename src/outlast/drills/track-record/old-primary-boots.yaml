@@ -12,4 +12,5 @@ workload: {append: {clients: {follow: 4, pinned: on}, rate: 100/s}}
 timeline:
   - {at: 3s, fault: host_power_off, on: primary, heal: after_failover}
 duration: 45s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, leader_changes: 1}

@@ -8,4 +8,5 @@ timeline:
   - {at: 4s, fault: statement_cancel_in_sync_wait, on: primary, heal: 4s}
   - {at: 6s, fault: host_power_off, on: primary, heal: after_failover}
 duration: 45s
+until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, leader_changes: 1}
