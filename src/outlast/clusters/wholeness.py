@@ -23,6 +23,8 @@ from outlast.units import parse_lsn
 
 LOOKS: Final = 2
 APART_S: Final = 0.3
+RETRY_S: Final = 0.15
+"""Added to the pause after a probe that found the cluster unhealthy. Each probe logs in to every server."""
 ARRIVAL_S: Final = 2.0
 """How long a record may take to every server, on a quiet machine, before the look begins anew."""
 LOOK_TIMEOUT_S: Final = 2.0
@@ -60,6 +62,8 @@ async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collecti
         if not missing and held < LOOKS:
             await asyncio.sleep(APART_S)
             return "it was whole at one look, and not yet at the next"
+        if missing:
+            await asyncio.sleep(RETRY_S)
         return missing
 
     return await wait_for(unmet, timeout_s, f"cluster {cluster.spec.name} to be whole")

@@ -209,15 +209,7 @@ class _DrillRun:
             await wait_until_ready(cluster, unscaled(drill.settle_s))
         load = Load(cluster, self._start.folder / RECORDINGS, self._request.seed)
         observer = self._observer
-        nemesis: Nemesis | ManualNemesis | Bystander
-        if manual is not None:
-            manual.operator_acted = self._note_act
-            nemesis = manual
-        elif drill.name == BY_HAND and not prepared.plan:
-            nemesis = Bystander(cluster, observer, load, say)
-        else:
-            nemesis = Nemesis(cluster, prepared.plan, self._request.seed, say, injector, self.permanent.keep)
-        self._nemesis = nemesis
+        nemesis = self._nemesis = self._nemesis_for(manual, injector, load)
         start_ns = end_ns = 0
         complete = False
         attended = operator(cluster, self._note_act) if manual is None else contextlib.nullcontext()
@@ -264,6 +256,20 @@ class _DrillRun:
         self._feed.phase = "judging"
         return await conclude(
             cluster, prepared, self._request, self._start, record, lambda history: ([], self._notes(history))
+        )
+
+    def _nemesis_for(
+        self, manual: ManualNemesis | None, injector: Callable[[str], Fault], load: Load
+    ) -> Nemesis | ManualNemesis | Bystander:
+        """Return whoever injects the faults: the caller, the user by hand, or the drill's timeline."""
+        cluster, plan, say = self._cluster, self._prepared.plan, self._request.say
+        if manual is not None:
+            manual.operator_acted = self._note_act
+            return manual
+        if self._prepared.drill.name == BY_HAND and not plan:
+            return Bystander(cluster, self._observer, load, say)
+        return Nemesis(
+            cluster, plan, self._request.seed, say, injector, self.permanent.keep, self._observer.latest
         )
 
     async def _timeline(self, nemesis: Nemesis | ManualNemesis | Bystander, load: Load, end_ns: int) -> None:

@@ -17,14 +17,13 @@ from outlast.faults.base import Fault
 from outlast.faults.journal import RETRY_S
 from outlast.faults.registry import fault
 from outlast.history.history import FaultRecord
+from outlast.run.failover_wait import Observed, new_primary
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.plan import PlannedInjection, step_rng
 from outlast.systems.base import Cluster, HasPrimary
 from outlast.units import NS_PER_S
 
 FAILOVER_GRACE_S: Final = 15.0
-FAILOVER_POLL_S: Final = 0.5
-"""Each look logs in to every server. It decides only when to heal: the outage is measured by the clients."""
 
 AIM_NS: Final = 150_000_000
 """How long before its time a step looks for its targets, so that the look does not delay the injection."""
@@ -37,7 +36,7 @@ class Nemesis(Injections):
 
     seed: behind every choice. injector: finds a fault by name. keep: takes over a fault with ``heal: never``;
     without it such a fault is healed at the end. records: one a step that came to its time, in order
-    of injection.
+    of injection. observed: makes the wait for a failover cheaper.
     """
 
     def __init__(
@@ -48,12 +47,14 @@ class Nemesis(Injections):
         say: Callable[[str], None],
         injector: Callable[[str], Fault] = fault,
         keep: Callable[[OpenInjection], None] | None = None,
+        observed: Observed | None = None,
     ) -> None:
         super().__init__(cluster, 0, say)
         self._plan = plan
         self._seed = seed
         self._fault = injector
         self._keep = keep
+        self._observed = observed
         self._tasks: list[asyncio.Task[None]] = []
         self._overdue: set[int] = set()  # steps whose time has come and that are not in force yet
         self._failovers: list[asyncio.Task[None]] = []
@@ -153,12 +154,8 @@ class Nemesis(Injections):
         """Wait until a node that is no target takes writes, at the latest until deadline."""
         if not isinstance(self._cluster, HasPrimary):
             return
-        while now_ns() < deadline:
-            primary = await self._cluster.primary()
-            if primary is not None and primary not in old:
-                self._say(f"{primary} has taken over")
-                return
-            await asyncio.sleep(FAILOVER_POLL_S)
+        if primary := await new_primary(self._cluster, old, deadline, self._observed):
+            self._say(f"{primary} has taken over")
 
 
 def _repeats(step: PlannedInjection, earlier: PlannedInjection) -> bool:

@@ -15,6 +15,7 @@ import resource
 import signal
 import socket
 import sys
+import types
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -300,6 +301,8 @@ def _become(start: _Start, fds: list[int], failure: int) -> NoReturn:
     os.environ.clear()
     os.environ.update(start.env)
     sys.argv = argv
+    # Patroni starts PostgreSQL through multiprocessing's spawn, which would import the lab's own main module first.
+    sys.modules["__main__"] = types.ModuleType("__main__")
     sys.stdin, sys.stdout, sys.stderr = open(0), open(1, "w", buffering=1), open(2, "w", buffering=1)  # noqa: SIM115
     package, _, function = argv[0].partition(":")
     sys.exit(getattr(importlib.import_module(package), function)())

@@ -51,6 +51,8 @@ FAST_TIMING: Final = EtcdTiming(50, 500)
 SINGLE_TIMING: Final = EtcdTiming(10, 100)
 """For a cluster of one: no peer can be slow, so it need not wait a second before it elects itself."""
 
+SINGLE_DCS_TIMING: Final = EtcdTiming(100, 500)
+"""For a manager's store of one member. Every heartbeat costs CPU time, and the servers start while it elects itself."""
 
 SMALL_HEAP: Final = {"GOGC": "30"}
 """For a member that keeps a few keys of a manager: it collects its garbage earlier, and takes 3 MiB less."""
@@ -66,7 +68,9 @@ def timing(members: int, profile: str) -> EtcdTiming:
 def timing_of(spec: ClusterSpec, members: int) -> EtcdTiming:
     """Return the timing of a cluster's etcd with that many members: the stated one, else the profile's."""
     stated = stated_timing_ms(spec.etcd)
-    return EtcdTiming(*stated) if stated else timing(members, spec.profile)
+    if stated:
+        return EtcdTiming(*stated)
+    return SINGLE_DCS_TIMING if members == 1 and spec.dcs else timing(members, spec.profile)
 
 
 def member_options(spec: ClusterSpec, members: int) -> dict[str, str]:

@@ -15,14 +15,15 @@ server starts with those that Patroni would give it.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
-from outlast.errors import UnavailableError
+from outlast.errors import StalledError, UnavailableError
 from outlast.hosts.base import Lab
-from outlast.systems import credentials
+from outlast.systems import credentials, http
 from outlast.systems.base import Progress
 from outlast.systems.builds import postgres_of
 from outlast.systems.etcd import member as etcd
@@ -30,7 +31,7 @@ from outlast.systems.hostnames import illegal_hostnames
 from outlast.systems.patroni import settings
 from outlast.systems.patroni.cluster import PatroniCluster
 from outlast.systems.patroni.features import features_used, require
-from outlast.systems.patroni.sites import illegal_sites, sites
+from outlast.systems.patroni.sites import illegal_sites, site_of, sites
 from outlast.systems.patroni.standby_cluster import TwoSiteCluster
 from outlast.systems.patroni.upgrade import UpgradablePatroni
 from outlast.systems.postgres.bootstrap import make_data, not_streaming
@@ -39,7 +40,7 @@ from outlast.systems.postgres.seed import SUPERUSER
 from outlast.systems.postgres.server import PostgresServer
 from outlast.systems.postgres.settings import POSTGRES_PORT, REPLICATOR, hba_lines, own_parameters
 from outlast.systems.system import publish
-from outlast.systems.wait import wait_for_with_logs
+from outlast.systems.wait import wait_for, wait_for_with_logs
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +54,7 @@ class PatroniTimeouts:
 
 
 TIMEOUTS: Final = PatroniTimeouts()
+SYNC_RECORD_S: Final = 4.0
 
 # All that Patroni imports while it starts, without patroni.__main__ itself, which runs as the program.
 PRELOAD: Final = (
@@ -148,6 +150,7 @@ class PatroniSystem:
         wanted = settings.timing(spec)
         # A change of the configuration also wakes the leader, who then names the synchronous standby at once.
         await self._configure(cluster, first, settings.BRING_UP_TIMING)
+        await self._until_sync_recorded(cluster)
         await wait_for_with_logs(
             lambda: self._missing(cluster),
             self._timeouts.replica_s,
@@ -158,6 +161,20 @@ class PatroniSystem:
         if wanted != settings.BRING_UP_TIMING:
             for leader in leaders:
                 await self._configure(cluster, leader, wanted)
+
+    async def _until_sync_recorded(self, cluster: PatroniCluster) -> None:
+        """Give Patroni the two seconds that it takes to name a synchronous standby, asking only etcd meanwhile.
+
+        The wait that follows logs in to every server at each poll, and reports what is wrong.
+        """
+        if cluster.spec.sync == "off" or len(cluster.site.nodes) == 1:
+            return
+
+        async def unrecorded() -> str:
+            return "" if await cluster.sync_record() else "none is recorded"
+
+        with http.keep_alive(), contextlib.suppress(StalledError):
+            await wait_for(unrecorded, SYNC_RECORD_S, "Patroni to name a synchronous standby")
 
     async def _start_leader(self, cluster: PatroniCluster, node: str) -> None:
         await cluster.start_patroni(node)
@@ -260,7 +277,15 @@ class PatroniSystem:
         if answer is None:
             return "its REST API does not answer"
         role, state = answer.field("role"), answer.field("state")
-        return "" if role == "replica" and state in settings.FOLLOWING else f"it says {role}, {state}"
+        if role != "replica" or state not in settings.FOLLOWING:
+            return f"it says {role}, {state}"
+        # The leader picks its synchronous standby among the members in etcd, which is written after the API is up.
+        site = site_of(cluster.spec, node)
+        with contextlib.suppress(ConnectionError):
+            if await etcd.get(cluster.lab, site.dcs, site.key(f"members/{node}")):
+                return ""
+        await etcd.check_quota(cluster.lab, cluster.spec)
+        return "it has no member key in etcd"
 
     async def _answers(self, cluster: PatroniCluster, node: str, path: str) -> str:
         """Return "" once Patroni's health check at path says 200, else what it says."""

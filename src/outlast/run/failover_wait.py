@@ -1,0 +1,42 @@
+"""Waits for a failover without logging in to every server at every poll."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection, Sequence
+from typing import Final
+
+from outlast.clock import deadline_ns, now_ns
+from outlast.history.history import NodeObservation
+from outlast.systems.base import HasPrimary
+
+POLL_S: Final = 0.5
+"""It decides only when to heal: the outage is measured by the clients."""
+ASK_EVERY_S: Final = 5.0
+"""How often the cluster is asked although no other primary was observed: the observer does not know added nodes."""
+
+Observed = Callable[[], Sequence[NodeObservation]]
+"""Returns the latest observation of each node."""
+
+
+async def new_primary(
+    cluster: HasPrimary, old: Collection[str], deadline: int, observed: Observed | None = None
+) -> str | None:
+    """Return the primary once it is none of old; None at the deadline, in monotonic ns.
+
+    observed: saves the logins for as long as it shows that no other node is a primary.
+    """
+    ask_ns = 0
+    while now_ns() < deadline:
+        latest = () if observed is None else observed()
+        if (
+            not latest
+            or now_ns() >= ask_ns
+            or any(one.role == "primary" and one.node not in old for one in latest)
+        ):
+            ask_ns = deadline_ns(ASK_EVERY_S)
+            primary = await cluster.primary()
+            if primary is not None and primary not in old:
+                return primary
+        await asyncio.sleep(POLL_S)
+    return None
