@@ -26,13 +26,13 @@ DRILL = "\n".join(
 
 
 async def test_a_heal_that_fails_is_loud_passes_nothing_and_can_be_made_up_for(
-    run: Any, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+    run: Any, cluster: Cluster
 ) -> None:
-    monkeypatch.setattr("outlast.run.sql_final_read.CATCH_UP_TIMEOUT_S", 2.0)  # the paused standby never does
     real = fault("replay_pause")
 
     class Stuck(type(real)):  # type: ignore[misc]
         async def heal(self, cluster: Cluster, injection: Injection) -> None:
+            await real.heal(cluster, injection)  # or the final read waits a minute for this standby
             raise HostError("the wrench slipped")
 
     def stuck(_name: str) -> Fault:
@@ -40,19 +40,17 @@ async def test_a_heal_that_fails_is_loud_passes_nothing_and_can_be_made_up_for(
         return made
 
     said: list[str] = []
-    text = DRILL + "\nrecovery: 3s\n"
-    outcome = await run(text, injector=stuck, say=said.append)
-    verdicts = {one["name"]: one["verdict"] for one in outcome.document.findings}
-    assert (outcome.verdict, verdicts["replicas_equal"]) == (Verdict.FAIL, "fail"), (
-        "the standby is still paused"
-    )
+    outcome = await run(DRILL, injector=stuck, say=said.append)
+    assert outcome.verdict is Verdict.INVALID, outcome.document.findings
     assert any("could not be healed: the wrench slipped" in words for words in said)
     effects = next(one for one in outcome.document.findings if one["name"] == "fault_effects")
     assert (effects["verdict"], effects["summary"]) == (
         "invalid",
         "1 of 1 faults not healed: the run proves nothing",
     )
-    assert [one.injection.fault for one in journal.entries(cluster.lab)] == ["replay_pause"]
+    (left,) = journal.entries(cluster.lab)
+    assert left.injection.fault == "replay_pause"
+    await real.act(cluster, left.injection)  # in force, as a heal that failed leaves it
     healed, failed = await journal.heal_all(cluster)
     assert (len(healed), failed) == (1, [])
     assert not (await real.effective(cluster, healed[0])).bit

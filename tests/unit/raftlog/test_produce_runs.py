@@ -178,7 +178,7 @@ def test_proposals_wait_for_as_many_as_were_under_way_but_not_for_ever(
 
             with monkeypatch.context() as patch:
                 patch.setattr(ready_loop, "COMMIT_DELAY_S", 3_600)
-                assert await syncs_of(0, 10, 20) == 3, "a lone producer never waits"
+                assert [await syncs_of(0) for _ in range(3)] == [1, 1, 1], "a lone producer never waits"
                 assert await syncs_of(0, 0, 0) == 1
                 assert await syncs_of(0, 10, 20) == 1
             assert await syncs_of(0) == 1, "the others have left"
