@@ -11,13 +11,11 @@ import shutil
 import statistics
 import subprocess
 import sys
-import time
 from dataclasses import dataclass
 from typing import Final
 
-import psutil
-
 from benchmarks.case import Case
+from benchmarks.machine import clocks
 from outlast.errors import HarnessError
 from outlast.pace import scaled
 
@@ -52,17 +50,12 @@ def cases(runs: int = RUNS) -> list[Case]:
 def _run() -> DrillCost:
     """Run the drill once. Raises HarnessError unless it passes: the cost of another run would mean nothing."""
     command = [sys.executable, "-c", "from outlast.cli.main import main; main()", *ARGUMENTS]
-    cpu_s, began_s = _machine_cpu_s(), time.monotonic()
+    before = clocks()
     done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(TIMEOUT_S), check=False)
-    cpu_s, wall_s = _machine_cpu_s() - cpu_s, time.monotonic() - began_s
+    wall_s, cpu_s, _own_s = (now - then for now, then in zip(clocks(), before, strict=True))
     if done.returncode != 0:
         shown = " ".join(ARGUMENTS[:-1])
         raise HarnessError(f"the drill exited with {done.returncode}", hint=f"outlast {shown} shows why")
     report = json.loads(done.stdout)
     shutil.rmtree(report["store"])
     return DrillCost(cpu_s, wall_s, report["outage_s"])
-
-
-def _machine_cpu_s() -> float:
-    used = psutil.cpu_times()
-    return float(used.user + used.nice + used.system + used.irq + used.softirq)

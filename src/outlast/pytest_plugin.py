@@ -60,7 +60,7 @@ INI: Final[dict[str, tuple[Literal["string", "args", "bool"], str]]] = {
 """Its settings in pytest.ini, pyproject.toml or tox.ini, with type and meaning."""
 
 MARKERS: Final = (
-    "ha_cluster(what, *, scope, route, fast_forward, **settings): the cluster of a test, class or module",
+    "ha_cluster(what, *, scope, route, fast_forward, reuse, **settings): the cluster of a test, class or module",
     'ha_slow: takes long; pytest -m "not ha_slow" leaves it out',
     "ha_destructive: breaks the cluster; skipped on a cluster that was up already without --ha-run-destructive",
     "slow: the name of ha_slow until 0.2",
@@ -148,6 +148,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         raise pytest.UsageError(
             f"{metafunc.definition.nodeid}: scope={scope!r} is none of {', '.join(SCOPES)}"
         )
+    if marker.kwargs.get("reuse") is True:
+        scope = scope or "function"
     hidden = getattr(pytest, "HIDDEN_PARAM", wanted.what)  # before pytest 8.4 it shows in the test's name
     metafunc.parametrize(FIXTURE, [wanted], indirect=True, ids=[hidden], scope=scope)
 
@@ -182,7 +184,7 @@ def ha_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     with contextlib.ExitStack() as stack:
         try:
             stack.enter_context(_alone(config))
-            cluster: Cluster = stack.enter_context(_make(wanted, config))
+            cluster: Cluster = stack.enter_context(_make(wanted, request))
         except UnavailableError as error:
             _unavailable(error, config)
         except OutlastError as error:
@@ -334,14 +336,29 @@ def _setting(text: str, where: str) -> tuple[str, Any]:
     return name, parse_value(value, place=where)
 
 
-def _make(wanted: ClusterRequest, config: pytest.Config) -> Any:
+def _settings(wanted: ClusterRequest, config: pytest.Config) -> dict[str, Any]:
+    return {
+        **json.loads(wanted.settings),
+        **dict(_setting(text, "--ha-set") for text in config.getoption("ha_set")),
+    }
+
+
+def _reuses(item: pytest.Item) -> bool:
+    """Whether a test asks for a reused lab."""
+    if FIXTURE not in getattr(item, "fixturenames", ()):
+        return False
+    given = item.callspec.params.get(FIXTURE) if hasattr(item, "callspec") else None
+    return _settings(_wanted(given, item.config), item.config).get("reuse") is True
+
+
+def _make(wanted: ClusterRequest, request: pytest.FixtureRequest) -> Any:
     from outlast import api
     from outlast.errors import ConfigError
 
-    limits = _limits(config)
-    settings = json.loads(wanted.settings) | dict(
-        _setting(setting, "--ha-set") for setting in config.getoption("ha_set")
-    )
+    config = request.config
+    limits, settings = _limits(config), _settings(wanted, config)
+    if not isinstance(reuse := settings.pop("reuse", False), bool):
+        raise ConfigError(f"must be true or false, got {reuse!r}", key="reuse")
     # Unlike the other settings, this one is not about the cluster, so it holds on one that is up already.
     faults = {key: settings[key] for key in ("fast_forward",) if key in settings}
     if file := config.getoption("ha_attach"):
@@ -352,7 +369,15 @@ def _make(wanted: ClusterRequest, config: pytest.Config) -> Any:
         return api.cluster(dsn=dsn, limits=limits, **faults)
     if (lab := _lab(config)) is not None:
         return api.cluster(lab=lab, limits=limits, **faults)
-    return api.cluster(wanted.what, limits=limits, **settings)
+    made = api.cluster(wanted.what, limits=limits, **settings)
+    if not reuse:
+        return made
+    if request.scope != "function" or not isinstance(made, api.OwnCluster):
+        raise ConfigError('resets a lab of its own for each test, so it needs scope="function"', key="reuse")
+    from outlast.api.pytest_reuse import LabReuse
+    from outlast.api.reused_cluster import ReusedCluster
+
+    return ReusedCluster(made, LabReuse.of(config, _reuses).kept)
 
 
 def _limits(config: pytest.Config) -> Limits:

@@ -102,12 +102,7 @@ class OwnCluster(ClusterHandle):
 
     def __enter__(self) -> OwnCluster:
         try:
-            if self._wanted is None:
-                running = self._runner.run(self._find())
-            else:
-                running = self._runner.run(
-                    lifecycle.bring_up(self._wanted, self.name, self._say, keep=False)
-                ).cluster
+            running = self._runner.run(self._find() if self._wanted is None else self._bring_up())
         except BaseException:
             self._runner.close()
             raise
@@ -129,6 +124,10 @@ class OwnCluster(ClusterHandle):
         finally:
             self._running = None
             self._runner.close()
+
+    async def _bring_up(self) -> Cluster:
+        assert self._wanted is not None
+        return (await lifecycle.bring_up(self._wanted, self.name, self._say, keep=False)).cluster
 
     async def _find(self) -> Cluster:
         """Return the cluster that is up already, once it is ready."""

@@ -5,6 +5,8 @@ all. A run of the same number has the same seed in every cell. What has ended is
 from it: a campaign that was killed goes on where it was, with no verdict twice and none lost.
 
 A run that the machine was too busy for is begun again, with one place fewer from then on, TRIES_MAX times at most.
+
+A failure on a reused lab counts like any other, and is then repeated on a fresh lab. The repeat has a row of its own.
 """
 
 from __future__ import annotations
@@ -14,13 +16,18 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from itertools import product
+from typing import Final
 
-from outlast.campaigns.executor import TRIES_MAX, Executor
+from outlast.campaigns.executor import TRIES_MAX, Executor, ReusesLabs
 from outlast.campaigns.outcome import RunEnd, row
 from outlast.clock import deadline_ns, now_ns
 from outlast.history.campaigns import DRILL, SYSTEM, CampaignRun, CampaignStore
 from outlast.report.statistics import wilson
 from outlast.report.suite_report import SKIPPED
+
+REUSE_ROUND: Final = 20
+"""Runs of each cell in a round where labs are reused: a lab serves only the cell that it was made for."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +51,7 @@ class _Run:
     cell: tuple[str, ...]
     number: int
     tries: int = 1
+    is_repeat: bool = False
 
     @property
     def settings(self) -> str:
@@ -62,6 +70,7 @@ class Campaign:
         self._say = say
         self._places_max = sys.maxsize
         self._again: list[_Run] = []
+        self._repeats = [self._repeat_of(run) for run in store.runs if self._needs_repeat(run)]
         self._verdicts = Counter((run.settings, run.verdict) for run in store.runs)
         self._left = self._missing()
         self._wanted = until.runs * len(store.plan.cells)
@@ -77,7 +86,7 @@ class Campaign:
         try:
             while True:
                 while len(running) < self._places and (run := self._next(last_ns)) is not None:
-                    running[asyncio.create_task(self._executor.run(self._words(run)))] = run, self._places
+                    running[asyncio.create_task(self._make(run))] = run, self._places
                 if not running:
                     return
                 ended, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
@@ -89,17 +98,34 @@ class Campaign:
             await asyncio.gather(*running, return_exceptions=True)
             self._store.close()
 
+    async def _make(self, run: _Run) -> RunEnd:
+        if self._store.plan.reuse_labs and not run.is_repeat and isinstance(self._executor, ReusesLabs):
+            return await self._executor.run_reusing_lab(self._words(run))
+        return await self._executor.run(self._words(run))
+
+    def _needs_repeat(self, run: CampaignRun) -> bool:
+        is_repeated = (run.settings, run.number) in self._store.repeats
+        return run.on_reused_lab and run.verdict == "fail" and not is_repeated
+
+    def _repeat_of(self, run: CampaignRun) -> _Run:
+        cell = next(cell for cell in self._store.plan.cells if " ".join(cell) == run.settings)
+        return _Run(cell, run.number, is_repeat=True)
+
     def _missing(self) -> Iterator[_Run]:
         """Yield the runs that have no row yet, in rounds."""
         done = {(run.settings, run.number) for run in self._store.runs}
-        for number in range(self._until.runs):
-            for cell in self._store.plan.cells:
+        plan, runs = self._store.plan, self._until.runs
+        step = REUSE_ROUND if plan.reuse_labs else 1
+        for first in range(0, runs, step):
+            for cell, number in product(plan.cells, range(first, min(first + step, runs))):
                 run = _Run(cell, number)
                 if (run.settings, number) not in done:
                     yield run
 
     def _next(self, last_ns: int | None) -> _Run | None:
         """Return the run to begin next; None when no more is wanted."""
+        if self._repeats:  # also after the end: the failure that ended the campaign needs its repeat
+            return self._repeats.pop()
         failed = any(verdict == "fail" for _settings, verdict in self._verdicts)
         if (last_ns is not None and now_ns() >= last_ns) or (self._until.failure and failed):
             return None
@@ -132,14 +158,20 @@ class Campaign:
         if again:
             self._places_max = max(1, min(self._places_max, places - 1))
             self._say(f"begun again, {self._places} at once from now on: {why}")
-            self._again.append(replace(run, tries=run.tries + 1))
+            (self._repeats if run.is_repeat else self._again).append(replace(run, tries=run.tries + 1))
             return
         done = row(run.settings, run.number, self._store.plan.seed + run.number, run.tries, end)
+        if run.is_repeat:
+            self._store.add(replace(done, is_repeat=True))
+            self._say(f"seed {done.seed} failed on a reused lab; on a fresh lab: {done.verdict}")
+            return
         if done.verdict == SKIPPED and self._verdicts[run.settings, SKIPPED]:
             return  # it was under way when another of its cell was refused
         self._store.add(done)
         self._verdicts[run.settings, done.verdict] += 1
         self._say(self._progress(done))
+        if self._needs_repeat(done):
+            self._repeats.append(self._repeat_of(done))
 
     def _progress(self, run: CampaignRun) -> str:
         settings = f" {run.settings}" if run.settings else ""

@@ -16,7 +16,7 @@ import sys
 from collections.abc import Coroutine, Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, Protocol, TypeVar
+from typing import IO, Any, Final, Protocol, TypeVar, runtime_checkable
 
 from outlast.campaigns.outcome import RunEnd
 from outlast.checkers.too_busy import WANTED_SHARE_MAX
@@ -37,6 +37,7 @@ ROOMY_SHARE: Final = 0.7 * WANTED_SHARE_MAX
 """Where programs waited for a core in less of the time, there is room for more labs."""
 START_GAP_S: Final = 12.0
 """Between two starts on one core, once labs outnumber cores: in step, all would work at once and then all wait."""
+REPORT_BYTES_MAX: Final = 1 << 28
 LAST_CHARS: Final = 300
 TRIES_MAX: Final = 3
 """How often a run is begun at most, while this machine is too busy for it."""
@@ -55,26 +56,39 @@ class Executor(Protocol):
         ...
 
 
+@runtime_checkable
+class ReusesLabs(Protocol):
+    """An executor that can keep labs between runs."""
+
+    async def run_reusing_lab(self, words: Sequence[str]) -> RunEnd:
+        """Like ``Executor.run``, on the lab of an earlier run that passed if there is one."""
+        ...
+
+
 class LocalExecutor:
     """Runs on this machine. stores: the folder below which each run has one of its own for its store.
 
-    places: None to find out. It then begins with one a core, and goes by how long the programs of each run had to wait
-    for a core, as far as free memory allows.
+    places: None to find out. It then begins with per_core a core, and goes by how long the programs of each run had to
+    wait for a core, as far as free memory allows.
     """
 
-    def __init__(self, places: int | None, stores: Path) -> None:
+    def __init__(self, places: int | None, stores: Path, per_core: int = 1) -> None:
         self._least, self._most = (places, places) if places else (1, _places_by_memory())
-        self.places = places or min(len(os.sched_getaffinity(0)), self._most)
+        self.places = places or min(per_core * len(os.sched_getaffinity(0)), self._most)
         self._stores = stores
         self._running = 0
         self._start_ns = 0
 
     async def run(self, words: Sequence[str]) -> RunEnd:
         """See Executor."""
+        return await self._adapting(self._run_process(words))
+
+    async def _adapting(self, run: Coroutine[Any, Any, RunEnd]) -> RunEnd:
+        """Await a run, and adapt the number of places to how long its programs waited for a core."""
         places = self.places
         self._running += 1
         try:
-            end = await self._run_process(words)
+            end = await run
         finally:
             self._running -= 1
         if lateness := end.document.get("lateness"):
@@ -86,20 +100,10 @@ class LocalExecutor:
         return end
 
     async def _run_process(self, words: Sequence[str]) -> RunEnd:
-        cores = len(os.sched_getaffinity(0))
-        gap_ns = int(START_GAP_S * NS_PER_S / cores) if self._running > cores else 0
-        self._start_ns = max(now_ns(), self._start_ns + gap_ns)
-        await asyncio.sleep(seconds_until(self._start_ns))
+        await self._wait_for_turn()
         folder = self._stores / secrets.token_hex(4)
-        process = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-m", "outlast.cli.main", "-q", *words, "--json"),
-            stdin=asyncio.subprocess.DEVNULL,
-            stdout=asyncio.subprocess.PIPE,
-            stderr=asyncio.subprocess.PIPE,
-            env={**os.environ, RUNS: str(folder), "OUTLAST_CHAOS_LOG_DIR": str(folder)},
-            start_new_session=True,  # a Ctrl-C meant for us must not reach it before we have asked it to end
-            preexec_fn=partial(die_with_parent, signal.SIGTERM),
-        )
+        arguments = ["outlast.cli.main", "-q", *words, "--json"]
+        process = await start_outlast(arguments, folder, asyncio.subprocess.DEVNULL, asyncio.subprocess.PIPE)
         ended = asyncio.ensure_future(process.communicate())
         try:
             out, said = await asyncio.shield(ended)
@@ -112,7 +116,35 @@ class LocalExecutor:
         code = process.returncode or 0
         if code < 0:
             await sweep()  # killed, it could not remove its lab's folder
-        return RunEnd(code, _document(out, folder) or _crash(code, said))
+        return run_end(code, out, said, folder)
+
+    async def _wait_for_turn(self) -> None:
+        """Keep bring-ups apart, and with them the failovers that follow."""
+        cores = len(os.sched_getaffinity(0))
+        gap_ns = int(START_GAP_S * NS_PER_S / cores) if self.places > cores and self._running > 1 else 0
+        self._start_ns = max(now_ns(), self._start_ns + gap_ns)
+        await asyncio.sleep(seconds_until(self._start_ns))
+
+
+async def start_outlast(
+    arguments: Sequence[str], folder: Path, stdin: int, stderr: int | IO[bytes]
+) -> asyncio.subprocess.Process:
+    """Start ``python -m ARGUMENTS``, which stores its runs in folder and gets SIGTERM when this process ends."""
+    return await asyncio.create_subprocess_exec(
+        *(sys.executable, "-m", *arguments),
+        stdin=stdin,
+        stdout=asyncio.subprocess.PIPE,
+        stderr=stderr,
+        limit=REPORT_BYTES_MAX,
+        env={**os.environ, RUNS: str(folder), "OUTLAST_CHAOS_LOG_DIR": str(folder)},
+        start_new_session=True,  # a Ctrl-C meant for us must not reach it before we have asked it to end
+        preexec_fn=partial(die_with_parent, signal.SIGTERM),
+    )
+
+
+def run_end(code: int, out: bytes, errors: bytes, folder: Path) -> RunEnd:
+    """Return how a run ended, from its exit code, stdout and stderr. folder: holds its store."""
+    return RunEnd(code, _document(out, folder) or _crash(code, errors))
 
 
 async def judged(executor: Executor, words: Sequence[str]) -> Mapping[str, Any] | None:

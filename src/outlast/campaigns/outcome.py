@@ -33,6 +33,7 @@ class RunEnd:
 
     code: int
     document: Mapping[str, Any]
+    on_reused_lab: bool = False
 
     @property
     def disturbed(self) -> str:
@@ -59,6 +60,8 @@ def row(settings: str, number: int, seed: int, tries: int, end: RunEnd) -> Campa
         signature=signature(blamed),
         reason="; ".join(_line(check["summary"]) for check in blamed),
         store="" if verdict == "pass" else document["store"] or "",
+        on_reused_lab=end.on_reused_lab,
+        fast_forward=bool(document.get("fast_forward")),
         **measured,
     )
 

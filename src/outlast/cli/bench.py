@@ -27,8 +27,10 @@ BENCHES: Final = (
     "campaign",
     "check",
     "commands",
+    "dask-workers",
     "destroy",
     "drill",
+    "failover",
     "faults",
     "healthcare",
     "idle",
@@ -55,8 +57,9 @@ BENCHES: Final = (
 def bench(name: str, runtime: str | None, as_json: bool) -> None:
     """Measure Outlast, beside a peer that does the same work where there is one.
 
-    NAME: bringup, campaign, check, commands, destroy, drill, faults, healthcare, idle, linearizable, list-append, load,
-    monitoring, outage, pgaf, raftlog, raftlog-shards, recorder, report, search, soak or tls.
+    NAME: bringup, campaign, check, commands, dask-workers, destroy, drill, failover, faults, healthcare, idle,
+    linearizable, list-append, load, monitoring, outage, pgaf, raftlog, raftlog-shards, recorder, report, search, soak
+    or tls.
     """
     with Reporter(f"bench {name}", quiet=as_json) as progress:
         progress("measuring")

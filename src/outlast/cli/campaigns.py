@@ -17,8 +17,10 @@ import click
 import outlast
 from outlast.campaigns.campaign import Campaign, Until
 from outlast.campaigns.chaos import ALIASES, SCENARIOS
+from outlast.campaigns.executor import Executor
 from outlast.campaigns.grid import CELLS_MAX, grid
 from outlast.campaigns.metrics import serving_metrics
+from outlast.campaigns.workers import WorkerExecutor, runs_per_core
 from outlast.cli import chaos, drills
 from outlast.cli.console import ERR, OUT, Reporter
 from outlast.cli.executors import LOCAL, executor_option, executors, jobs_option
@@ -43,7 +45,7 @@ from outlast.cli.options import (
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json, warn
 from outlast.cli.value_type import ValueType
 from outlast.clock import timestamp
-from outlast.config import drill_suites, to_document
+from outlast.config import ClusterSpec, DrillSpec, drill_suites, to_document
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError, HistoryError, UnavailableError
 from outlast.history.campaigns import DRILL, FILE, SYSTEM, CampaignPlan, CampaignStore
@@ -52,6 +54,7 @@ from outlast.report.campaign import campaign_table, print_campaign
 from outlast.report.campaign_report import campaign_report
 from outlast.report.html.write import write_campaign_page
 from outlast.report.literal import literal_text
+from outlast.run.kept_lab import faults_of, reuse_obstacle
 from outlast.suites.suite import load_suite, suite_names
 from outlast.units import parse_duration_s
 
@@ -94,6 +97,7 @@ class CampaignOptions(RunOptions):
     until: Until | None = None
     duration: float | None = None
     resume: bool = False
+    reuse_labs: bool = False
     html_file: str | None = None
     metrics_port: int | None = None
 
@@ -114,6 +118,11 @@ class CampaignOptions(RunOptions):
     ),
     executor_option,
     jobs_option,
+    click.option(
+        "--reuse-labs",
+        is_flag=True,
+        help="Reset and reuse the lab of a run that passed. A failure there is repeated on a fresh lab.",
+    ),
     click.option(
         "--until",
         type=UntilParam(),
@@ -147,7 +156,9 @@ async def campaign(what: tuple[str, ...], options: CampaignOptions) -> int:
     --set and --system with several values (sync=on,off) run each of them, and say whether they differ. What the machine
     was too busy for is begun again and never counted. The result is stored: ``outlast report``.
     """
-    plan, page, code = _plan(what, options), options.html_file, None
+    if what[0] == CHAOS and options.fast_forward:
+        raise ConfigError("does not go with chaos, which may draw no power-off", key="--fast-forward")
+    (plan, drills_planned), page, code = _plan(what, options), options.html_file, None
     async with contextlib.AsyncExitStack() as stack:
         executor_for = await stack.enter_async_context(executors(options.executor, options.jobs))
         served = options.metrics_port and stack.enter_context(serving_metrics(options.metrics_port))
@@ -164,7 +175,13 @@ async def campaign(what: tuple[str, ...], options: CampaignOptions) -> int:
             if page:
                 write_campaign_page(Path(page), campaign_report(store), live=True)
 
-        executor = executor_for(store.stores)
+        if options.executor == LOCAL and drills_planned:
+            executor: Executor = (
+                workers := WorkerExecutor(options.jobs, store.stores, runs_per_core(drills_planned))
+            )
+            stack.push_async_callback(workers.close)
+        else:
+            executor = executor_for(store.stores)
         try:
             say(f"{len(store.runs)} runs are there; {executor.places} at once")
             await Campaign(store, executor, options.end(), say).run()
@@ -182,19 +199,18 @@ async def campaign(what: tuple[str, ...], options: CampaignOptions) -> int:
     return EXIT_CODES[report.verdict] if code is None else code
 
 
-def _plan(what: Sequence[str], options: CampaignOptions) -> CampaignPlan:
-    """Return what is to be run, once all of it makes sense. Raises ConfigError, UnavailableError."""
+def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, list[DrillSpec]]:
+    """Return what is to be run, and its drills (none for chaos). Raises ConfigError, UnavailableError."""
     duration = None if options.duration is None else f"{options.duration:g}s"
     replay = [
         *("outlast", "campaign", *map(_from_anywhere, what)),
         *given(("--system", options.system), ("--route", options.route), ("--duration", duration)),
         *set_words(options.overrides()),
         *(("--draw", str(options.draw)) if options.draw else ()),
+        *(("--reuse-labs",) if options.reuse_labs else ()),
         *("--runs", str(options.end().runs), "--seed", str(options.seed)),
     ]
     if is_chaos := what[0] == CHAOS:
-        if options.fast_forward:
-            raise ConfigError("does not go with chaos, which may draw no power-off", key="--fast-forward")
         names, duration_s, duration = [_scenario(what[1:])], options.duration or CHAOS_S, None
         command = [CHAOS, *names, "--duration", f"{duration_s:g}s"]
     else:
@@ -206,6 +222,7 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> CampaignPlan:
     command += [*given(("--system", system), ("--route", options.route)), *set_words(fixed)]
 
     refused: list[Sequence[str]] = []
+    found: list[tuple[DrillSpec, ClusterSpec]] = []
 
     def resolve(cell: Sequence[str]) -> object:
         own = dict(text.split("=", 1) for text in cell)
@@ -220,10 +237,14 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> CampaignPlan:
             if len(refused) == len(cells):
                 raise
             return None  # its first run is refused too, which leaves the cell out with the reason
+        found.append((planned.drill, spec))
         return to_document(planned.drill), to_document(spec)
 
     resolved = [outlast.__version__, command, cells, *map(resolve, cells)]
-    return CampaignPlan(
+    if options.reuse_labs:
+        _check_reuse(found, options)
+        resolved.append("reuse")
+    plan = CampaignPlan(
         drill=" ".join(command[:2] if is_chaos else what),
         cells=cells,
         command=tuple(command),
@@ -231,7 +252,19 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> CampaignPlan:
         replay=shlex.join(replay),
         started=timestamp(),
         digest=hashlib.sha256(json.dumps(resolved).encode()).hexdigest(),
+        reuse_labs=options.reuse_labs,
     )
+    return plan, [drill for drill, _spec in found]
+
+
+def _check_reuse(cells: Sequence[tuple[DrillSpec, ClusterSpec]], options: CampaignOptions) -> None:
+    """Raise ConfigError if no lab of the campaign could ever be reused."""
+    if options.executor != LOCAL:
+        raise ConfigError("works with the local executor only", key="--reuse-labs")
+    reasons = [reuse_obstacle(spec, faults_of(drill)) for drill, spec in cells]
+    if all(reasons):
+        reason = next(filter(None, reasons), "chaos may draw faults that leave traces in a lab")
+        raise ConfigError(reason, key="--reuse-labs", hint="run it without --reuse-labs")
 
 
 def _scenario(words: Sequence[str]) -> str:

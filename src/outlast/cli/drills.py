@@ -50,6 +50,7 @@ from outlast.routes.registry import with_route
 from outlast.run.by_hand import BY_HAND, by_hand_drill
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
+from outlast.run.kept_lab import KEPT_LAB
 from outlast.run.preflight import preflight
 from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
@@ -255,7 +256,9 @@ async def _alerts(options: DrillOptions, overrides: Sequence[str]) -> int:
 async def _run(
     planned: PlannedDrill, spec: ClusterSpec, request: RunRequest, progress: Reporter
 ) -> RunResult:
-    async with request.cluster(spec, planned.drill.name) as cluster:
+    drill, kept = planned.drill, KEPT_LAB.get()
+    lab = request.cluster(spec, drill.name) if kept is None else kept.for_drill(drill, spec, request.say)
+    async with lab as cluster:
         prepared = prepare_drill(planned, cluster)
         async with live_view.shown_below(cluster, progress):
             return await run_drill(cluster, prepared, request)

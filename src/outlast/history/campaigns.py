@@ -43,6 +43,7 @@ class CampaignPlan:
 
     command: the words of ``outlast`` that make one run, without its cell's settings and its seed. seed: of the first
     run of each cell; the next has one more. digest: of all that was resolved, so that only the same goes on.
+    reuse_labs: whether a run may take the lab of an earlier one.
     """
 
     drill: str
@@ -52,6 +53,7 @@ class CampaignPlan:
     replay: str
     started: str
     digest: str
+    reuse_labs: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +62,7 @@ class CampaignRun:
 
     signature: what failed and why, without what differs from run to run; "" for a pass. reason: in a sentence.
     store: its folder, "" for a pass, whose store is not kept. Figures are None where no check measured them.
+    is_repeat: it repeats, on a fresh lab, the run of the same number that failed on a reused one; it is in no rate.
     """
 
     settings: str
@@ -80,6 +83,9 @@ class CampaignRun:
     store: str = ""
     postgresql_version: str | None = None
     version_warning: str | None = None
+    fast_forward: bool = False
+    on_reused_lab: bool = False
+    is_repeat: bool = False
 
 
 class CampaignStore:
@@ -91,7 +97,8 @@ class CampaignStore:
         """end: bytes of the file of rows that hold whole ones."""
         self.folder = folder
         self.plan = plan
-        self.runs = list(runs)
+        self.runs = [run for run in runs if not run.is_repeat]
+        self.repeats = {(run.settings, run.number): run for run in runs if run.is_repeat}
         self._end = end
 
     @classmethod
@@ -146,7 +153,10 @@ class CampaignStore:
                 self._end = file.tell()
         except OSError as error:
             raise HistoryError(f"cannot store a run: {error}", file=str(path)) from error
-        self.runs.append(run)
+        if run.is_repeat:
+            self.repeats[run.settings, run.number] = run
+        else:
+            self.runs.append(run)
 
     def discard(self, store: str) -> None:
         """Remove the store of a run that is not kept, with all that the run had beside it."""
@@ -155,7 +165,7 @@ class CampaignStore:
 
     def close(self) -> None:
         """Remove what runs have left that have no row, and write the rows as Parquet. Raises HistoryError."""
-        kept = {Path(run.store).parent.name for run in self.runs if run.store}
+        kept = {Path(run.store).parent.name for run in (*self.runs, *self.repeats.values()) if run.store}
         for folder in self.stores.iterdir():
             if folder.name not in kept:
                 shutil.rmtree(folder, ignore_errors=True)
@@ -179,8 +189,13 @@ def _read_rows(path: Path) -> tuple[list[CampaignRun], int]:
 
 
 def _schema() -> Schema:
-    """Return the columns of the rows for Arrow: numbers and texts."""
+    """Return the columns of the rows for Arrow: numbers, texts and flags."""
     from arro3.core import DataType, Field, Schema  # here, for the same reason
 
-    kinds = {"int": DataType.int64(), "float": DataType.float64(), "str": DataType.string()}
+    kinds = {
+        "int": DataType.int64(),
+        "float": DataType.float64(),
+        "str": DataType.string(),
+        "bool": DataType.bool(),
+    }
     return Schema([Field(one.name, kinds[str(one.type).partition(" ")[0]]) for one in fields(CampaignRun)])

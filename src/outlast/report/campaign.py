@@ -34,7 +34,13 @@ def campaign_table(campaign: CampaignReport) -> Table:
 def cell_columns(cell: CampaignCell) -> list[str]:
     """Return what a table says of one cell, column by column."""
     outage = cell.outage_s
-    remarks = {"more proved nothing": cell.runs - cell.counted, "had to be repeated": cell.repeated}
+    remarks = {
+        "more proved nothing": cell.runs - cell.counted,
+        "had to be repeated": cell.repeated,
+        "on a reused lab": cell.reused,
+    }
+    notes = [f"{count} {what}" for what, count in remarks.items() if count]
+    notes += ["fast-forward"] if cell.fast_forward else []
     spread = ["", "", ""]
     if outage is not None:
         halves, most = outage.quantiles["p50"], outage.quantiles["p90"]
@@ -45,7 +51,7 @@ def cell_columns(cell: CampaignCell) -> list[str]:
         str(cell.failed),
         rate_words(cell),
         *spread,
-        cell.skipped or ", ".join(f"{count} {what}" for what, count in remarks.items() if count),
+        cell.skipped or ", ".join(notes),
     ]
 
 
@@ -65,9 +71,10 @@ def lines_below(campaign: CampaignReport) -> Iterator[str]:
             yield f"    {group.reason}"
             yield f"    outlast report {group.store}"
             yield f"    {group.replay}"
+    yield from map(str, campaign.fresh_repeats)
     yield from comparison_lines(campaign)
     yield f"{campaign.verdict.upper()}  {campaign.drill}"
-    yield from (f"      {line}" for line in campaign.version_lines)
+    yield from (f"      {line}" for line in (*campaign.fast_forward_lines, *campaign.version_lines))
     yield f"  store  {campaign.store}"
     yield f"  repeat {campaign.replay}"
 

@@ -12,6 +12,7 @@ from typing import Final
 
 from outlast.checkers.base import Verdict
 from outlast.history.campaigns import DRILL, CampaignRun, CampaignStore
+from outlast.history.fast_forward import SKIPPED_DETECTION
 from outlast.history.history import JSON
 from outlast.report.postgresql_version import version_lines
 from outlast.report.statistics import Comparison, Quantile, compare_rates, compare_values, quantiles, wilson
@@ -31,6 +32,37 @@ class FailureGroup:
     reason: str
     replay: str
     store: str
+
+
+@dataclass(frozen=True, slots=True)
+class FreshRepeat:
+    """A run that failed on a reused lab, and its repeat on a fresh one; fresh is None until that has ended."""
+
+    reused: CampaignRun
+    fresh: CampaignRun | None
+
+    def __str__(self) -> str:
+        reused, fresh = self.reused, self.fresh
+        where = f" with {reused.settings}" if reused.settings else ""
+        again = "not repeated yet" if fresh is None else _result(fresh)
+        return f"seed {reused.seed}{where} on a reused lab: {_result(reused)}; on a fresh lab: {again}"
+
+    def to_document(self) -> dict[str, JSON]:
+        """Return it as it is printed."""
+
+        def result(run: CampaignRun) -> JSON:
+            return {key: getattr(run, key) for key in ("verdict", "signature", "reason", "store")}
+
+        return {
+            "settings": self.reused.settings,
+            "seed": self.reused.seed,
+            "reused": result(self.reused),
+            "fresh": None if self.fresh is None else result(self.fresh),
+        }
+
+
+def _result(run: CampaignRun) -> str:
+    return ", ".join(filter(None, (run.verdict, run.signature or run.reason, run.store)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +94,8 @@ class CampaignCell:
     """The runs with the same settings. counted: those that passed or failed; the others prove nothing.
 
     rate: None where nothing was counted. skipped: why the drill cannot be run so, "" where it can. repeated: runs
-    that were begun more than once; a limit of time that they missed at first is not in the rate.
+    that were begun more than once; a limit of time that they missed at first is not in the rate. reused: runs
+    on the lab of an earlier one. fast_forward: whether detection was skipped in its runs.
     """
 
     settings: str
@@ -73,6 +106,8 @@ class CampaignCell:
     skipped: str
     outage_s: OutageSpread | None
     failures: tuple[FailureGroup, ...]
+    reused: int = 0
+    fast_forward: bool = False
 
     @property
     def rate(self) -> float | None:
@@ -89,6 +124,8 @@ class CampaignCell:
             "invalid": self.runs - self.counted,
             "failed": self.failed,
             "repeated": self.repeated,
+            "reused": self.reused,
+            "fast_forward": self.fast_forward,
             "rate": None if self.rate is None else round(self.rate, 4),
             "rate_low": round(low, 4),
             "rate_high": round(high, 4),
@@ -130,6 +167,12 @@ class CampaignReport:
     differences: tuple[CellDifference, ...]
     first_bad: tuple[str, ...]
     version_lines: tuple[str, ...] = ()
+    fresh_repeats: tuple[FreshRepeat, ...] = ()
+
+    @property
+    def fast_forward_lines(self) -> tuple[str, ...]:
+        """A warning if detection was skipped in some runs; else nothing."""
+        return (SKIPPED_DETECTION,) if any(cell.fast_forward for cell in self.cells) else ()
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as ``outlast campaign --json`` prints it."""
@@ -144,6 +187,7 @@ class CampaignReport:
             "cells": [cell.to_document() for cell in self.cells],
             "differences": [difference.to_document() for difference in self.differences],
             "first_bad": list(self.first_bad),
+            "fresh_repeats": [repeat.to_document() for repeat in self.fresh_repeats],
         }
 
 
@@ -190,6 +234,11 @@ def campaign_report(store: CampaignStore) -> CampaignReport:
         ),
         first_bad=tuple(settings[0] for settings in bad if settings),
         version_lines=version_lines((run.postgresql_version, run.version_warning) for run in store.runs),
+        fresh_repeats=tuple(
+            FreshRepeat(run, store.repeats.get((run.settings, run.number)))
+            for run in store.runs
+            if run.on_reused_lab and run.verdict == Verdict.FAIL
+        ),
     )
 
 
@@ -206,6 +255,8 @@ def _cell(settings: str, runs: Sequence[CampaignRun]) -> CampaignCell:
         counted=sum(run.verdict in (Verdict.PASS, Verdict.FAIL) for run in made),
         failed=len(failures),
         repeated=sum(run.tries > 1 for run in made),
+        reused=sum(run.on_reused_lab for run in made),
+        fast_forward=any(run.fast_forward for run in made),
         skipped=next((run.reason for run in runs if run.verdict == SKIPPED), ""),
         outage_s=_spread(outages) if outages else None,
         failures=tuple(

@@ -8,6 +8,7 @@ import os
 import random
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,7 @@ from outlast.campaigns.campaign import Campaign, Until
 from outlast.campaigns.executor import TRIES_MAX, LocalExecutor
 from outlast.campaigns.metrics import serving_metrics
 from outlast.campaigns.outcome import RunEnd
+from outlast.campaigns.workers import WorkerExecutor
 from outlast.checkers.base import Evidence, Verdict
 from outlast.checkers.too_busy import TOO_BUSY
 from outlast.cli.main import run
@@ -232,7 +234,7 @@ def test_a_suite_on_two_systems_compares_each_drill_with_itself(
             RunEnd(1, report(LOST)) if {"streaming", "primary-partition"} <= {*words} else RunEnd(0, report())
         )
 
-    monkeypatch.setattr(LocalExecutor, "_run_process", run_process)
+    monkeypatch.setattr(WorkerExecutor, "_run_process", run_process)
     words = ["partition", "--system", "patroni,streaming", "--runs", "1", "--seed", "5"]
     assert run(["campaign", *words, "--html", str(page), "--json"]) == 1
     document = json.loads(capsys.readouterr().out)
@@ -255,3 +257,30 @@ async def test_prometheus_sees_runs_as_they_end(tmp_path: Path) -> None:
             assert f'runs_total{{drill="x",settings="sync=off",verdict="fail"}} {number + 1}.0' in text
         with pytest.raises(UnavailableError, match=f"port {port}"), serving_metrics(port):
             pass
+
+
+class FailsOnReusedLabs(Simulated):
+    """Fresh labs pass. Every run but the first that may reuse a lab does so, and fails."""
+
+    async def run_reusing_lab(self, words: Sequence[str]) -> RunEnd:
+        return RunEnd(1, report(LOST), on_reused_lab=True) if self.begun else await self.run(words)
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
+async def test_a_failure_on_a_reused_lab_counts_and_is_repeated_on_a_fresh_one(
+    is_killed: bool, tmp_path: Path
+) -> None:
+    store = CampaignStore.create(tmp_path, replace(stored(tmp_path).plan, reuse_labs=True))
+    until = Until(10, failure=True)
+    if is_killed:
+        with pytest.raises(ConnectionError):
+            await Campaign(store, FailsOnReusedLabs(0, places=1, killed_after=1), until, print).run()
+        store = CampaignStore.load(tmp_path)
+        assert "on a fresh lab: not repeated yet" in "".join(lines_below(campaign_report(store)))
+    executor = FailsOnReusedLabs(0, places=1)
+    await Campaign(store, executor, until, print).run()
+    assert executor.begun[-1] == ["drill", "x", "--seed", "2"]
+    document = campaign_report(CampaignStore.load(tmp_path)).to_document()
+    [cell], [repeat] = document["cells"], document["fresh_repeats"]
+    assert (document["verdict"], cell["counted"], cell["failed"], cell["reused"]) == ("fail", 2, 1, 1)
+    assert (repeat["seed"], repeat["reused"]["verdict"], repeat["fresh"]["verdict"]) == (2, "fail", "pass")

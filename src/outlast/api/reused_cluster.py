@@ -1,0 +1,40 @@
+"""A cluster for one test, on a lab that an earlier test may have left healthy."""
+
+from __future__ import annotations
+
+from outlast.api.lab_cluster import OwnCluster
+from outlast.clusters import lifecycle
+from outlast.errors import ConfigError
+from outlast.run.conclude import recover
+from outlast.run.kept_lab import KeptLab, is_symmetric, reuse_obstacle
+from outlast.systems.base import Cluster
+
+
+class ReusedCluster(OwnCluster):
+    """Like the fresh cluster that it is made from, but takes its lab from a KeptLab and leaves it there."""
+
+    def __init__(self, fresh: OwnCluster, kept: KeptLab) -> None:
+        assert fresh._wanted is not None
+        if reason := reuse_obstacle(fresh._wanted):
+            raise ConfigError(reason, key="reuse")
+        super().__init__(
+            fresh._wanted, fresh.name, fresh.limits, keep=fresh.keep, fast_forward=fresh._fast_forward
+        )
+        self._kept = kept
+
+    async def _bring_up(self) -> Cluster:
+        spec = self._wanted
+        assert spec is not None
+        return await self._kept.take(spec, spec.name, self._say, same_primary=not is_symmetric(spec))
+
+    async def _leave(self) -> None:
+        assert self._injections is not None
+        await self._injections.heal_all()
+        if self.keep:
+            await lifecycle.keep_lab(self.running)
+            self._kept.forget()
+        elif reuse_obstacle(self.spec, (injected._kind for injected in self.injected)):
+            await self._kept.drop()
+        else:
+            # If it does not recover, the next test finds that out and gets a fresh lab.
+            await recover(self.running, self.limits.ready_s, ())

@@ -1,0 +1,57 @@
+"""A process that makes one run of a campaign after another, and may keep its lab in between.
+
+It reads a line of JSON for each run, ``{"words": […], "reuse": bool}``, and runs ``outlast WORDS --json``. After the
+command's own line it prints ``{"exit": code, "reused": bool}``. It removes its lab and exits after a run that does not
+pass, at the end of its input, and on SIGTERM.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import signal
+import sys
+
+from outlast import pace
+from outlast.cli.main import run
+from outlast.run.kept_lab import KEPT_LAB, KeptLab
+
+
+def serve(kept: KeptLab) -> None:
+    """Make the runs that are asked for, until one does not pass."""
+    for line in sys.stdin:
+        asked = json.loads(line)
+        KEPT_LAB.set(kept if asked["reuse"] else None)
+        kept.is_reused = False
+        pace.factor.cache_clear()  # the machine may have become busier
+        code = run(["-q", *asked["words"], "--json"])
+        _exit_on_sigterm()  # the run's event loop has reset the handler
+        sys.stdout.write(json.dumps({"exit": code, "reused": kept.is_reused}) + "\n")
+        sys.stdout.flush()
+        if code != 0:
+            return
+
+
+def _exit_on_sigterm() -> None:
+    def stop(_number: int, _frame: object) -> None:
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        sys.exit(1)
+
+    signal.signal(signal.SIGTERM, stop)
+
+
+def main() -> None:
+    """Serve, and remove the lab however that ends."""
+    kept = KeptLab()
+    _exit_on_sigterm()
+    try:
+        serve(kept)
+    finally:
+        try:
+            signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        finally:  # a killed campaign closes stdin and sends SIGTERM at the same moment
+            asyncio.run(kept.drop())
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,153 @@
+"""The state of a PostgreSQL cluster when it came up, and the way back to it for a lab that is used again.
+
+Only new objects in the application's database are removed. Any other difference is reported and not repaired: a fresh
+lab is the one repair that is always right.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+import psycopg
+
+from outlast.clusters.wholeness import wait_until_whole
+from outlast.config import ClusterSpec
+from outlast.errors import ClusterError
+from outlast.pace import scaled
+from outlast.systems.base import Cluster, HasServers
+from outlast.systems.postgres.views import Connection, fetch_within, within
+
+QUERY_TIMEOUT_S: Final = 5.0
+HEALTHY_TIMEOUT_S: Final = 30.0
+
+Rows = frozenset[tuple[Any, ...]]
+
+# 16384 is FirstNormalObjectId: everything below it belongs to PostgreSQL itself.
+_OBJECTS: Final = """
+SELECT o.type, o.identity
+FROM (SELECT tableoid, oid FROM pg_extension
+      UNION ALL SELECT tableoid, oid FROM pg_namespace WHERE nspname !~ '^pg_'
+      UNION ALL SELECT tableoid, oid FROM pg_class
+                WHERE relkind IN ('r', 'p', 'v', 'm', 'S', 'f') AND relpersistence <> 't'
+      UNION ALL SELECT tableoid, oid FROM pg_proc
+      UNION ALL SELECT tableoid, oid FROM pg_type WHERE typtype IN ('d', 'e', 'r')
+      UNION ALL SELECT tableoid, oid FROM pg_publication) AS found,
+     pg_identify_object(found.tableoid, found.oid, 0) AS o
+WHERE found.oid >= 16384
+  AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = found.tableoid AND objid = found.oid AND deptype IN ('e', 'i'))
+"""
+_CATALOGS: Final = (
+    *(
+        "pg_authid",
+        "pg_auth_members",
+        "pg_db_role_setting",
+        "pg_default_acl",
+        "pg_tablespace",
+        "pg_subscription",
+    ),
+    *("pg_event_trigger", "pg_trigger", "pg_policy", "pg_index", "pg_attrdef", "pg_prepared_xacts"),
+    *("pg_largeobject_metadata", "pg_foreign_server"),
+)
+_CONTENTS: Final = "\nUNION ALL ".join(
+    [
+        *(f"SELECT '{name}', md5(entry::text) FROM {name} AS entry" for name in _CATALOGS),
+        "SELECT 'databases', (datname, datdba, datconnlimit, datallowconn, datacl)::text FROM pg_database",
+        "SELECT 'schemas', (nspname, nspowner, nspacl)::text FROM pg_namespace WHERE nspname !~ '^pg_'",
+        "SELECT 'sequences', entry::text FROM pg_sequences AS entry",
+        "SELECT 'functions', (oid, md5(prosrc), proacl)::text FROM pg_proc WHERE oid >= 16384",
+        "SELECT 'constraints', oid::text FROM pg_constraint WHERE oid >= 16384",
+        "SELECT 'columns', (attrelid, attname, atttypid, attnotnull)::text FROM pg_attribute "
+        "JOIN pg_class ON pg_class.oid = attrelid WHERE attrelid >= 16384 AND relpersistence <> 't'",
+        "SELECT 'tables', (oid, relowner, relacl, reloptions, relrowsecurity, query_to_xml("
+        "format('SELECT count(*), sum(hashtext(entry::text)) FROM %s AS entry', oid::regclass), "
+        "false, true, ''))::text "
+        "FROM pg_class WHERE oid >= 16384 AND relkind = 'r' AND relpersistence <> 't'",
+    ]
+)
+# The settings that are left out follow a node's role, so a failover changes them, or are the paths of files whose
+# rules are compared instead.
+_SETTINGS: Final = """
+SELECT 'the setting ' || name, setting FROM pg_file_settings
+WHERE (applied OR error IS NOT NULL) AND name
+  !~ '^(primary_|recovery_target|synchronous_standby_names|hba_file|ident_file)'
+UNION ALL SELECT 'pg_hba.conf', (type, database, user_name, address, auth_method)::text FROM pg_hba_file_rules
+UNION ALL SELECT 'logical replication slots', slot_name FROM pg_replication_slots WHERE slot_type = 'logical'
+UNION ALL SELECT 'paused replay', '' WHERE CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Baseline:
+    """What a cluster was when it came up. objects: each by its type and name. facts: what must not change."""
+
+    spec: ClusterSpec
+    primary: str
+    objects: Rows
+    facts: Mapping[str, Rows]
+
+
+async def take_baseline(cluster: Cluster) -> Baseline:
+    """Return the present state of a healthy cluster. Raises ClusterError."""
+    primary = await _healthy_primary(cluster)
+    objects = await _rows(cluster, primary, _OBJECTS)
+    return Baseline(cluster.spec, primary, objects, await _facts(cluster, primary))
+
+
+async def return_to(baseline: Baseline, cluster: Cluster, *, same_primary: bool) -> None:
+    """Drop what was created since the baseline, and check that the cluster is healthy and as it was then.
+
+    Raises ClusterError with the first difference. same_primary: whether another primary is a difference.
+    """
+    if cluster.spec != baseline.spec:
+        raise ClusterError("its nodes or settings were changed")
+    primary = await _healthy_primary(cluster)
+    if same_primary and primary != baseline.primary:
+        raise ClusterError(f"{primary} is the primary, not {baseline.primary}")
+    # PostgreSQL has quoted each identity.
+    created = sorted(await _rows(cluster, primary, _OBJECTS) - baseline.objects)
+    if created:
+        drops = "".join(f"DROP {kind} IF EXISTS {identity} CASCADE;" for kind, identity in created)
+        async with _connected(cluster, primary) as connection:
+            await within(connection, connection.execute(drops.encode()), scaled(QUERY_TIMEOUT_S))
+    await wait_until_whole(cluster, HEALTHY_TIMEOUT_S)
+    for place, rows in (await _facts(cluster, primary)).items():
+        if changed := rows ^ baseline.facts[place]:
+            raise ClusterError(f"{', '.join(sorted({row[0] for row in changed}))} changed in {place}")
+
+
+async def _healthy_primary(cluster: Cluster) -> str:
+    view = await cluster.view()
+    if view.paused:
+        raise ClusterError("its manager is paused")
+    if not view.ready or view.primary is None or not all(node.healthy for node in view.nodes):
+        raise ClusterError(view.missing or "not every member is healthy")
+    return view.primary
+
+
+async def _facts(cluster: Cluster, primary: str) -> dict[str, Rows]:
+    nodes = [node.name for node in cluster.spec.nodes]
+    settings = await asyncio.gather(*(_rows(cluster, node, _SETTINGS) for node in nodes))
+    contents = await _rows(cluster, primary, f"{_CONTENTS} UNION ALL {_OBJECTS}")
+    return {**dict(zip(nodes, settings, strict=True)), "the database": contents}
+
+
+async def _rows(cluster: Cluster, node: str, query: str) -> Rows:
+    async with _connected(cluster, node) as connection:
+        return frozenset(await fetch_within(connection, query, scaled(QUERY_TIMEOUT_S)))
+
+
+@contextlib.asynccontextmanager
+async def _connected(cluster: Cluster, node: str) -> AsyncIterator[Connection]:
+    """Yield a connection to the application's database. Raises ClusterError for whatever goes wrong on it."""
+    if not isinstance(cluster, HasServers):
+        raise ClusterError("it has no PostgreSQL servers, so its data cannot be reset")
+    try:
+        database, timeout_s = cluster.spec.database, scaled(QUERY_TIMEOUT_S)
+        async with await cluster.connect(node, database=database, timeout_s=timeout_s) as connection:
+            yield connection
+    except (psycopg.Error, OSError, TimeoutError) as error:
+        raise ClusterError(f"{node} could not be read or reset: {str(error).strip()}") from error

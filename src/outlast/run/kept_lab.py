@@ -1,0 +1,148 @@
+"""A lab that is kept between runs, and given to the next one only if nothing of the last could change its verdict."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import secrets
+from collections.abc import AsyncIterator, Iterable
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.clusters import lifecycle, lookup
+from outlast.clusters.baseline import Baseline, return_to, take_baseline
+from outlast.clusters.removal import take_down
+from outlast.clusters.system_registry import system
+from outlast.config import ClusterSpec, DrillSpec
+from outlast.errors import ClusterError, OutlastError
+from outlast.faults import journal
+from outlast.faults.base import Fault, Mechanism
+from outlast.faults.registry import fault
+from outlast.hosts.base import Lab
+from outlast.run.injections import OPERATIONS
+from outlast.run.load import CLIENT_HOST
+from outlast.systems.base import Cluster, HasServers, Progress
+
+RUNS_MAX: Final = 50
+"""On one lab. Its logs, its WAL and its history of timelines grow with every run."""
+_STEM_MAX: Final = 30
+_TRACELESS: Final = frozenset(
+    {
+        *(Mechanism.POWER, Mechanism.SIGNAL, Mechanism.CABLE),
+        *(Mechanism.FILTER, Mechanism.QUEUE, Mechanism.BANDWIDTH, Mechanism.SOCKET),
+    }
+)
+"""Faults that change no file, clock or limit. What any other has left after its healing cannot be checked."""
+
+
+def reuse_obstacle(spec: ClusterSpec, faults: Iterable[Fault] = ()) -> str | None:
+    """Return why a lab of this spec cannot be used again after these faults, or None."""
+    if not issubclass(system(spec.system).cluster_type, HasServers):
+        return f"the data of a {spec.system} cluster cannot be reset"
+    if spec.backup:
+        return "a cluster's backups and WAL archive cannot be reset"
+    for kind in faults:
+        if kind.mechanism not in _TRACELESS and kind.name not in OPERATIONS:
+            return f"{kind.name} may leave traces in a lab"
+    return None
+
+
+def faults_of(drill: DrillSpec) -> list[Fault]:
+    """Return the faults and actions of a drill's timeline."""
+    return [fault(entry.fault or str(entry.action)) for entry in drill.timeline]
+
+
+def is_symmetric(spec: ClusterSpec, drill: DrillSpec | None = None) -> bool:
+    """Whether it makes no difference which node is the primary: all are alike, and nothing refers to one by name."""
+    stated = repr([spec.postgresql, spec.patroni, spec.pgpool, drill and (drill.timeline, drill.workload)])
+    priorities = {node.priority for node in spec.nodes if node.role != "read-only"}
+    is_special = any(node.tags or node.name in stated for node in spec.nodes)
+    return len(priorities) == 1 and not spec.zones and not is_special
+
+
+@dataclass(slots=True)
+class _Kept:
+    wanted: ClusterSpec
+    lab: Lab
+    hosts: frozenset[str]
+    baseline: Baseline | None = None
+    runs: int = 1
+
+
+class KeptLab:
+    """Holds at most one lab, which ends with this process at the latest. It may be used from one loop after another.
+
+    is_reused: whether the cluster that was taken last had been used before.
+    """
+
+    def __init__(self) -> None:
+        self._kept: _Kept | None = None
+        self.is_reused = False
+
+    async def take(self, spec: ClusterSpec, name: str, say: Progress, *, same_primary: bool) -> Cluster:
+        """Return a healthy cluster of spec: the kept one after a reset, else a fresh one, which is then kept.
+
+        same_primary: whether the node that spec names must be the primary. Raises what ``bring_up`` raises.
+        """
+        self.is_reused = False
+        if self._kept is not None:
+            try:
+                cluster = await self._reset(self._kept, spec, same_primary)
+            except OutlastError as error:
+                say(f"the last lab is not reused: {error.message}")
+                await self.drop()
+            else:
+                self.is_reused = True
+                return cluster
+        unique = f"{name[:_STEM_MAX]}-{secrets.token_hex(3)}"
+        cluster = (await lifecycle.bring_up(spec, unique, say, keep=False)).cluster
+        self._kept = _Kept(spec, cluster.lab, frozenset({*cluster.lab.hosts, CLIENT_HOST}))
+        with contextlib.suppress(ClusterError):  # without a baseline the lab is used once
+            self._kept.baseline = await take_baseline(lookup.attach(unique))
+        return cluster
+
+    @contextlib.asynccontextmanager
+    async def for_drill(self, drill: DrillSpec, spec: ClusterSpec, say: Progress) -> AsyncIterator[Cluster]:
+        """Yield a cluster for a drill, and remove its lab afterwards if the drill may have left traces."""
+        yield await self.take(spec, drill.name, say, same_primary=not is_symmetric(spec, drill))
+        if reuse_obstacle(spec, faults_of(drill)):
+            await self.drop()
+
+    def retire(self) -> None:
+        """Give the lab to no further run."""
+        if self._kept is not None:
+            self._kept.baseline = None
+
+    def forget(self) -> None:
+        """Leave the lab to somebody else to remove."""
+        self._kept = None
+
+    async def drop(self) -> None:
+        """Remove the lab, if there is one. Raises ClusterError if something of it is left."""
+        kept, self._kept = self._kept, None
+        if kept is None or not kept.lab.folder.exists():
+            return
+        removed = await asyncio.shield(take_down(kept.lab.name))
+        await kept.lab.destroy()  # closes what this process held of it
+        if removed.residue:
+            raise ClusterError(f"lab {kept.lab.name} left something behind: {', '.join(removed.residue)}")
+
+    @staticmethod
+    async def _reset(kept: _Kept, spec: ClusterSpec, same_primary: bool) -> Cluster:
+        if kept.wanted != spec:
+            raise ClusterError("it holds another cluster")
+        if kept.baseline is None or kept.runs >= RUNS_MAX:
+            raise ClusterError("it cannot be reset" if kept.baseline is None else f"it had {RUNS_MAX} runs")
+        cluster = lookup.attach(kept.lab.name)
+        if journal.entries(cluster.lab):
+            raise ClusterError("a fault is not healed")
+        if not kept.hosts.issuperset(cluster.lab.hosts):
+            raise ClusterError("a host was added")
+        await return_to(kept.baseline, cluster, same_primary=same_primary)
+        kept.runs += 1
+        return cluster
+
+
+KEPT_LAB: Final[ContextVar[KeptLab | None]] = ContextVar("kept_lab", default=None)
+"""Set by a campaign's worker: where ``outlast drill`` gets its cluster instead of making a lab of its own."""
