@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -38,10 +39,22 @@ def test_no_test_sleeps_or_skips_but_through_its_helper() -> None:
     found = [
         f"{path.relative_to(TESTS)}:{line}: {name}"
         for path in FILES
+        if re.search("|".join(FORBIDDEN), path.read_text())  # parsing is what costs
         for name, line in called(ast.parse(path.read_text()))
         if name in FORBIDDEN - ALLOWED.get(path, set())
     ]
     assert found == [], "wait for a predicate (support/waiting.py); say why a test skips (support/skips.py)"
+
+
+def test_what_make_test_runs_never_skips_for_lack_of_root_or_a_debian_package() -> None:
+    portable = ("unit", "tidy", "integration", "negative", "oracle", "sim", "smoke")
+    asking = re.compile(r"^from skips import .*\b(needs|unless|require)\b|^import skips$", re.MULTILINE)
+    found = [
+        str(path.relative_to(TESTS))
+        for path in FILES
+        if path.relative_to(TESTS).parts[0] in portable and asking.search(path.read_text())
+    ]
+    assert found == [], "such tests belong in tests/contract, which make test-all runs"
 
 
 def test_what_is_known_to_fail_rarely_exists_and_was_counted() -> None:

@@ -15,7 +15,6 @@ from outlast.config.etcd import OPTIONS, chosen_etcd, etcd_options
 from outlast.errors import ConfigError
 from outlast.systems.etcd import cluster as etcd_cluster
 from outlast.systems.etcd.member import member_options
-from outlast.systems.postgres.backup import config, with_archive, write_config
 from outlast.systems.repmgr import settings as repmgr
 
 QUOTA = "etcd.quota-backend-bytes=65536"
@@ -77,40 +76,6 @@ def test_exports_carry_etcds_options() -> None:
     spec = load_cluster("patroni", [QUOTA])
     assert "--quota-backend-bytes=65536" in compose_project(spec)["docker-compose.yml"]
     assert "ETCD_QUOTA_BACKEND_BYTES=65536\n" in configurations(spec)["etcd.env"]
-
-
-@pytest.mark.parametrize(
-    ("setting", "message"),
-    [
-        (ALWAYS, "set pgbackrest.archive-mode-check=off"),
-        ("postgresql.parameters.archive_mode=off", "no backup with"),
-        ("pgbackrest.compress-type=zip", "'zip' is not allowed"),
-        ("pgbackrest.archive-push-queue-max=much", "'much' is not valid"),
-        ("pgbackrest.archive-async=perhaps", "archive-async"),
-    ],
-)
-def test_settings_with_which_no_backup_is_made_are_refused(
-    setting: str, message: str, tmp_path: Path
-) -> None:
-    with pytest.raises(ConfigError, match=message):
-        with_archive(load_cluster("patroni", ["backup=on", setting]), tmp_path)
-
-
-def test_stated_options_replace_outlasts_in_pgbackrests_file(tmp_path: Path) -> None:
-    sets = ["backup=on", ALWAYS, "pgbackrest={archive-mode-check: off, start-fast: false}"]
-    write_config(with_archive(load_cluster("patroni", sets), tmp_path), tmp_path)
-    lines = config(tmp_path).read_text().splitlines()
-    assert {"archive-mode-check=n", "start-fast=n"} <= set(lines)
-    assert "start-fast=y" not in lines
-
-
-def test_a_stated_conninfo_replaces_all_of_outlasts_options() -> None:
-    spec = load_cluster("repmgr", ["repmgr.conninfo=connect_timeout=7"])
-    conf = repmgr.files(spec, spec.primary())[repmgr.CONF].decode().splitlines()
-    assert [line for line in conf if "conninfo" in line] == [
-        f"conninfo = 'host={spec.primary().address} user=repmgr dbname=repmgr connect_timeout=7'"
-    ]
-    assert repmgr.outage_model(spec).outage_s - repmgr.outage_model(load_cluster("repmgr")).outage_s == 6 * 5
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,6 @@ import json
 from pathlib import Path
 
 import pytest
-from skips import needs
 
 from outlast.alerts.drill import QUIET, AlertReport, Episode
 from outlast.alerts.own_rules import LackingSeries, OwnRuleRow, rows_of
@@ -112,14 +111,6 @@ def test_a_bad_rule_file_is_refused_with_its_place(
         read_rule_file(str(path))
     assert refused.value.file == str(path)
     assert key is None or refused.value.key == key
-
-
-@needs("promtool")
-def test_what_prometheus_itself_would_refuse_is_refused_in_its_words(tmp_path: Path) -> None:
-    path = tmp_path / "rules.yml"
-    path.write_text("groups: [{name: g, rules: [{alert: A, expr: 'up + ==  0'}]}]")
-    with pytest.raises(ConfigError, match="unexpected"):
-        read_rule_file(str(path))
 
 
 def fired(name: str, at_s: float) -> AlertEvent:

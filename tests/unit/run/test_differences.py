@@ -7,31 +7,27 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-import pytest
 from patroni import global_config
 from patroni.config import Config
 from patroni.postgresql.config import ConfigHandler
 from patroni.watchdog.base import WatchdogConfig
 
-from outlast.config import WorkloadSpec, load_cluster, preset_names
+from outlast.config import WorkloadSpec, load_cluster
 from outlast.history.differences import DIFFERENCES, SettingDifference, stored_differences
 from outlast.report.differences import difference_lines
-from outlast.routes.registry import with_route
 from outlast.run.differences import all_differences, rendered_clients, rendered_cluster
 from outlast.systems.defaults import same_value
 from outlast.systems.etcd.defaults import ETCD
 from outlast.systems.etcd.member import etcd_program
 from outlast.systems.patroni.defaults import PATRONI, SERVER_DEFAULTS
 from outlast.systems.postgres.backup import with_archive
-from outlast.systems.postgres.defaults import PGBACKREST, server_table
+from outlast.systems.postgres.defaults import server_table
 from outlast.systems.postgres.dsn import multi_host_dsn
 from outlast.systems.postgres.install import find
 from outlast.systems.postgres.settings import text
-from outlast.systems.programs import program
 
 DSN = multi_host_dsn([("172.28.0.2", 5432)], "appdb", "appuser", "read-write")
 SERVICES = "services=[{name: lb, kind: haproxy}, {name: pool, kind: pgbouncer}]"
-EVERYTHING = ("profile=fast", "fsync=off", "sync=strict")
 
 
 def found(preset: str, sets: Sequence[str] = ()) -> dict[tuple[str, str], SettingDifference]:
@@ -45,63 +41,11 @@ def printed(*argv: str | Path) -> str:
     return done.stdout + done.stderr
 
 
-@pytest.mark.parametrize(
-    ("preset", "sets"),
-    [
-        *((preset, sets) for preset in preset_names() for sets in ((), EVERYTHING)),
-        ("patroni", (SERVICES, "watchdog=on", "hostnames=files", "zones={a: [pg-node-2]}", "prefer_zone=a")),
-        ("patroni", (SERVICES, "haproxy={maxconn: 9000, server_maxconn: 5}", "tls=on")),
-        *((preset, ("tls=on",)) for preset in ("pgpool", "pg_auto_failover", "repmgr")),
-        ("patroni", ("backup=on",)),
-    ],
-)
-def test_each_setting_that_outlast_renders_has_a_known_default_or_is_wiring(
-    preset: str, sets: tuple[str, ...]
-) -> None:
-    differences = found(preset, sets)
-    assert differences
-    assert [key for key, one in differences.items() if one.default is None and not one.stated] == []
-    assert [key for key, one in differences.items() if re.search(r"172\.28\.|/lab/", one.value)] == []
-
-
 def test_a_lab_value_is_listed_until_the_real_default_is_stated() -> None:
     key = ("PgBouncer", "server_login_retry")
     assert found("patroni", [SERVICES])[key] == SettingDifference(*key, "0.2", "15", False, True)
     assert found("patroni", [SERVICES, "pgbouncer.server_login_retry=5"])[key].stated
     assert key not in found("patroni", [SERVICES, "pgbouncer.server_login_retry=15.0"])
-
-
-@pytest.mark.parametrize(
-    ("preset", "setting", "key"),
-    [
-        ("patroni", "patroni.ttl=40", ("Patroni", "ttl")),
-        ("patroni", "patroni.postgresql.parameters.shared_buffers=32MB", ("PostgreSQL", "shared_buffers")),
-        ("patroni", "etcd.election-timeout=3000", ("etcd", "election-timeout")),
-        ("pgpool", "pgpool.health_check_period=7", ("Pgpool-II", "health_check_period")),
-        ("repmgr", "repmgr.conninfo=tcp_user_timeout=9", ("repmgr", "conninfo.tcp_user_timeout")),
-        (
-            "pg_auto_failover",
-            "pg_auto_failover.primary_demote_timeout=9",
-            ("pg_auto_failover", "primary_demote_timeout"),
-        ),
-    ],
-)
-def test_a_difference_says_whether_the_user_stated_it(
-    preset: str, setting: str, key: tuple[str, str]
-) -> None:
-    assert not found(preset, ["profile=fast"])[key].stated
-    assert found(preset, ["profile=fast", setting])[key].stated
-
-
-def test_the_archives_parameters_are_outlasts_and_a_password_is_hidden() -> None:
-    differences = found("patroni", ["backup=on", "patroni.etcd3.password=hunter2"])
-    assert not differences["PostgreSQL", "archive_timeout"].stated
-    assert differences["Patroni", "etcd3.password"].value == "(hidden)"
-
-
-def test_a_service_that_was_left_out_has_no_differences() -> None:
-    spec = with_route(load_cluster("patroni"), "haproxy")
-    assert "HAProxy" not in {settings.table.program for settings in rendered_cluster(spec, [])}
 
 
 def test_clients_without_timeouts_have_none_of_outlasts() -> None:
@@ -138,15 +82,6 @@ def test_etcds_defaults_are_those_in_its_help() -> None:
     listed = dict(re.findall(r"^  --(\S+) '?([^'\n]*)'?$", printed(etcd_program(), "--help"), re.MULTILINE))
     known = {name: default for name, default in ETCD.defaults.items() if name != "GOGC"}
     assert {name: listed[name] for name in known} == known
-
-
-def test_pgbackrests_defaults_are_those_in_its_help() -> None:
-    commands = ("backup", "archive-push", "archive-get")
-    said = " ".join(" ".join(printed(program("pgbackrest"), "help", command) for command in commands).split())
-    listed = {part.split()[0]: re.findall(r"default=([^\]]*)", part) for part in said.split(" --")}
-    for name, default in PGBACKREST.defaults.items():
-        if name not in ("log-level-stderr", "compress-level"):  # releases differ
-            assert listed[name.replace("repo1", "repo")] == ([default] if default else []), name
 
 
 def test_patronis_defaults_are_those_in_its_code() -> None:

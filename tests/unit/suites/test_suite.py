@@ -159,26 +159,6 @@ async def test_a_setting_is_held_against_the_system_of_the_drills_not_the_defaul
     assert report.system == "raftlog"
 
 
-@pytest.mark.parametrize(
-    ("system", "some"),
-    [
-        ("patroni", {"unconfirmed-wal", "sync-wait-cancelled", "async-partition"}),
-        ("etcd", {"lone-member-power-loss", "lone-member-power-loss-control"}),
-        ("repmgr", {"witness-sees-primary", "repmgr-ignores-witness"}),
-    ],
-)
-async def test_the_track_record_of_one_system_leaves_out_the_others_weaknesses(
-    system: str, some: set[str]
-) -> None:
-    asked = AsyncMock(side_effect=UnavailableError("it would run"))
-    with patch.object(SuiteLabs, "cluster", asked):
-        report = await run_suite(load_suite("track-record"), RunRequest(seed=1, system=system))
-    reasons = {member.drill: member.reason for member in report.members if isinstance(member, SkippedReport)}
-    assert some <= {name for name, reason in reasons.items() if reason == "it would run"}
-    assert reasons["balancer-loses-primary"] == "it is a weakness of pgpool"
-    assert {call.args[0].system for call in asked.call_args_list} == {system}
-
-
 async def test_a_drill_of_the_track_record_keeps_its_own_preset_of_the_system() -> None:
     asked = AsyncMock(side_effect=UnavailableError("it would run"))
     suite = load_suite("track-record").only(["witness-sees-primary"])

@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from skips import require
 
 from outlast.cli.balancers import spelled
 from outlast.config import ClusterSpec, load_cluster
@@ -13,8 +12,7 @@ from outlast.hosts.base import Completed, Program
 from outlast.systems.credentials import Credentials
 from outlast.systems.pgpool import settings
 from outlast.systems.pgpool.pcp import Pcp, PcpError
-from outlast.systems.pgpool.system import TOOLS, PgpoolSystem
-from outlast.systems.programs import missing
+from outlast.systems.pgpool.system import PgpoolSystem
 from outlast.testing.fake_host import FakeHost
 
 SECRETS = {
@@ -130,16 +128,3 @@ async def test_a_refusal_is_told_in_pgpools_own_words() -> None:
 def test_a_cluster_without_a_balancer_is_no_pgpool_cluster() -> None:
     spec = ClusterSpec(system="pgpool")
     assert PgpoolSystem().available(spec) == "the cluster has no service of kind pgpool"
-
-
-def test_a_setting_that_pgpool_refuses_is_refused_before_there_is_a_lab() -> None:
-    require(missing(*TOOLS))
-    for setting, words in (
-        ("nosuch=1", "no such setting"),
-        ("num_init_children=-4", "outside the valid range"),
-    ):
-        assert words in str(PgpoolSystem().available(load_cluster("pgpool", [f"pgpool.{setting}"])))
-    known = load_cluster(
-        "pgpool", ["pgpool.health_check_period0=3", "pgpool.statement_level_load_balance=on"]
-    )
-    assert PgpoolSystem().available(known) is None

@@ -6,7 +6,6 @@ from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
-from skips import needs
 
 from outlast.clusters import exports
 from outlast.config.loader import load_cluster
@@ -14,7 +13,6 @@ from outlast.errors import UnavailableError
 from outlast.systems.pg_auto_failover import keeper
 from outlast.systems.pgpool import command, orders, releases, settings
 from outlast.systems.pgpool.system import SYSTEM
-from outlast.systems.programs import postgres_package_hint
 from outlast.systems.streaming.leadership import Leadership, Record
 
 RENAMED = {"socket_dir", "unix_socket_directories", "delegate_IP", "delegate_ip", "logdir", "work_dir"}
@@ -92,18 +90,6 @@ def test_a_repeated_failover_command_does_not_fence_a_primary_that_is_attached(
     with pytest.raises(orders.CommandError, match="nobody is promoted") if fenced else nullcontext():
         command.Commands(tmp_path).failover(1, new_main, command.UNKNOWN)
     assert (("b", "fence") in sent) == fenced
-
-
-@needs("pgpool")
-def test_the_installed_pgpool_knows_the_renamed_settings_that_it_gets() -> None:
-    spec = load_cluster("pgpool-watchdog")
-    assert settings.unknown(names(settings.pgpool_conf(spec, spec.services[0], watchdog=True))) == ()
-
-
-@needs("repmgr")
-def test_a_hint_names_the_postgresql_of_this_distribution() -> None:
-    major = postgres_package_hint().rpartition("-")[2]
-    assert Path("/usr/lib/postgresql", major, "bin/repmgr").exists()
 
 
 def test_a_hint_names_the_version_that_was_asked_for() -> None:

@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import ctypes
+import os
 import socket
 import struct
 
 import pytest
 import uvloop
+from skips import unless
 
 from outlast.pace import scaled
 from raftlog.config import split_address
 from raftlog.security import listener
 from raftlog.testing.local_cluster import free_ports
+
+pytestmark = unless("root, to attach a filter to a socket" if os.geteuid() else None)
 
 SO_ATTACH_FILTER = 26
 RETURN_NOTHING = struct.pack("HBBI", 0x06, 0, 0, 0)

@@ -1,0 +1,19 @@
+"""A user's rule file is checked by Prometheus' own tool."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from skips import needs
+
+from outlast.errors import ConfigError
+from outlast.monitoring.rule_file import read_rule_file
+
+
+@needs("promtool")
+def test_what_prometheus_itself_would_refuse_is_refused_in_its_words(tmp_path: Path) -> None:
+    path = tmp_path / "rules.yml"
+    path.write_text("groups: [{name: g, rules: [{alert: A, expr: 'up + ==  0'}]}]")
+    with pytest.raises(ConfigError, match="unexpected"):
+        read_rule_file(str(path))
