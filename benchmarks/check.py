@@ -24,13 +24,16 @@ import numpy as np
 
 from benchmarks.case import Case
 from outlast.errors import ConfigError
-from outlast.history.op import NONE
+from outlast.history.exports.rows import value_at
+from outlast.history.op import Outcome
 from outlast.testing.simulated_history import list_append_history, register_history
+from outlast.testing.simulated_objects import concurrent_history
 
 _LOOP = "import json, sys\nevents = []\nfor line in open(sys.argv[1]):\n    events.append(json.loads(line))"
 _HISTORIES = (  # name, model, the files that are measured
     ("register", "register", ("edn", "jsonl", "json")),
     ("register-keys", "register", ("edn",)),
+    ("cas-register-keys", "cas-register", ("edn",)),
     ("list-append", "list-append", ("edn", "jsonl")),
 )
 _OPS_PER_KEY = 1000
@@ -80,7 +83,7 @@ def _run(*arguments: str) -> tuple[float, int, bytes]:
 def write_files(stem: Path, count: int) -> None:
     """Write the history that stem names as EDN, as JSON lines, and as one JSON array on a single line."""
     f, process, invoke_pos, complete_pos, values = (
-        _transactions(count) if stem.name == "list-append" else _registers(count, stem.name != "register")
+        _transactions(count) if stem.name == "list-append" else _registers(count, stem.name)
     )
     with (
         stem.with_suffix(".edn").open("w") as edn,
@@ -89,17 +92,23 @@ def write_files(stem: Path, count: int) -> None:
     ):
         for index, event in enumerate(np.argsort(np.concatenate([invoke_pos, complete_pos])).tolist()):
             done, op = divmod(event, len(f))
-            for text in _events(index, bool(done), process[op], f[op], values[op][done]):
+            for text in _events(
+                index, values[op][2] if done else "invoke", process[op], f[op], values[op][done]
+            ):
                 lines.write(text + "\n")
                 array.write(("[" if not index else ", ") + text)
                 edn.write(_as_edn(text) + "\n")
         array.write("]")
 
 
-def _events(index: int, done: bool, process: int, f: str, value: Any) -> Iterator[str]:
+def _events(index: int, kind: str, process: int, f: str, value: Any) -> Iterator[str]:
     when = f'"index": {index}, "time": {index * 51_437}'
     what = f'"process": {process}, "f": "{f}", "value": {json.dumps(value)}'
-    yield f'{{"type": "ok", {what}, {when}}}' if done else f'{{{when}, "type": "invoke", {what}}}'
+    yield (
+        f'{{"type": "{kind}", {what}, {when}}}'
+        if kind != "invoke"
+        else f'{{{when}, "type": "invoke", {what}}}'
+    )
     if index % _NEMESIS_EVERY == 1:
         cut = '["isolated", {"n1": ["n2", "n3"]}]'
         yield f'{{{when}, "type": "info", "process": "nemesis", "f": "partition", "value": {cut}}}'
@@ -113,14 +122,19 @@ def _as_edn(text: str) -> str:
     return text.replace(", ", " ").replace(" :value", ", :value")
 
 
-def _registers(count: int, keyed: bool) -> tuple[list[str], list[int], Any, Any, list[Any]]:
-    """Return f, process, positions and (invoked, completed) values: of one register, or of one after another."""
-    ops = register_history(_OPS_PER_KEY if keyed else count)
+def _registers(count: int, name: str) -> tuple[list[str], list[int], Any, Any, list[Any]]:
+    """Return f, process, positions and (value invoked, value completed, type): of one register, or of many."""
+    keyed = name.endswith("-keys")
+    if name.startswith("cas"):
+        ops = concurrent_history("cas-register", _OPS_PER_KEY, processes=5, crash_share=0.0)
+    else:
+        ops = register_history(_OPS_PER_KEY if keyed else count)
     keys = count // len(ops)
     f = [ops.f_names[code] for code in ops.f.tolist()]
-    read = [None if value == NONE else value for value in ops.value.tolist()]
-    pairs = [(None if name == "read" else value, value) for name, value in zip(f, read, strict=True)]
-    values = [([key, a], [key, b]) for key in range(keys) for a, b in pairs] if keyed else pairs
+    read = [value_at(ops, op) for op in range(len(ops))]
+    kinds = ["fail" if failed else "ok" for failed in ops.outcome_is(Outcome.FAIL).tolist()]
+    own = [(None if f[op] == "read" else value, value, kinds[op]) for op, value in enumerate(read)]
+    values = [([key, a], [key, b], kind) for key in range(keys) for a, b, kind in own] if keyed else own
     later = np.arange(keys)[:, None] * 2 * len(ops)
     invoke_pos, complete_pos = (ops.invoke_pos + later).ravel(), (ops.complete_pos + later).ravel()
     return f * keys, ops.process.tolist() * keys, invoke_pos, complete_pos, values
@@ -138,5 +152,5 @@ def _transactions(count: int) -> tuple[list[str], list[int], Any, Any, list[Any]
         mop if writes[at] else ("r", mop[1], elements[lists[at] : lists[at + 1]] or None)
         for at, mop in enumerate(asked)
     ]
-    values = [(asked[low:high], told[low:high]) for low, high in pairwise(starts)]
+    values = [(asked[low:high], told[low:high], "ok") for low, high in pairwise(starts)]
     return ["txn"] * count, txns.process.tolist(), txns.invoke_pos, txns.complete_pos, values

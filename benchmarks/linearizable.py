@@ -1,7 +1,8 @@
 """``bench linearizable``: long histories, histories of many clients, and Porcupine's own beside Porcupine.
 
-Parsing is left out on both sides. PORCUPINE names a checkout of Porcupine's source; its benchmarks are run with Go, on
-one core like ours. Without Go these cases have no peer, and without the checkout they are left out.
+Reading is left out on both sides; ``bench check`` measures the whole command. PORCUPINE names a checkout of Porcupine,
+for its histories; without it those cases are left out. The peer is Porcupine's test program, which you build yourself:
+PORCUPINE_TEST names it, or it is ``porcupine.test`` in the checkout or on PATH. It runs on one core, as ours does.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 from functools import partial
 from pathlib import Path
 
@@ -25,6 +27,7 @@ from outlast.testing.simulated_history import distinct_history, register_history
 from outlast.testing.simulated_objects import concurrent_history
 
 N = 100_000
+_PROGRAM = "porcupine.test"
 _CROWDS = (  # model, ops, clients, share of crashed ops
     ("register", 10_000, 100, 0.0),
     ("cas-register", 1_000, 20, 0.1),
@@ -38,6 +41,10 @@ _CROWDS = (  # model, ops, clients, share of crashed ops
 
 def cases() -> list[Case]:
     """Return the cases. About half a minute. Raises UnavailableError when Porcupine is named and cannot be run."""
+    if os.environ.get("PORCUPINE_TEST") and not os.environ.get("PORCUPINE"):
+        raise UnavailableError(
+            "PORCUPINE_TEST needs Porcupine's histories", hint="set PORCUPINE to its checkout"
+        )
     found = _porcupine(Path(os.environ["PORCUPINE"])) if os.environ.get("PORCUPINE") else []
     found += [
         Case("register-100k", N / _seconds(register_history(N), "register"), "ops/s"),
@@ -85,7 +92,8 @@ def _porcupine(source: Path) -> list[Case]:
         ),
         "porcupine-kv": ("Kv50Clients", {"kv/c50-ok.txt": True, "kv/c50-bad.txt": False}),
     }
-    peer = "porcupine" if shutil.which("go") else None
+    program = _program(source)
+    peer = "porcupine" if program else None
     found = []
     for name, (benchmarks, files) in groups.items():
         ours = sum(
@@ -96,30 +104,33 @@ def _porcupine(source: Path) -> list[Case]:
             )
             for file, ok in files.items()
         )
-        found.append(Case(name, ours, "s", _go_s(source, benchmarks) if peer else None, peer))
+        found.append(Case(name, ours, "s", _peer_s(program, source, benchmarks) if program else None, peer))
     theirs = sum(case.peer or 0 for case in found) or None
     return [Case("porcupine", sum(case.ours for case in found), "s", theirs, peer), *found]
 
 
-def _go_s(source: Path, benchmarks: str) -> float:
+def _program(source: Path) -> Path | None:
+    """Return Porcupine's test program, None if there is none. Raises UnavailableError if the one named is missing."""
+    named = os.environ.get("PORCUPINE_TEST")
+    found = (
+        shutil.which(named) if named else shutil.which(source.absolute() / _PROGRAM) or shutil.which(_PROGRAM)
+    )
+    if named and not found:
+        raise UnavailableError(f"PORCUPINE_TEST: {named} is not a program")
+    if not found:
+        sys.stderr.write(f"No {_PROGRAM} in {source} or on PATH: Porcupine's cases have no peer.\n")
+    return Path(found).absolute() if found else None
+
+
+def _peer_s(program: Path, source: Path, benchmarks: str) -> float:
     """Return the sum of the best of three times of each of these Go benchmarks, in seconds."""
-    command = [
-        "go",
-        "test",
-        "-run",
-        "^$",
-        "-bench",
-        benchmarks,
-        "-benchtime",
-        "1x",
-        "-count",
-        "3",
-        "-cpu",
-        "1",
-    ]
+    options = {"run": "^$", "bench": benchmarks, "benchtime": "1x", "count": "3", "cpu": "1"}
+    command = [str(program), *(f"-test.{name}={value}" for name, value in options.items())]
     done = subprocess.run(command, cwd=source, capture_output=True, text=True, timeout=600, check=False)
-    if done.returncode:
-        raise UnavailableError(f"go test failed in {source}: {(done.stderr or done.stdout).strip()[-300:]}")
+    if done.returncode or "ns/op" not in done.stdout:
+        raise UnavailableError(
+            f"{program} did not run {benchmarks}: {(done.stderr or done.stdout).strip()[-300:]}"
+        )
     best: dict[str, float] = {}
     for name, ns in re.findall(r"(Benchmark\w+)\s+\d+\s+([\d.]+) ns/op", done.stdout):
         best[name] = min(best.get(name, float("inf")), float(ns) / 1e9)

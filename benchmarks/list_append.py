@@ -1,6 +1,7 @@
 """``bench list-append``: strictly serializable histories of lists and of registers, judged from columns.
 
-Everything is included but parsing. There is no peer: Elle needs a Java machine and Clojure.
+Reading is left out; ``bench check`` measures the whole command.
+There is no peer: Elle needs a Java machine and Clojure.
 """
 
 from __future__ import annotations

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 import numpy as np
+import numpy.typing as npt
 
 from outlast.errors import HistoryError
 from outlast.gc_pause import pause_gc
@@ -21,7 +22,7 @@ from outlast.history.op import I32, I64, NONE, U8, Mask, Ops, Outcome
 from outlast.history.values import freeze, written
 
 _CHUNK_OPS: Final = 20_000
-_CHUNK_CHARACTERS: Final = 1 << 20
+_CHUNK_CHARACTERS: Final = 1 << 17
 _READS: Final = frozenset({"r", "read", ":r", ":read"})
 _WRITES: Final = frozenset({"append", "w", "write", ":append", ":w", ":write"})
 _NO_PLAIN_INTEGERS: Final = ("true", "false", str(NONE))
@@ -47,7 +48,7 @@ class Txns:
     mop_start (n + 1): where each transaction's micro-operations begin. is_write (m). key (m): codes 0, 1, ….
     value (m): what was written, or what a register read gave; NONE for nil. known (m): whether its transaction was
     acknowledged: what others read is not known. list_start (m + 1): where each list read begins in elements (empty
-    for writes).
+    for writes). elements: as narrow as their values allow, since they are most of a history.
     key_labels, value_labels: what codes stand for; None where they stand for themselves.
     """
 
@@ -62,7 +63,7 @@ class Txns:
     value: I64
     known: Mask
     list_start: I64
-    elements: I64
+    elements: npt.NDArray[np.signedinteger[Any]]
     key_labels: Sequence[Hashable] | None = field(default=None, repr=False)
     value_labels: Sequence[Hashable] | None = field(default=None, repr=False)
 
@@ -92,7 +93,7 @@ class Txns:
 
     def list_of(self, mop: int) -> I64:
         """Return what a list read gave."""
-        return self.elements[self.list_start[mop] : self.list_start[mop + 1]]
+        return self.elements[self.list_start[mop] : self.list_start[mop + 1]].astype(np.int64, copy=False)
 
 
 def transactions(ops: Ops, *, lists: bool, initial: Hashable = None) -> Txns:
@@ -160,7 +161,7 @@ class _Flat:
         self.lengths = array("q")
         self.is_write = bytearray()
         self.known = bytearray()
-        self.keys: list[Any] = []
+        self.keys = array("q")
         self.values = array("q")
         self.list_lengths = array("q")
         self.elements = array("q")
@@ -255,17 +256,23 @@ class _Flat:
             outcome=ops.outcome,
             mop_start=_starts(self.lengths),
             is_write=np.frombuffer(bytes(self.is_write), dtype=np.bool_),
-            key=np.array(self.keys, dtype=np.int64),
+            key=np.frombuffer(self.keys, dtype=np.int64),
             value=np.frombuffer(self.values, dtype=np.int64),
             known=np.frombuffer(bytes(self.known), dtype=np.bool_),
             list_start=_starts(self.list_lengths),
-            elements=np.frombuffer(self.elements, dtype=np.int64),
+            elements=_narrow(np.frombuffer(self.elements, dtype=np.int64)),
             key_labels=labels,
             value_labels=None if self.value_codes is None else list(self.value_codes),
         )
 
 
+def _narrow(numbers: I64) -> npt.NDArray[np.signedinteger[Any]]:
+    """Return numbers in the smallest signed type that holds them."""
+    bound = min(int(numbers.min(initial=0)), -1 - int(numbers.max(initial=0)))
+    return numbers.astype(np.min_scalar_type(bound), copy=False)
+
+
 def _starts(lengths: array[int]) -> I64:
     starts = np.zeros(len(lengths) + 1, dtype=np.int64)
-    np.cumsum(np.array(lengths, dtype=np.int64), out=starts[1:])
+    np.cumsum(np.frombuffer(lengths, dtype=np.int64), out=starts[1:])
     return starts

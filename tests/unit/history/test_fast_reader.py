@@ -23,122 +23,30 @@ from outlast.history.formats.jepsen_edn import EDN
 from outlast.history.formats.json_history import JSON_EVENTS
 from outlast.history.op import Ops
 
-NUMBERS = (
-    0,
-    0,
-    1,
-    1,
-    2,
-    3,
-    10,
-    -1,
-    -42,
-    99_999_999,
-    100_000_000,
-    10**16,
-    2**31,
-    4 * 10**18 - 1,
-    2**63,
-    -(2**63),
-)
-EDN_VALUES = (  # ? is any integer
-    *(
-        "?",
-        "nil",
-        "[? ?]",
-        "[? [? ?]]",
-        "[? nil]",
-        "[? ? ?]",
-        "[? [?, ?,? ?]]",
-        "(? ? ?)",
-        "[:k ?]",
-        '["a ? b" ?]',
-    ),
-    *(
-        "[[:append ? ?] [:r ? [? ? ?]] [:r ? nil]]",
-        "#{? ?}",
-        "[? #{1 2}]",
-        "#{:a}",
-        "{? ?, ? ?}",
-        "{:a ?, :b [? ? ?]}",
-    ),
-    *(
-        "1.5",
-        "?.0",
-        "007",
-        "-0",
-        "+5",
-        "?N",
-        "1/2",
-        "true",
-        ":n1",
-        ":?",
-        "a?",
-        '"?"',
-        '"% ? %s"',
-        '"[1 2 3] ]"',
-    ),
-    *(
-        '"} {"',
-        '"}\n{"',
-        '"é\\" ? "',
-        "\\}",
-        "[\\[? ? ?]",
-        "[\\ ? ?]",
-        "[#_? ? ?]",
-        "[? ; ? }\n ?]",
-        "[{:a ?} {:a ?}]",
-    ),
-    *(
-        '#inst "2020"',
-        "#t[? ? ?]",
-        "[^? ? ?]",
-        "[? ? ? nil]",
-        "[?  ? ?]",
-        "[[? ?] ?]",
-        '[:timeout "after ? ms"]',
-    ),
+NUMBERS = (0, 0, 1, 1, 2, 3, 10, -1, -42, 99_999_999, 100_000_000, 10**16, 2**31)
+NUMBERS += (4 * 10**18 - 1, 2**63, -(2**63))
+# Values with | between them; ? is any integer.
+EDN_VALUES = (
+    '?|nil|[? ?]|[? [? ?]]|[? nil]|[? ? ?]|[? [?, ?,? ?]]|(? ? ?)|[:k ?]|["a ? b" ?]|'
+    "[[:append ? ?] [:r ? [? ? ?]] [:r ? nil]]|#{? ?}|[? #{1 2}]|#{:a}|{? ?, ? ?}|"
+    '{:a ?, :b [? ? ?]}|1.5|?.0|007|-0|+5|?N|1/2|true|:n1|:?|a?|"?"|"% ? %s"|"[1 2 3] ]"|"} {"|'
+    '"}\n{"|"é\\" ? "|\\}|[\\[? ? ?]|[\\ ? ?]|[#_? ? ?]|[? ; ? }\n ?]|[{:a ?} {:a ?}]|#inst "2020"|'
+    '#t[? ? ?]|[^? ? ?]|[? ? ? nil]|[?  ? ?]|[[? ?] ?]|[:timeout "after ? ms"]|?.125|0.000|'
+    '[? ?.125 ?]|[? ? ?.125]|00.125|1.125.125|"in ?.125 s"'
 )
 JSON_VALUES = (
-    *(
-        "?",
-        "null",
-        "[?, ?]",
-        "[?,[?,?]]",
-        "[?, null]",
-        "[?, ?, ?]",
-        "[?,[?,?, ?,?]]",
-        '["k", ?]',
-        '["a ? b", ?]',
-    ),
-    *(
-        '[["append",?,?],["r",?,[?,?,?]],["r",?,null]]',
-        '{"?": ?, "?": ?}',
-        '{"a":?, "a ? ": ?, "a ? ": 1}',
-        "1.5",
-    ),
-    *(
-        "?.0",
-        "?e2",
-        "-0",
-        "true",
-        "NaN",
-        '"n1"',
-        '"?"',
-        '"% ? %s"',
-        '"[1, 2, 3]"',
-        '"} {"',
-        '"é\\" ? "',
-        '":? "',
-    ),
-    *('[{"a": ?}, {"a": ?}]', "[?,\n?,\n?]", "[?, ?, ?, null]", '["timeout", "after ? ms"]'),
+    '?|null|[?, ?]|[?,[?,?]]|[?, null]|[?, ?, ?]|[?,[?,?, ?,?]]|["k", ?]|["a ? b", ?]|'
+    '[["append",?,?],["r",?,[?,?,?]],["r",?,null]]|{"?": ?, "?": ?}|{"a":?, "a ? ": ?, "a ? ": 1}|'
+    '1.5|?.0|?e2|-0|true|NaN|"n1"|"?"|"% ? %s"|"[1, 2, 3]"|"} {"|"é\\" ? "|":? "|'
+    '[{"a": ?}, {"a": ?}]|[?,\n?,\n?]|[?, ?, ?, null]|["timeout", "after ? ms"]|?.125|0.000|'
+    '[?, ?.125, ?]|[?.125,?,?]|?.125e2|"in ?.125 s"'
 )
 DAMAGE = ("", "", "}", "{", "]", "[", ")", '"', "\\", ";", "#_", "#", "0", " 1", "\n", ",", "-", "{}", "x")
 
 
 def random_events(rng: random.Random, is_json: bool) -> list[dict[str, str]]:
     """Return events that mostly make sense, with the text of each field."""
-    values = JSON_VALUES if is_json else EDN_VALUES
+    values = (JSON_VALUES if is_json else EDN_VALUES).split("|")
     word = json.dumps if is_json else ":{}".format
     usual = rng.choice([rng.sample(values, 3), values[2:5], values[:2], values])
     processes = rng.choice(
@@ -161,7 +69,7 @@ def random_events(rng: random.Random, is_json: bool) -> list[dict[str, str]]:
         now += rng.randrange(3)
         event = {"process": process, "type": word(kind), "f": word(f), "value": rng.choice(usual)}
         event |= {name: rng.choice(["?", rng.choice(values)]) for name in extras if rng.random() < 0.15}
-        event["time"] = rng.choice([str(now)] * 5 + ["", "0.5"])
+        event["time"] = rng.choice([str(now)] * 5 + ["", "0.5", "?.0625"])
         if rng.random() < wrong:
             event[rng.choice(list(event))] = rng.choice(
                 ["", "0", word("ok"), word("invoke"), rng.choice(values)]
@@ -226,7 +134,7 @@ JEPSEN = """\
 ODD = '{:type :info, :process 0, :f :log, :value #{1 2}, :exception {:via [{:a 1}\n {:a "} {"}]}}\n'
 ELLE_CLI = (
     '{"type":"invoke","f":"txn","value":[["append",?,?],["r",1,null]],"process":?,"time":?},'
-    '{"type":"ok","f":"txn","value":[["append",?,?],["r",1,[1,2,?]]],"process":?,"time":?},'
+    '{"type":"ok","f":"txn","value":[["append",?,?],["r",1,[1,2,?]]],"process":?,"time":?.125},'
 )
 
 

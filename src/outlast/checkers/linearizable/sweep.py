@@ -10,12 +10,15 @@ Source: Lowe, "Testing for Linearizability" (CCPE 2017), for just-in-time linear
 
 from __future__ import annotations
 
-from typing import Final
+from collections import deque
+from collections.abc import Sequence
+from typing import Any, Final
 
 import numpy as np
+import numpy.typing as npt
 
 from outlast.checkers.linearizable.intervals import Intervals, chains
-from outlast.history.op import I64, Mask
+from outlast.history.op import I64, U8, Mask
 
 _OPEN_MAX: Final = 512
 """Ops open at once, crashed writes included; with more, the masks take too much memory."""
@@ -29,41 +32,63 @@ def sweep(ops: Intervals, writes: Mask, initial: int) -> bool:
 
     O(n log n) and about 1 µs an op, unless many choices are wrong.
     """
-    n = len(ops)
-    events = np.argsort(np.concatenate([ops.begin, ops.end]), kind="stable")
-    op, returns = events % n, events >= n
-    width = int(np.cumsum(np.where(returns, -1, 1)).max())
-    if width > _OPEN_MAX:
+    op, returns = _events(ops)
+    bits = _bits(op, returns)
+    if bits is None:
         return False
-    # Each op takes over the bit that has been free for the longest time.
-    heir = np.empty(n, dtype=np.int64)
-    heir[op[~returns]] = np.concatenate([op[~returns][:width], op[returns][: n - width]])
-    bits = np.zeros(n, dtype=np.int64 if width < 63 else object)
-    bits[op[~returns][:width]] = [1 << slot for slot in range(width)]
-    bit, value, kind = bits[chains(heir)[0]][op], ops.value[op], 2 * writes[op] + returns
-    by_value = np.argsort(value.astype(np.min_scalar_type(value.max())), kind="stable")
+    is_write = writes[op]
+    bit, kind = bits[op], is_write * np.uint8(2) + returns
+    value = ops.value.astype(np.min_scalar_type(-1 - int(ops.value.max())))[op]
+    del op
+    by_value = np.argsort(value, kind="stable")
     readers, writers = np.empty_like(bit), np.empty_like(bit)
-    readers[by_value] = np.bitwise_xor.accumulate(np.where(writes[op], 0, bit)[by_value])
-    writers[by_value] = np.bitwise_xor.accumulate(np.where(writes[op], bit, 0)[by_value])
-    columns = (kind, bit, value, readers, writers, np.bitwise_xor.accumulate(bit), _read_next(kind, by_value))
-    needed = np.flatnonzero(kind != _WRITE_BEGINS)
-    return _run([column[needed].tolist() for column in columns], initial)
+    readers[by_value] = np.bitwise_xor.accumulate((bit * ~is_write)[by_value], dtype=bit.dtype)
+    writers[by_value] = np.bitwise_xor.accumulate((bit * is_write)[by_value], dtype=bit.dtype)
+    all_open = np.bitwise_xor.accumulate(bit, dtype=bit.dtype)
+    columns = (kind, bit, value, readers, writers, all_open, _read_next(kind, by_value))
+    needed = kind != _WRITE_BEGINS
+    # A memoryview gives Python's integers almost as fast as a list, in a fraction of the memory.
+    return _run(
+        [c[needed].tolist() if c.dtype == object else memoryview(c[needed]) for c in columns], initial
+    )
 
 
-def _read_next(kind: I64, by_value: I64) -> Mask:
+def _events(ops: Intervals) -> tuple[I64, Mask]:
+    """Return for each event, in order, its op and whether it is the return."""
+    op = np.argsort(np.concatenate([ops.begin, ops.end]), kind="stable")
+    returns = op >= len(ops)
+    op %= len(ops)
+    return op, returns
+
+
+def _bits(op: I64, returns: Mask) -> npt.NDArray[Any] | None:
+    """Return a bit for each op that no op open with it has; None if too many are open at once."""
+    n = len(op) // 2
+    width = int((2 * np.arange(1, n + 1) - 1 - np.flatnonzero(~returns)).max())
+    if width > _OPEN_MAX:
+        return None
+    # Each op takes over the bit that has been free for the longest time.
+    first, heir = op[~returns][:width].copy(), np.empty(n, dtype=np.int64)
+    heir[op[~returns]] = np.concatenate([first, op[returns][: n - width]])
+    bits = np.zeros(n, dtype=np.min_scalar_type(1 << width - 1))
+    bits[first] = np.array([1 << slot for slot in range(width)], dtype=bits.dtype)
+    return bits[chains(heir)[0]]
+
+
+def _read_next(kind: U8, by_value: I64) -> Mask:
     """Return for each event whether the next op to begin with its value is a read."""
     kinds = kind[by_value]
     begins = (kinds == _READ_BEGINS) | (kinds == _WRITE_BEGINS)
     found = np.empty(len(kind), dtype=np.bool_)
-    found[by_value] = np.append(kinds[begins] == _READ_BEGINS, False)[np.cumsum(begins)]
+    found[by_value] = np.append(kinds[begins] == _READ_BEGINS, False)[np.cumsum(begins, dtype=np.uint32)]
     return found
 
 
-def _run(columns: list[list[int]], held: int) -> bool:
+def _run(columns: list[Sequence[int]], held: int) -> bool:
     """Sweep. readers, writers: the ops with an event's value that are open after it; all_open: those with any value."""
     kinds, bits, values, readers, writers, all_open, read_next = columns
     done = covered = 0  # open ops that have taken effect; those that were open at the latest write
-    untried: list[tuple[int, int, int, int]] = []
+    untried: deque[tuple[int, int, int, int]] = deque(maxlen=_BACKTRACKS)
     tried: set[tuple[int, int, int, int]] = set()
     start = furthest = backtracks = 0
     while True:
@@ -114,7 +139,7 @@ def _run(columns: list[list[int]], held: int) -> bool:
         start = at + 1
 
 
-def _first(bits: list[int], at: int, among: int) -> int:
+def _first(bits: Sequence[int], at: int, among: int) -> int:
     """Return the bit of the op that returns first among these open ones, 0 for none."""
     while among and not bits[at] & among:
         at += 1

@@ -116,14 +116,11 @@ class GraphBuilder:
 
     def graph(self) -> Graph:
         """Return all edges."""
-        empty = np.zeros(0, dtype=np.int32)
-        return Graph(
-            self.n_txns,
-            self.n_nodes,
-            np.concatenate([empty, *self._src]),
-            np.concatenate([empty, *self._dst]),
-            np.concatenate([empty.astype(np.uint8), *self._kind]),
-        )
+        # Each column replaces its parts, so that the edges are not held twice.
+        self._src[:] = [np.concatenate([np.zeros(0, np.int32), *self._src])]
+        self._dst[:] = [np.concatenate([np.zeros(0, np.int32), *self._dst])]
+        self._kind[:] = [np.concatenate([np.zeros(0, np.uint8), *self._kind])]
+        return Graph(self.n_txns, self.n_nodes, self._src[0], self._dst[0], self._kind[0])
 
 
 def process_order(txns: Txns) -> tuple[I64, I64]:
@@ -181,7 +178,7 @@ def components(n_nodes: int, src: I32Array, dst: I32Array) -> I64:
     from scipy.sparse import csr_matrix  # here: half a second, and most runs have no transactions
     from scipy.sparse.csgraph import connected_components
 
-    matrix = csr_matrix((np.ones(len(src)), (src, dst)), shape=(n_nodes, n_nodes))
+    matrix = csr_matrix((np.ones(len(src), dtype=np.bool_), (src, dst)), shape=(n_nodes, n_nodes))
     _, labels = connected_components(matrix, directed=True, connection="strong")
     return np.asarray(labels, dtype=np.int64)
 
@@ -206,6 +203,7 @@ def cyclic_part(graph: Graph) -> tuple[Graph, I64]:
     """Return the edges that lie on some cycle, and each node's component, −1 for nodes on no cycle."""
     labels = components(graph.n_nodes, graph.src, graph.dst)
     cyclic = np.bincount(labels, minlength=1) > 1
-    keep = (labels[graph.src] == labels[graph.dst]) & cyclic[labels[graph.src]]
+    keep = cyclic[labels][graph.src]
+    keep[keep] = labels[graph.src[keep]] == labels[graph.dst[keep]]
     inner = Graph(graph.n_txns, graph.n_nodes, graph.src[keep], graph.dst[keep], graph.kind[keep])
     return inner, np.where(cyclic[labels], labels, -1)

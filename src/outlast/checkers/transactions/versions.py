@@ -14,7 +14,7 @@ import numpy as np
 from outlast.history.op import I64, Mask, Outcome
 from outlast.history.txn import Txns
 
-_CHUNK_ELEMENTS = 1 << 20
+_CHUNK_ELEMENTS = 1 << 16
 NOBODY = -1
 """Writer of an element that nobody appended; version of an append that nobody read."""
 INITIAL = -1
@@ -42,6 +42,7 @@ class AppendIndex:
         """Return the micro-operation that appended each (key, element), NOBODY where none did. O(q log a)."""
         if not len(self.codes):
             return np.full(len(key), NOBODY, dtype=np.int64)
+        element = element.astype(np.int64, copy=False)
         if self.ranks is not None:
             rank = np.minimum(np.searchsorted(self.ranks, element), len(self.ranks) - 1)
             element = np.where(self.ranks[rank] == element, rank, -1)
@@ -97,7 +98,7 @@ class Versions:
 def version_order(txns: Txns, txn_of_mop: I64, index: AppendIndex) -> Versions:
     """Return the versions. O(elements + m log m), memory O(m) beside the reads."""
     keys = txns.key_count
-    failed = txns.outcome[txn_of_mop] == int(Outcome.FAIL)
+    failed = (txns.outcome == int(Outcome.FAIL))[txn_of_mop]
     reads = np.flatnonzero(~txns.is_write & txns.known & ~failed)
     read_key = txns.key[reads]
     length = txns.list_start[reads + 1] - txns.list_start[reads]
@@ -113,7 +114,9 @@ def version_order(txns: Txns, txn_of_mop: I64, index: AppendIndex) -> Versions:
     raw_key = np.repeat(np.arange(keys), longest_length)
     offset = np.arange(total) - raw_start[raw_key]
     raw_element = (
-        txns.elements[txns.list_start[longest[raw_key]] + offset] if total else np.zeros(0, np.int64)
+        txns.elements[txns.list_start[longest[raw_key]] + offset].astype(np.int64)
+        if total
+        else np.zeros(0, np.int64)
     )
     raw_writer = index.find(raw_key, raw_element)
 
@@ -126,6 +129,7 @@ def version_order(txns: Txns, txn_of_mop: I64, index: AppendIndex) -> Versions:
     start = np.concatenate([[0], np.cumsum(np.bincount(raw_key[kept], minlength=keys))]).astype(np.int64)
 
     key, element, writer = raw_key[kept], raw_element[kept], raw_writer[kept]
+    del raw_key, raw_writer, offset  # this function is the peak of a check's memory
     of_append = np.full(len(txns.key), NOBODY, dtype=np.int64)
     has_writer = np.flatnonzero(writer != NOBODY)
     of_append[writer[has_writer]] = has_writer

@@ -5,7 +5,7 @@ from __future__ import annotations
 from array import array
 from collections.abc import Sequence
 from functools import cached_property
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
@@ -13,9 +13,11 @@ import numpy.typing as npt
 from outlast.errors import HistoryError
 from outlast.history.formats.jepsen_events import Event, at_line, read_event
 from outlast.history.formats.shapes import slot_of, template
-from outlast.history.op import I64
+from outlast.history.op import I32, I64
 
 Objects = npt.NDArray[np.object_]
+_BLOCK: Final = 1 << 15
+"""Events that are worked on together, so that intermediate arrays stay small."""
 
 
 class GeneralReaderNeededError(Exception):
@@ -34,7 +36,12 @@ class EventColumns:
         self.shapes: list[Event] = []
         self.runs: dict[bytes, int] = {}
         self.problem: HistoryError | None = None
-        self._shape, self._first_slot, self._line, self._slots = (array("q") for _ in range(4))
+        self._shape, self._first_slot, self._line, self._slots = (
+            array("i"),
+            array("q"),
+            array("q"),
+            array("q"),
+        )
 
     def __len__(self) -> int:
         return len(self._shape)
@@ -56,7 +63,7 @@ class EventColumns:
     def add(self, shape: I64, first_slot: I64, line: I64) -> None:
         """Add events that have shapes."""
         if self.problem is None:
-            self._shape.frombytes(shape.tobytes())
+            self._shape.frombytes(shape.astype(np.int32).tobytes())
             self._first_slot.frombytes(first_slot.tobytes())
             self._line.frombytes(line.tobytes())
 
@@ -73,9 +80,9 @@ class EventColumns:
             self._line.append(line)
 
     @property
-    def shape(self) -> I64:
+    def shape(self) -> I32:
         """The shape of each event."""
-        return np.frombuffer(self._shape, dtype=np.int64)
+        return np.frombuffer(self._shape, dtype=np.int32)
 
     def line(self, event: int) -> int:
         """Return the line on which an event begins."""
@@ -83,11 +90,15 @@ class EventColumns:
 
     def integers(self, events: I64, by_shape: Sequence[int]) -> I64:
         """Return a field of some events, given for each shape as an integer or a placeholder."""
-        shape = self.shape[events]
-        values = np.array(by_shape, dtype=np.int64)[shape]
-        slot = np.array([slot_of(value) for value in by_shape], dtype=np.int16)[shape]
-        if len(self._slots):
-            np.copyto(values, self._slot(events, slot), where=slot >= 0)
+        constants = np.array(by_shape, dtype=np.int64)
+        slots = np.array([slot_of(value) for value in by_shape], dtype=np.int64)
+        values = np.empty(len(events), dtype=np.int64)
+        for at in range(0, len(events), _BLOCK):
+            block = events[at : at + _BLOCK]
+            shape = self.shape[block]
+            slot = slots[shape]
+            filled = self._slot(block, slot) if len(self._slots) else 0
+            values[at : at + _BLOCK] = np.where(slot >= 0, filled, constants[shape])
         return values
 
     def texts(self, events: I64, by_shape: Sequence[str | None]) -> Objects:
@@ -126,7 +137,7 @@ class EventColumns:
         return np.array([run.replace(b", ", b",").replace(b" ", b",").decode() for run in self.runs], object)
 
 
-def grouped(codes: I64) -> I64:
+def grouped(codes: I64 | I32) -> I64:
     """Return the stable order that sorts codes. Numpy sorts 16 bits in linear time."""
     narrow = len(codes) and int(codes.max()) - int(codes.min()) < 1 << 16
     return np.argsort((codes - codes.min()).astype(np.uint16) if narrow else codes, kind="stable")

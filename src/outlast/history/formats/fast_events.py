@@ -19,7 +19,7 @@ from outlast.history.formats.event_columns import EventColumns, GeneralReaderNee
 from outlast.history.formats.limits import ReadingTimeoutError, check_deadline
 from outlast.history.formats.pairing import paired
 from outlast.history.formats.shapes import SLOTS_MAX, shape_of, with_placeholders
-from outlast.history.formats.skeletons import NUMBER, RUN, skeletons
+from outlast.history.formats.skeletons import count_slots, skeletons
 from outlast.history.op import I64, Ops
 
 CHUNK_CHARACTERS: Final = 1 << 18
@@ -103,7 +103,7 @@ class _RecordReader(dict[bytes, int]):
         self.table = array("q")
 
     def __missing__(self, skeleton: bytes) -> int:
-        slots = skeleton.count(NUMBER) + skeleton.count(RUN)
+        slots = count_slots(skeleton)
         shape, lead, row = _NO_SHAPE, 0, len(self.table) // 5
         if len(skeleton) <= _SKELETON_BYTES_MAX and slots <= SLOTS_MAX:
             self[skeleton] = row
@@ -143,7 +143,10 @@ class _RecordReader(dict[bytes, int]):
         end, last = first, len(offset) - 1
         while end < last:
             end = min(last, end + 1 + (end - first) // 8)
-            if (forms := self._forms(text[offset[first] : offset[end]])) is not None:
+            piece = text[offset[first] : offset[end]]
+            if end < min(last, first + 8) and piece.count(b"{") > piece.count(b"}"):
+                continue  # probably cut between two nested maps
+            if (forms := self._forms(piece)) is not None:
                 for form, lead in forms:
                     self.columns.add_form(form, line + lead)
                 return end

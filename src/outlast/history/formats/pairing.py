@@ -14,7 +14,7 @@ from outlast.history.formats.encoding import I64_MAX, encode_values, frozen_key
 from outlast.history.formats.event_columns import EventColumns, GeneralReaderNeededError, grouped
 from outlast.history.formats.jepsen_events import STRAY_INFO, at_line
 from outlast.history.formats.limits import check_deadline
-from outlast.history.op import I32, I64, NEVER, NONE, Ops, Outcome
+from outlast.history.op import I16, I32, I64, NEVER, NONE, Ops, Outcome
 
 _INVOKE: Final = -1
 _NO_CLIENT: Final = -2
@@ -28,24 +28,26 @@ def paired(columns: EventColumns) -> Ops:
     invoked, completed = pairs.invoked, pairs.completed
     count, ended = len(invoked), completed >= 0
     outcome = np.where(ended, pairs.kind[completed], int(Outcome.INFO)).astype(np.uint8)
-    key, key_names, value, payload = _values(
-        columns, invoked, np.where(outcome == int(Outcome.OK), completed, invoked)
-    )
-    check_deadline()
-    f, f_order = _by_first_use(pairs.f[invoked])
     process, process_names = pairs.process_column()
+    f, f_names = pairs.function_column()
+    invoke_ns, complete_ns = pairs.of_ops(pairs.clock())
+    invoke_pos, complete_pos = pairs.of_ops(np.cumsum(pairs.kept) - 1)
+    dropped = pairs.dropped()
+    del pairs  # its columns by event are large
+    check_deadline()
     error, error_names = _errors(columns, completed)
-    position, clock = pairs.positions_and_clock()
+    valued = np.where(outcome == int(Outcome.OK), completed, invoked)
+    key, key_names, value, payload = _values(columns, invoked, valued)
     return ForeignOps(
         process=process,
-        f=f.astype(np.int16),
-        f_names=tuple(pairs.functions[code] for code in f_order),
+        f=f,
+        f_names=f_names,
         key=key,
         value=value,
-        invoke_ns=clock[invoked],
-        complete_ns=np.where(ended, clock[completed], NEVER),
-        invoke_pos=position[invoked],
-        complete_pos=np.where(ended, position[completed], NEVER),
+        invoke_ns=invoke_ns,
+        complete_ns=complete_ns,
+        invoke_pos=invoke_pos,
+        complete_pos=complete_pos,
         outcome=outcome,
         node=np.full(count, -1, dtype=np.int16),
         node_names=(),
@@ -56,7 +58,7 @@ def paired(columns: EventColumns) -> Ops:
         payload=payload,
         key_names=key_names,
         process_names=process_names,
-        dropped=pairs.dropped(),
+        dropped=dropped,
     )
 
 
@@ -64,8 +66,8 @@ class _Pairs:
     """Which event completes which.
 
     By event: kind; f, an index into functions; time, NONE without one; kept, whether it is part of an op.
-    By op: the events invoked and completed, the latter −1 if there is none; process, an integer or NONE plus an index
-    into names.
+    By op: the events invoked and completed, the latter −1 if there is none. A process is an integer, or NONE plus an
+    index into names.
     """
 
     def __init__(self, columns: EventColumns) -> None:
@@ -79,7 +81,6 @@ class _Pairs:
         codes: dict[str, int] = {}
         self.f = np.array([codes.setdefault(s.f, len(codes)) for s in shapes], dtype=np.int32)[columns.shape]
         self.functions = list(codes)
-        self.time = columns.integers(np.arange(len(columns)), times)
         names: dict[str | None, int] = {}
         self._processes = [
             NONE + names.setdefault(s.process, len(names))
@@ -88,18 +89,23 @@ class _Pairs:
             for s in shapes
         ]
         self.names = list(names)
-        self.process = columns.integers(self.invoked, self._processes)
         self.kept = self.kind != _NO_CLIENT
-        self.completed = self._pair(self._previous())
+        previous = self._previous()
+        self.time = columns.integers(np.arange(len(columns)), times)
+        self.completed = self._pair(previous)
 
     def _previous(self) -> I64:
         """Return for each event the one before it of the same client, −1 if there is none."""
         events = np.flatnonzero(self.kept)
         process = self.columns.integers(events, self._processes)
         order = grouped(process)
-        events, process = events[order], process[order]
+        process = process[order]
+        events = events[order]
+        begins = events[1:][process[1:] != process[:-1]]
+        del process, order
         previous = np.full(len(self.kind), -1, dtype=np.int64)
-        previous[events[1:]] = np.where(process[1:] == process[:-1], events[:-1], -1)
+        previous[events[1:]] = events[:-1]
+        previous[begins] = -1
         return previous
 
     def _pair(self, previous: I64) -> I64:
@@ -115,9 +121,10 @@ class _Pairs:
             raise at_line(error, self.columns.line(event))
         if self.columns.problem is not None:
             raise self.columns.problem
-        following = np.full(len(self.kind), -1, dtype=np.int64)
-        following[previous[is_open]] = np.flatnonzero(is_open)
-        return following[self.invoked]
+        completions = np.flatnonzero(is_open)
+        completed = np.full(len(self.invoked), -1, dtype=np.int64)
+        completed[np.searchsorted(self.invoked, previous[completions])] = completions
+        return completed
 
     def _error(self, event: int, opened: int | None) -> HistoryError:
         """Return why an event is wrong. opened: the invocation that its process has open."""
@@ -136,22 +143,33 @@ class _Pairs:
 
     def process_column(self) -> tuple[I32, dict[int, str] | None]:
         """Return the number of each op's process, and the names of those that are no small integers themselves."""
-        if self.process.min() >= 0 and self.process.max() <= general.PROCESS_MAX:
-            return self.process.astype(np.int32), None
-        which, order = _by_first_use(self.process)
+        column = self.columns.integers(self.invoked, self._processes)
+        if column.min() >= 0 and column.max() <= general.PROCESS_MAX:
+            return column.astype(np.int32), None
+        which, order = _by_first_use(column)
         processes = [self._process(code) for code in order]
         codes, names = general.process_codes(dict.fromkeys(processes))
         return np.array([codes[process] for process in processes], dtype=np.int32)[which], names
 
-    def positions_and_clock(self) -> tuple[I64, I64]:
-        """Return for each event its place among those kept, and its time, raised to be later than all before it."""
-        count = np.cumsum(self.kept)
-        clock = np.where(self.kept, np.maximum(self.time, 0), 0)
+    def function_column(self) -> tuple[I16, tuple[str, ...]]:
+        """Return the code of each op's function, and their names."""
+        codes, order = _by_first_use(self.f[self.invoked])
+        return codes.astype(np.int16), tuple(self.functions[code] for code in order)
+
+    def clock(self) -> I64:
+        """Raise the time of each event to be later than that of all before it, in place, and return the times."""
+        clock, count = self.time, np.cumsum(self.kept)
+        clock[~self.kept | (clock < 0)] = 0
         clock -= count
         np.maximum.accumulate(np.maximum(clock, 0, out=clock), out=clock)
         clock += count
-        count -= 1
-        return count, clock
+        return clock
+
+    def of_ops(self, by_event: I64) -> tuple[I64, I64]:
+        """Return a column of events for each op's invocation, and for its completion; NEVER without one."""
+        at_completion = by_event[self.completed]
+        at_completion[self.completed < 0] = NEVER
+        return by_event[self.invoked], at_completion
 
     def dropped(self) -> Dropped | None:
         """Return the events that are part of no op."""
@@ -173,7 +191,7 @@ def _bounded(number: Any) -> int:
 
 def _by_first_use(codes: I64 | I32) -> tuple[I64, list[int]]:
     """Return codes numbered again in the order in which they first occur, and the old code of each new one."""
-    order = grouped(codes.astype(np.int64))
+    order = grouped(codes)
     begins = np.flatnonzero(np.diff(codes[order], prepend=codes[order[0]] ^ 1))
     firsts = order[begins]
     numbers = np.empty(len(codes), dtype=np.int64)

@@ -12,21 +12,28 @@ from typing import Any, Final
 
 from outlast.errors import HistoryError
 from outlast.history.formats.jepsen_events import Event, read_event
-from outlast.history.formats.skeletons import NUMBER, RUN
+from outlast.history.formats.skeletons import FLOAT, NUMBER, RUN
 
 SLOTS_MAX: Final = 1000
-_PREFIX: Final = str(random.SystemRandom().randrange(10**13, 10**14))
+_PREFIX: Final = str(random.SystemRandom().randrange(10**13 + 1, 10**14, 2))
 """What placeholders begin with. It is random so that no file holds it, in whatever spelling."""
 _BASE: Final = int(_PREFIX) * 10 * SLOTS_MAX
 """A placeholder is this number plus its slot, plus SLOTS_MAX if the slot is a run."""
-_SLOT: Final = re.compile(b"[" + NUMBER + RUN + b"]")
+_FLOAT: Final = f"0.{_PREFIX}"
+"""The placeholder of every float. The prefix is odd, so repr writes all of it."""
+_SLOT: Final = re.compile(b"[" + NUMBER + RUN + FLOAT + b"]")
 _PLACEHOLDER: Final = re.compile(_PREFIX + r"([01])(\d{3})")
 
 
 def with_placeholders(skeleton: bytes) -> bytes:
     """Return a skeleton of at most SLOTS_MAX slots as text that the general reader can read."""
     numbers = iter(range(_BASE, _BASE + SLOTS_MAX))
-    return _SLOT.sub(lambda slot: b"%d" % (next(numbers) + SLOTS_MAX * (slot[0] == RUN)), skeleton)
+
+    def placeholder(slot: re.Match[bytes]) -> bytes:
+        number = next(numbers) + SLOTS_MAX * (slot[0] == RUN)
+        return _FLOAT.encode() if slot[0] == FLOAT else b"%d" % number
+
+    return _SLOT.sub(placeholder, skeleton)
 
 
 def slot_of(value: Any) -> int:
@@ -53,7 +60,8 @@ def shape_of(form: Any) -> Event | None:
         and _only_fills(event.value, in_strings=False)
         and _only_fills(form.get(":error"), in_strings=True)
         and f"{_PREFIX}1" not in (event.error or "")  # errors keep the spacing of a run
-        and type(form.get(":rebalance-log")) is not int  # it counts unless it is 0
+        and _FLOAT not in (event.error or "")
+        and type(form.get(":rebalance-log")) not in (int, float)  # it counts unless it is 0
     )
     return event if fits else None
 

@@ -15,9 +15,11 @@ import numpy as np
 from outlast.history.op import I64, U8, Mask
 
 NUMBER: Final = b"\xff"
-"""The slot of an integer. Neither mark occurs in UTF-8."""
+"""The slot of an integer. None of the three marks occurs in UTF-8."""
 RUN: Final = b"\xfe"
 """The slot of three or more integers that fill a pair of square brackets."""
+FLOAT: Final = b"\xfd"
+"""The slot of a float with three or more decimals, such as a time in seconds. Its value is not kept."""
 
 _PAD: Final = b"_" * 24
 """Put around a text, so that looking before and after a number needs no check of bounds."""
@@ -64,14 +66,20 @@ def skeletons(text: bytes, runs: dict[bytes, int], *, is_json: bool) -> Skeleton
     first, end = edges[::2].copy(), edges[1::2].copy()
     negative = data[first - 1] == ord("-")
     start, digits, leading = first - negative, end - first, data[first]
-    plain = _BEFORE[is_json].take(data[start - 1]) & _AFTER.take(data[end])
-    plain &= (leading != ord("0")) | (end - start == 1)
-    plain &= digits - (leading < ord("4")) < _DIGITS_MAX
-    keep = ~digit
-    if not plain.all():  # part of a word or a float: its digits stay
-        keep[_spans(first[~plain], end[~plain])] = True
-        start, end, digits, negative = start[plain], end[plain], digits[plain], negative[plain]
-    opens, closes = _runs(data, start, end, is_json=is_json)
+    begins = _BEFORE[is_json].take(data[start - 1]) & ((leading != ord("0")) | (end - start == 1))
+    begins &= digits - (leading < ord("4")) < _DIGITS_MAX
+    ends = _AFTER.take(data[end])
+    plain, keep = begins & ends, ~digit
+    floats = np.flatnonzero(begins[:-1] & (data[end[:-1]] == ord(".")))
+    floats = floats[(first[floats + 1] == end[floats] + 1) & ends[floats + 1] & (digits[floats + 1] >= 3)]
+    float_start = start[floats]
+    if not plain.all():
+        in_word = ~plain  # its digits stay in the skeleton
+        in_word[floats] = in_word[floats + 1] = keep[end[floats]] = False
+        keep[_spans(first[in_word], end[in_word])] = True
+        plain[floats], end[floats] = True, end[floats + 1]
+        start, end, digits, negative, ends = (each[plain] for each in (start, end, digits, negative, ends))
+    opens, closes = _runs(data, start, end, ends, is_json=is_json)
     if len(opens):
         run_start, run_end = start[opens], end[closes]
         inside = _spans(opens + 1, closes + 1)
@@ -82,6 +90,7 @@ def skeletons(text: bytes, runs: dict[bytes, int], *, is_json: bool) -> Skeleton
     np.negative(slots, out=slots, where=negative)
     marked = data.copy()
     marked[start], keep[start] = NUMBER[0], True
+    marked[float_start] = FLOAT[0]
     if len(opens):
         marked[run_start] = RUN[0]
         texts = [padded[low:high] for low, high in zip(run_start.tolist(), run_end.tolist(), strict=True)]
@@ -92,18 +101,24 @@ def skeletons(text: bytes, runs: dict[bytes, int], *, is_json: bool) -> Skeleton
     return Skeletons(records[:-1], slots, removed)
 
 
+def count_slots(skeleton: bytes) -> int:
+    """Return how many slots a skeleton has."""
+    return skeleton.count(NUMBER) + skeleton.count(RUN) + skeleton.count(FLOAT)
+
+
 def _spans(low: I64, high: I64) -> I64:
     """Return all numbers of the ranges [low, high)."""
     sizes = high - low
     return np.repeat(high - np.cumsum(sizes), sizes) + np.arange(int(sizes.sum()))
 
 
-def _runs(data: U8, start: I64, end: I64, *, is_json: bool) -> tuple[I64, I64]:
+def _runs(data: U8, start: I64, end: I64, is_integer: Mask, *, is_json: bool) -> tuple[I64, I64]:
     """Return the first and the last integer of each run, as indices into start and end."""
     gap, after = start[1:] - end[:-1], data[end[:-1]]
     linked = (after == ord(",")) & ((gap == 1) | ((gap == 2) & (data[end[:-1] + 1] == ord(" "))))
     if not is_json:
         linked |= (after == ord(" ")) & (gap == 1)
+    linked &= is_integer[:-1] & is_integer[1:]
     changes = np.flatnonzero(np.diff(linked, prepend=False, append=False))
     opens, closes = changes[::2], changes[1::2]
     whole = (closes - opens >= 2) & (data[start[opens] - 1] == ord("[")) & (data[end[closes]] == ord("]"))
