@@ -2,8 +2,9 @@
 
 The peer is a plain loop that reads the same events from JSON lines into a list with ``json.loads``, and checks nothing.
 Both run as processes of their own and are measured in CPU seconds. Each file has three cases: the command beside the
-loop, the checker's share beside the command, and peak memory beside the file's size. The files look like Jepsen's: with
-``:index`` and ``:time``, two orders of keys, and a nemesis. OUTLAST_BENCH_OPS sets the number of operations.
+loop, the checker's share beside the command (both in wall time), and peak memory beside the file's size. The files look
+like Jepsen's, with ``:index`` and ``:time``, two orders of keys, and a nemesis.
+OUTLAST_BENCH_OPS sets the number of operations.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from itertools import pairwise
@@ -41,7 +43,7 @@ _NEMESIS_EVERY = 5000
 
 
 def cases() -> list[Case]:
-    """Return the cases. About two minutes for 500,000 operations."""
+    """Return the cases. About three minutes for 500,000 operations."""
     count = os.environ.get("OUTLAST_BENCH_OPS") or "500000"
     if not count.isdecimal() or int(count) < _OPS_PER_KEY:
         raise ConfigError(f"{count} is not a number of at least {_OPS_PER_KEY}", key="OUTLAST_BENCH_OPS")
@@ -59,12 +61,14 @@ def cases() -> list[Case]:
 
 
 def _measured(file: Path, model: str, loop_s: float) -> list[Case]:
+    start_s = time.monotonic()
     cpu_s, peak_bytes, output = _run("-m", "outlast.cli.main", "check", "--json", "--model", model, str(file))
+    wall_s = time.monotonic() - start_s
     checker_s = sum(check["elapsed_s"] for check in json.loads(output)["checks"])
     name = file.name.replace(".", "-")
     return [
         Case(name, cpu_s, "s", loop_s, "json.loads loop"),
-        Case(f"{name}-checker", checker_s, "s", cpu_s, "the whole command"),
+        Case(f"{name}-checker", checker_s, "s", wall_s, "the whole command"),
         Case(f"{name}-memory", peak_bytes / 2**20, "MiB", file.stat().st_size / 2**20, "the file's size"),
     ]
 

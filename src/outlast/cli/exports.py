@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from outlast.cli.console import ERR
-from outlast.cli.histories import stored
+from outlast.cli.histories import max_size_option, size_limit, stored
 from outlast.cli.options import OutputFile, json_option, set_option, with_option
 from outlast.cli.output import print_json, write_file
 from outlast.errors import ConfigError, HistoryError
@@ -50,7 +50,10 @@ def export() -> None:
 @click.option(
     "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write here instead of to stdout."
 )
-def export_run(source: str, format_: str, read_as: str | None, out_file: str | None) -> int:
+@max_size_option
+def export_run(
+    source: str, format_: str, read_as: str | None, out_file: str | None, max_size: str | None = None
+) -> int:
     """Write the history of a stored run, or of any file, for another tool."""
     if read_as is not None and read_as not in FORMATS:
         raise ConfigError(
@@ -60,7 +63,10 @@ def export_run(source: str, format_: str, read_as: str | None, out_file: str | N
     place = Path(source) if ours is None else ours
     # Porcupine's logs hold keys and their values, and no requests of etcd.
     history = read_history(
-        place, read_as if ours is None else "outlast", model="kv" if format_ == "porcupine" else None
+        place,
+        read_as if ours is None else "outlast",
+        model="kv" if format_ == "porcupine" else None,
+        max_bytes=size_limit(max_size, ours),
     )
     try:
         if out_file is None:

@@ -40,6 +40,27 @@ _ELLE_WORDS: Final = {Verdict.PASS: "true", Verdict.FAIL: "false"}
 _ELLE_FAILED, _ELLE_BROKEN = 1, 255
 
 
+max_size_option: Final = click.option(
+    "--max-size",
+    metavar="SIZE",
+    help=f"Refuse a history file that is larger, uncompressed; {DEFAULT_MAX_BYTES >> 30}GiB by default.",
+)
+
+
+def size_limit(max_size: str | None, run: Path | None = None) -> int:
+    """Return the bytes that --max-size allows. Raises ConfigError for what is not a size, and for a stored run."""
+    if max_size is None:
+        return DEFAULT_MAX_BYTES
+    if run is not None:
+        raise ConfigError(
+            "is for history files, and a stored run has no limit", key="--max-size", hint="leave it out"
+        )
+    try:
+        return parse_size_bytes(max_size)
+    except ValueError as error:
+        raise ConfigError(str(error), key="--max-size") from None
+
+
 @dataclass(frozen=True, slots=True)
 class _JudgeOptions:
     """How a history is to be judged, in a person's words; None where nothing was said."""
@@ -62,14 +83,6 @@ class _JudgeOptions:
             return DEFAULT_TIMEOUT_S if self.deadline is None else parse_duration_s(self.deadline)
         except ValueError as error:
             raise ConfigError(str(error), key="--deadline") from None
-
-    @property
-    def max_bytes(self) -> int:
-        """The limit on a history's size. Raises ConfigError for what is not a size."""
-        try:
-            return DEFAULT_MAX_BYTES if self.max_size is None else parse_size_bytes(self.max_size)
-        except ValueError as error:
-            raise ConfigError(str(error), key="--max-size") from None
 
     @property
     def initial_value(self) -> JSON:
@@ -102,11 +115,7 @@ class _JudgeOptions:
 @click.option(
     "--deadline", metavar="T", help="Time limit for reading and checking together; 600s by default."
 )
-@click.option(
-    "--max-size",
-    metavar="SIZE",
-    help=f"Refuse a history that is larger, uncompressed; {DEFAULT_MAX_BYTES >> 30}GiB by default.",
-)
+@max_size_option
 @click.option(
     "--html", "html_file", type=OutputFile(), metavar="FILE", help="Write the findings as an HTML page."
 )
@@ -136,6 +145,7 @@ def check(
         raise ConfigError(f"{len(sources)} files", hint="one at a time, or --elle-cli for a line each")
     (source,) = sources
     ours = stored(source, asked_for.format_)
+    max_bytes = size_limit(asked_for.max_size, ours)
     if ours is not None and asked_for.model is asked_for.consistency is asked_for.initial is None:
         return _check_run(ours, html_file, as_json)
     checked = check_history(
@@ -145,7 +155,7 @@ def check(
         asked_for.consistency or STRICT,
         asked_for.deadline_s,
         initial=asked_for.initial_value,
-        max_bytes=asked_for.max_bytes,
+        max_bytes=max_bytes,
     )
     if checked.guessed and not as_json and ours is None:
         ERR.print(
@@ -189,7 +199,7 @@ def _answer_as_elle(sources: Sequence[str], asked: _JudgeOptions) -> int:
                 level,
                 asked.deadline_s,
                 initial=asked.initial_value,
-                max_bytes=asked.max_bytes,
+                max_bytes=size_limit(asked.max_size),
             )
             verdicts.append(checked.verdict)
             sys.stdout.write(f"{source}\t{_ELLE_WORDS.get(checked.verdict, 'unknown')}\n")

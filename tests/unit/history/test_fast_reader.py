@@ -129,7 +129,7 @@ JEPSEN = """\
 {:process 3, :type :info, :f :cas, :value [? [1 ?]], :error [:timeout "no reply in ? ms"], :time ?, :index ?}
 {:index ?, :time ?, :type :info, :process :nemesis, :f :start, :value [:isolated {"n1" #{"n2" "n3"}}]}
 {:type :invoke, :f :read, :value [? nil], :process ?, :time ?, :node "n1"}
-{:type :ok, :f :read, :value [? [? 2 3 4]], :process ?, :time ?, :node "n1"}
+{:type :ok, :f :read, :value [? [? 2 3 4]], :process ?, :time ?, :via [{:node "n1"} {:node "n2"}]}
 """
 ODD = '{:type :info, :process 0, :f :log, :value #{1 2}, :exception {:via [{:a 1}\n {:a "} {"}]}}\n'
 ELLE_CLI = (

@@ -36,6 +36,15 @@ def test_a_history_beyond_the_limit_is_refused_until_the_limit_is_raised(
     assert "is not a size" in capsys.readouterr().err
 
 
+def test_export_has_the_same_limit(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    file = tmp_path / "history.edn"
+    file.write_bytes(PAIR)
+    export = ["export", str(file), "--format", "json", "--max-size"]
+    assert run([*export, "87"]) == 64
+    assert "larger than the limit" in capsys.readouterr().err
+    assert run([*export, "88"]) == 0
+
+
 def test_a_gzipped_file_is_measured_before_it_is_parsed(tmp_path: Path) -> None:
     file = tmp_path / "history.json.gz"
     file.write_bytes(gzip.compress(b"no JSON" + b" " * 4_000_000))

@@ -179,6 +179,7 @@ def components(n_nodes: int, src: I32Array, dst: I32Array) -> I64:
     from scipy.sparse.csgraph import connected_components
 
     matrix = csr_matrix((np.ones(len(src), dtype=np.bool_), (src, dst)), shape=(n_nodes, n_nodes))
+    matrix.data = np.ones(matrix.nnz)  # with any other type, scipy copies the whole matrix
     _, labels = connected_components(matrix, directed=True, connection="strong")
     return np.asarray(labels, dtype=np.int64)
 

@@ -53,6 +53,7 @@ class AppendHistory:
         code = txn_of_mop * max(txns.key_count, 1) + txns.key
         order = np.argsort(code, kind="stable")  # all but sorted already
         twice = code[order[1:]] == code[order[:-1]]
+        del code
         again = np.zeros(len(order), dtype=np.bool_)
         again[1:] |= twice
         again[:-1] |= twice
@@ -91,6 +92,7 @@ class AppendHistory:
         wrote, key = writer[happened], versions.key[happened]
         adjacent = key[1:] == key[:-1]
         builder.add(wrote[:-1][adjacent], wrote[1:][adjacent], WW)
+        del happened, wrote, key, adjacent  # arrays of the history's size, at the peak of its memory
         reads = versions.reads
         seen = versions.of_read[reads]
         reader = self.txn_of_mop[reads]
@@ -101,6 +103,7 @@ class AppendHistory:
         overwritten = (seen != ELSEWHERE) & (following < end)
         _add(builder, reader[overwritten], writer[following[overwritten]], RW)
         saw_all = (seen != ELSEWHERE) & (following == end)
+        del seen, reader, start, end, following
         self._add_unread(builder, reads[saw_all])
 
     def _add_unread(self, builder: GraphBuilder, saw_all: I64) -> None:

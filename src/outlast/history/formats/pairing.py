@@ -23,7 +23,7 @@ _NO_CLIENT: Final = -2
 
 def paired(columns: EventColumns) -> Ops:
     """Return the client ops of events. Raises HistoryError for the first that makes no sense. O(n log n)."""
-    pairs = _Pairs(columns)
+    pairs = _EventPairs(columns)
     check_deadline()
     invoked, completed = pairs.invoked, pairs.completed
     count, ended = len(invoked), completed >= 0
@@ -62,7 +62,7 @@ def paired(columns: EventColumns) -> Ops:
     )
 
 
-class _Pairs:
+class _EventPairs:
     """Which event completes which.
 
     By event: kind; f, an index into functions; time, NONE without one; kept, whether it is part of an op.

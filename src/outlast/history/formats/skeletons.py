@@ -25,8 +25,11 @@ _PAD: Final = b"_" * 24
 """Put around a text, so that looking before and after a number needs no check of bounds."""
 _DIGITS_MAX: Final = 19
 """Of a slot; so many only below 4·10¹⁸, which holds nanoseconds since 1970 and fits every column."""
+_LINE_END: Final = re.compile(rb"\}(?=[ \t,]*(?:;|\n[\s,]*[{#;]))")
 _RECORD_END: Final = re.compile(rb"\}(?=[\s,]*[{#;])")
 """Where a record probably ends. A wrong cut leaves a piece that does not parse, which is joined with the next."""
+_LINE_BYTES_MAX: Final = 2048
+"""If skeletons of lines are longer on average, a line is taken to hold many records."""
 _LAST_DIGITS: Final = np.array(
     [0x0F0F0F0F0F0F0F0F >> 8 * (8 - n) << 8 * (8 - n) for n in range(9)], np.uint64
 )
@@ -95,7 +98,10 @@ def skeletons(text: bytes, runs: dict[bytes, int], *, is_json: bool) -> Skeleton
         marked[run_start] = RUN[0]
         texts = [padded[low:high] for low, high in zip(run_start.tolist(), run_end.tolist(), strict=True)]
         slots[np.searchsorted(start, run_start)] = [runs.setdefault(each, len(runs)) for each in texts]
-    records = _RECORD_END.split(marked[keep][len(_PAD) : -len(_PAD)].tobytes())
+    skeleton = marked[keep][len(_PAD) : -len(_PAD)].tobytes()
+    records = _LINE_END.split(skeleton) if b"\n" in skeleton else [skeleton]
+    if (len(records) - 1) * _LINE_BYTES_MAX < len(skeleton):
+        records = _RECORD_END.split(skeleton)
     removed = np.zeros(len(start) + 1, dtype=np.int64)
     np.cumsum(end - start - 1, out=removed[1:])
     return Skeletons(records[:-1], slots, removed)
