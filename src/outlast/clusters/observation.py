@@ -29,6 +29,10 @@ from outlast.systems.postgres.views import Connection, StandbyView, server_view,
 from outlast.units import NS_PER_S
 
 SAMPLE_S: Final = 0.1
+CALM_SAMPLE_S: Final = 0.25
+"""Between two queries of a standby while nothing changes. A primary is always sampled at the full rate: what its
+commits wait for explains lost writes."""
+CALM_AFTER_NS: Final = 3 * NS_PER_S
 RECONNECT_S: Final = 0.2
 LAGS_EVERY_NS: Final = NS_PER_S // 2
 LOOK_SHARE: Final = 4.0
@@ -61,6 +65,7 @@ class Observer:
     def __init__(self, cluster: Cluster, keep_s: float = 0.5) -> None:
         self._cluster = cluster
         self._keep_ns = int(keep_s * NS_PER_S)
+        self._changed_ns = 0
         self._longest: dict[str, float] = {}
         self.look_s = 0.0
         """The longest that a server that answered took to say what it is."""
@@ -111,6 +116,8 @@ class Observer:
             seen.state,
             seen.durability,
         )
+        if changed:
+            self._changed_ns = seen.at_ns
         if changed or (last is not None and seen.at_ns - last.at_ns >= self._keep_ns):
             if len(self.observations) < OBSERVATIONS_MAX:
                 self.observations.append(seen)
@@ -158,7 +165,12 @@ class Observer:
                 lags_ns = now_ns() + LAGS_EVERY_NS
                 for standby in await within(connection, standby_views(connection), LOOK_TIMEOUT_S):
                     self._note_lag(standby)
-            await asyncio.sleep(SAMPLE_S)
+            await asyncio.sleep(self._standby_pause_s() if seen.in_recovery else SAMPLE_S)
+
+    def _standby_pause_s(self) -> float:
+        """Return the pause until a standby's next sample: short after any change, and while every sample is kept."""
+        is_calm = self._keep_ns >= CALM_SAMPLE_S * NS_PER_S and now_ns() - self._changed_ns > CALM_AFTER_NS
+        return CALM_SAMPLE_S if is_calm else SAMPLE_S
 
     async def _watch_member(self, cluster: HasMembers, node: str) -> None:
         """Note what a member shows; a majority has stored what its leader acknowledges."""
