@@ -136,9 +136,10 @@ def drill_intent(
         for step in drill.timeline
     ]
     loads = ", ".join(drill.workload)
+    length = "until the cluster has recovered, for at most" if drill.until == "recovered" else "for"
     says = (
         f"{drill.title}.",
-        f"Runs {loads} for {drill.duration_s:g} s {where}.",
+        f"Runs {loads} {length} {drill.duration_s:g} s {where}.",
         f"{'; '.join(steps)}." if steps else "No fault.",
         "Then everything is healed, read back and judged.",
     )

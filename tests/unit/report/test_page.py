@@ -23,6 +23,7 @@ from outlast.report.html.embedded_files import OPS_MAX, _chosen
 from outlast.report.html.losses import loss_groups
 from outlast.report.html.narrative import story
 from outlast.report.html.series import OpTimes, op_times, series
+from outlast.report.load_end import LoadEnd
 from outlast.report.nodes import stretches
 
 
@@ -92,6 +93,13 @@ def test_the_story_is_in_order_and_a_fault_precedes_what_comes_of_it() -> None:
     loss_at = next(i for i, text in enumerate(texts) if "not there in the end" in text)
     assert fault_at < loss_at
     assert any(text == "pg-node-2 is primary, on timeline 2." for text in texts)
+
+
+def test_the_story_gives_the_reason_for_an_early_end_of_the_load() -> None:
+    told = story(partition_history(), (), (), 17.0, LoadEnd("recovered", 17.0, 45.0))
+    assert "The load ended at 17.0 s of at most 45 s, once the cluster had recovered." in [
+        one.text for one in told
+    ]
 
 
 def test_a_node_that_restarts_as_primary_on_its_timeline_is_not_promoted() -> None:

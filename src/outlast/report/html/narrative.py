@@ -12,6 +12,7 @@ from outlast.checkers.writes import acks_of, final_values, seconds_in
 from outlast.history.history import FaultRecord, History
 from outlast.report.fault_report import ending_note
 from outlast.report.html.losses import LossGroup
+from outlast.report.load_end import LoadEnd
 from outlast.report.nodes import Stretch, lock_stretches, node_names, stretches
 from outlast.report.operator_actions import action_reports
 
@@ -37,11 +38,15 @@ def gaps(history: History) -> dict[str, Gap]:
 
 
 def story(
-    history: History, losses: tuple[LossGroup, ...], writers: tuple[TwoWriters, ...], end_s: float
+    history: History,
+    losses: tuple[LossGroup, ...],
+    writers: tuple[TwoWriters, ...],
+    end_s: float,
+    load_end: LoadEnd | None = None,
 ) -> tuple[NarrativeEvent, ...]:
     """Return the run's moments in order of time; of very many roles' changes only the first are told."""
     told = [
-        *_load(history),
+        *_load(history, load_end),
         *(moment for fault in history.faults for moment in _fault(history, fault)),
         *(
             NarrativeEvent(one.at_s, "heal", f"Operator action {one.summary}.")
@@ -69,13 +74,15 @@ def fault_words(fault: FaultRecord) -> str:
     return f"{fault.fault} on {', '.join(fault.targets)}" + (f" ({params})" if params else "")
 
 
-def _load(history: History) -> Iterator[NarrativeEvent]:
+def _load(history: History, end: LoadEnd | None) -> Iterator[NarrativeEvent]:
     used = set(history.ops.f.tolist())
     names = ", ".join(name for code, name in enumerate(history.ops.f_names) if code in used)
     clients = len(set(history.ops.process.tolist()))
     yield NarrativeEvent(0.0, "plain", f"The load begins: {names}, by {clients} clients.")
     if history.end_ns:
         ended = "The load ends." if history.complete else "The load ends early: the run was stopped."
+        if end is not None and end.summary:
+            ended = f"The load {end.summary}."
         yield NarrativeEvent(seconds_in(history, history.end_ns), "plain", ended)
 
 

@@ -116,7 +116,7 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
     writers = tuple(writer for workload in history.ops.f_names for writer in two_writers(history, workload))
     data = ChartData(history, times, loss_groups(history), run_end_s(history, times), writers)
     outages = gaps(history) if history.faults else {}
-    moments = story(history, data.losses, writers, data.end_s)
+    moments = story(history, data.losses, writers, data.end_s, run.load_end)
     whole = {**run.to_document(), "cluster": dict(document.cluster), "drill_document": dict(document.drill),
              "versions": dict(document.versions)}  # fmt: skip
     raws = [
