@@ -4,7 +4,7 @@
 title: Freeze the primary's machine and wake it up after the failover
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:
-  - {at: 2s, fault: host_frozen, on: primary, heal: after_failover}
+  - {at: 5s, fault: host_frozen, on: primary, heal: after_failover}
 duration: 45s
 until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, leader_changes: 1}
