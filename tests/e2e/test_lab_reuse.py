@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import signal
 import subprocess
 import sys
@@ -68,11 +67,20 @@ def test_the_fixture_resets_a_lab_and_repeats_a_failure_on_a_fresh_one(tmp_path:
 
 
 QUICK = """
-cluster: {nodes: 2, profile: fast}
+cluster: {nodes: 2, profile: fast, sync: off}
 workload: {append: {clients: 2, rate: 20/s}}
 timeline:
   - {at: 0.5s, fault: net_delay, on: one-standby, heal: 0.5s, params: {delay_ms: 5}}
 duration: 1.5s
+"""
+LOSES_WRITES = """
+cluster: {nodes: 2, profile: fast, sync: off}
+workload: {append: {clients: 2, rate: 20/s}}
+timeline:
+  - {at: 0.5s, fault: net_partition, on: one-standby, heal: 3s}
+  - {at: 2s, fault: host_power_off, on: primary, heal: after_failover}
+duration: 6s
+fast_forward: on
 """
 
 
@@ -101,7 +109,7 @@ def test_a_campaign_reuses_its_lab_and_leaves_nothing_when_it_is_ended(tmp_path:
 def test_a_campaign_keeps_the_stores_of_a_failure_on_a_reused_lab_and_of_its_repeat(tmp_path: Path) -> None:
     good, bad = tmp_path / "good.yaml", tmp_path / "bad.yaml"
     good.write_text(QUICK)
-    bad.write_text(re.sub(r"\{at: .*", "{at: 0.5s, action: switchover}", QUICK) + "checks: {promotions: 0}")
+    bad.write_text(LOSES_WRITES)
     words = ("--reuse-labs", "--jobs", "1", "--runs", "1", "--json")
     done = outlast("campaign", str(good), str(bad), *words, timeout_s=240)
     assert done.code == 1, done.err
