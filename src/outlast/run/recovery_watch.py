@@ -76,6 +76,8 @@ def unsettled(
         return "a fault was not healed"
     of_nodes = [seen for seen in observations if seen.source == "node"]
     since_ns = max(*healed, _last_change_ns(of_nodes))
+    if at_ns < since_ns + STEADY_NS:
+        return "a fault had only just been healed, or a node had just changed its role"
     # The primary's position just before that moment is the one that the others must reach.
     recent = [
         seen for seen in observations if seen.at_ns >= since_ns - STEADY_NS or seen.source == "balancer"
@@ -88,8 +90,6 @@ def unsettled(
         return "no node was observed"
     if absent := sorted(node for node, back_ns in back.items() if back_ns is None):
         return f"{', '.join(absent)} had not rejoined"
-    if at_ns < since_ns + STEADY_NS:
-        return "a node had only just changed its role"
     started_ns = max(fault.started_ns for fault in faults)
     if at_ns < started_ns + reaction_s * NS_PER_S and not _failed_over(of_nodes, started_ns):
         return f"the cluster may take {reaction_s:g} s to react to the last fault"
