@@ -29,7 +29,7 @@ from outlast.units import parse_duration_s, parse_size_bytes
 
 _SHOWN: Final = (
     *("name", "verdict", "anomalies", "elapsed_s", "summary", "value", "limit", "evidence"),
-    *("consistency", "explained", "cause"),
+    *("consistency", "explained", "cause", "judged"),
 )
 """What ``check --json`` says of each finding."""
 _ELLE_NAMES: Final = {"edn": "jepsen-edn", "set-full": "set"}
@@ -240,7 +240,7 @@ def _print_checks(
         return EXIT_CODES[verdict]
     say(f"{verdict}: {name}")
     for result in results:
-        say(f"  {result.verdict}  {result.name}: {result.summary}")
+        say(f"  {result.label}  {result.name}: {result.summary}")
         for anomaly, meaning in result.explained.items():
             say(f"        {anomaly}: {meaning}")
         for line in result.cause_lines:
