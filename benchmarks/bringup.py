@@ -20,12 +20,12 @@ from outlast.clusters import lifecycle
 from outlast.config import load_cluster
 from outlast.errors import UnavailableError
 from outlast.hosts.runtimes import NETNS
-from outlast.systems.pg_auto_failover import keeper
-from outlast.systems.pgpool.system import TOOLS
-from outlast.systems.postgres.install import PostgresInstall, find
-from outlast.systems.postgres.seed import seed_path
+from outlast.plugins.pg_auto_failover import keeper
+from outlast.plugins.pgpool.system import TOOLS
+from outlast.plugins.postgres.builds.install import PostgresInstall, find
+from outlast.plugins.postgres.servers.seed import seed_path
+from outlast.plugins.repmgr import settings as repmgr
 from outlast.systems.programs import missing
-from outlast.systems.repmgr import settings as repmgr
 
 PRESETS = {"patroni-3": "patroni", "six-node": "six-node"}
 ROUNDS = 5

@@ -18,9 +18,9 @@ from scipy.stats import ks_2samp
 from benchmarks import failover
 from benchmarks.case import Case
 from benchmarks.machine import clocks
-from outlast.campaigns.campaign import Campaign, Until
-from outlast.campaigns.workers import WorkerExecutor, runs_per_core
 from outlast.config import load_drill
+from outlast.experiments.campaigns.campaign import Campaign, Until
+from outlast.experiments.campaigns.workers import WorkerExecutor, runs_per_core
 from outlast.history.campaigns import CampaignPlan, CampaignRun, CampaignStore
 from outlast.report.campaign_report import campaign_report
 

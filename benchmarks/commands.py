@@ -21,7 +21,7 @@ from typing import Any
 
 from benchmarks.case import Case
 from outlast.clock import now_ns, seconds_between
-from outlast.systems.postgres.install import find
+from outlast.plugins.postgres.builds.install import find
 
 ROUNDS = 9
 LAB = "bench"

@@ -11,8 +11,8 @@ from distributed import Client, LocalCluster
 
 from benchmarks.campaign import PLAN
 from benchmarks.case import Case
-from outlast.campaigns.campaign import Campaign, Until
-from outlast.campaigns.dask_executor import RESOURCE, DaskExecutor
+from outlast.experiments.campaigns.campaign import Campaign, Until
+from outlast.experiments.campaigns.dask_executor import RESOURCE, DaskExecutor
 from outlast.history.campaigns import CampaignStore
 
 

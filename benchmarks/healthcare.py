@@ -17,9 +17,9 @@ import psycopg
 from benchmarks.bare_postgres import Server, pgbench_tps, running
 from benchmarks.case import Case
 from outlast.clock import now_ns, seconds_between
-from outlast.datasets.healthcare import HealthcareDataset
 from outlast.history.op import Outcome
 from outlast.history.reading import read_ops
+from outlast.plugins.postgres.datasets.healthcare import HealthcareDataset
 from outlast.units import NS_PER_S
 from outlast.workloads import WORKLOADS, WorkerConfig
 

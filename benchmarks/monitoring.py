@@ -19,8 +19,8 @@ from outlast.clusters import lifecycle, lookup
 from outlast.config import load_cluster
 from outlast.config.cluster import MONITORING_KINDS
 from outlast.hosts.residue import take_census
-from outlast.monitoring.exporter_service import ROLE
-from outlast.monitoring.services import with_monitoring
+from outlast.plugins.monitoring.exporter_service import ROLE
+from outlast.plugins.monitoring.services import with_monitoring
 
 NODES = "six-node"
 ANSWERS = 30

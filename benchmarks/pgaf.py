@@ -9,8 +9,8 @@ from pathlib import Path
 from benchmarks.case import Case
 from outlast.clock import now_ns, seconds_between
 from outlast.errors import HarnessError
-from outlast.pgaf.interpreter import TIMEOUT_S
-from outlast.pgaf.language import PgafCommand, load_pgaf
+from outlast.plugins.pg_auto_failover.pgaf.interpreter import TIMEOUT_S
+from outlast.plugins.pg_auto_failover.pgaf.language import PgafCommand, load_pgaf
 
 EXAMPLE = Path(__file__).parents[1] / "examples" / "power-failure.pgaf"
 

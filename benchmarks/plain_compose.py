@@ -10,9 +10,9 @@ from pathlib import Path
 
 import psycopg
 
-from outlast.clusters.compose.parts import IMAGE
 from outlast.config import ClusterSpec, load_cluster
 from outlast.hosts.docker import compose
+from outlast.plugins.compose.export.parts import IMAGE
 from raftlog.testing.ports import free_ports
 
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import numpy as np
 
 from benchmarks.case import Case
+from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import run_checker, worst
-from outlast.checkers.lost_writes import LostWrites
-from outlast.checkers.outage import Outage
-from outlast.checkers.split_brain import SplitBrain
+from outlast.checkers.durability.lost_writes import LostWrites
+from outlast.checkers.durability.split_brain import SplitBrain
 from outlast.clock import now_ns, seconds_between
 from outlast.history.history import FaultRecord, FinalRead, History, NodeObservation
 from outlast.history.op import NONE, Ops, Outcome, event_positions

@@ -17,11 +17,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from benchmarks.case import Case
-from outlast.campaigns.executor import Executor, LocalExecutor, together
-from outlast.campaigns.search import Explorer, FaultSpace, ScheduleSearch
 from outlast.clusters.lifecycle import dry_lab
 from outlast.config import load_cluster
 from outlast.errors import ClusterError
+from outlast.experiments.campaigns.executor import Executor, LocalExecutor, together
+from outlast.experiments.campaigns.search import Explorer, FaultSpace, ScheduleSearch
 
 SEARCHES = 10
 RUNS_MAX = 3

@@ -12,8 +12,8 @@ from outlast.config import ClientsSpec, WorkloadSpec, load_cluster
 from outlast.history.op import Outcome
 from outlast.history.reading import read_ops
 from outlast.hosts.state import new_run_folder
+from outlast.plugins.postgres.builds.install import find
 from outlast.run.load import Load
-from outlast.systems.postgres.install import find
 from outlast.units import NS_PER_S
 
 ROUNDS = 4

@@ -16,13 +16,13 @@ import click
 
 from outlast.cli.examples import EXAMPLES
 from outlast.cli.main import GROUPS, outlast_command
-from outlast.cli.schemas import schema
+from outlast.cli.tools.schemas import schema
 from outlast.config import drill_suites, load_drill
 from outlast.config.limits import LIMITS
 from outlast.config.settings import settings
+from outlast.experiments.suites.suite import load_suite, suite_names
 from outlast.faults.registry import faults
 from outlast.run.checks import CHECKS
-from outlast.suites.suite import load_suite, suite_names
 
 ROOT: Final = Path(__file__).parents[1]
 PAGES: Final = ROOT / "build/docs"

@@ -9,7 +9,10 @@ What this package offers to Python programs is in ``outlast.api`` and, for histo
 It is imported when it is first asked for, so that ``import outlast`` costs next to nothing.
 """
 
+import sys
 from importlib import import_module
+
+from outlast.moved import MovedModuleFinder
 
 __version__ = "0.4.0"
 
@@ -28,6 +31,8 @@ _OFFERED = {
     "Recording": "outlast.api",
     "OutlastError": "outlast.errors",
 }
+
+sys.meta_path.append(MovedModuleFinder())
 
 
 def __getattr__(name: str) -> object:

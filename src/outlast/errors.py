@@ -65,6 +65,10 @@ class UnavailableError(OutlastError):
     exit_code = 64
 
 
+class PluginError(UnavailableError):
+    """A part of a plugin cannot be loaded."""
+
+
 class UnsuitableError(ConfigError, UnavailableError):
     """A key asks for something that this cluster cannot do and another could. A suite or matrix skips the drill."""
 

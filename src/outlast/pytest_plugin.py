@@ -273,8 +273,8 @@ def _lab(config: pytest.Config) -> str | None:
 
 @cache
 def _attached_name(file: str) -> str:
-    from outlast.clusters.attached.attachment import read_file
     from outlast.errors import ConfigError
+    from outlast.plugins.attached.attachment import read_file
 
     try:
         return read_file(Path(file)).name

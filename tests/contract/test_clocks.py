@@ -17,7 +17,7 @@ from outlast.hosts.base import Clock, Host, Program
 from outlast.hosts.netns.lab import NetnsLab
 from outlast.hosts.state import labs_folder
 from outlast.pace import scaled
-from outlast.systems.postgres.seed import POSTGRES_UID
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(60)]
 

@@ -11,7 +11,7 @@ import pytest
 from benchmarks.bare_postgres import Server
 
 from outlast.errors import ClusterError
-from outlast.run import sql_final_read
+from outlast.plugins.postgres.clients import sql_final_read
 from outlast.systems.base import HasServers
 from outlast.systems.wait import wait_for
 

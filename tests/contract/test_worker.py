@@ -24,10 +24,10 @@ from outlast.errors import ClusterError
 from outlast.history.op import NEVER, Ops, Outcome
 from outlast.history.reading import live_counts, read_ops
 from outlast.pace import scaled
+from outlast.plugins.postgres.clients.final_read import read_values
 from outlast.units import NS_PER_S
 from outlast.workloads import WORKLOADS, WorkerConfig, split
 from outlast.workloads.base import content_sql
-from outlast.workloads.final_read import read_values
 
 pytestmark = pytest.mark.lab
 

@@ -15,18 +15,18 @@ from program import command, outlast
 from waiting import until_async
 
 from outlast.clusters import lookup
-from outlast.clusters.attached.attachment import attach, detach
-from outlast.clusters.attached.cluster import AttachedCluster
-from outlast.clusters.attached.discovery import discover
-from outlast.clusters.attached.session import in_use, prepare_load
 from outlast.clusters.cluster_checks import examine
 from outlast.clusters.diagnosis import is_well
 from outlast.errors import ClusterError, UnavailableError
-from outlast.faults.sql_fault import rows
 from outlast.history.store import load_run
 from outlast.pace import scaled
+from outlast.plugins.attached.attachment import attach, detach
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.discovery import discover
+from outlast.plugins.attached.session import in_use, prepare_load
+from outlast.plugins.patroni.settings import REST_PORT, REST_USER
+from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.systems.base import Cluster, HasLeaderRecord, Switchable
-from outlast.systems.patroni.settings import REST_PORT, REST_USER
 from outlast.systems.wait import wait_until_ready
 
 pytestmark = pytest.mark.lab

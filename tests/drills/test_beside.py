@@ -19,19 +19,19 @@ from verdicts import assert_sound
 from outlast.checkers.base import Verdict
 from outlast.clusters import lookup
 from outlast.config import load_cluster, load_drill
-from outlast.datasets.healthcare_rows import row_counts
-from outlast.datasets.load import DATASETS
 from outlast.history.op import Outcome as Op
 from outlast.hosts.state import runs_folder
 from outlast.pace import scaled
+from outlast.plugins.postgres.builds.install import find
+from outlast.plugins.postgres.datasets.healthcare_rows import row_counts
+from outlast.plugins.postgres.datasets.load import DATASETS
+from outlast.plugins.postgres.routes.haproxy import server_states
 from outlast.routes.base import services_of
-from outlast.routes.haproxy import server_states
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
 from outlast.run.prepare import plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.systems.base import HasServers
-from outlast.systems.postgres.install import find
 from outlast.systems.wait import wait_for
 from outlast.workloads.base import content_sql
 

@@ -15,8 +15,8 @@ from outlast.clusters import cluster_checks as examinations
 from outlast.clusters.cluster_checks import examine
 from outlast.clusters.diagnosis import CheckState, Diagnosis
 from outlast.hosts.netns.lab import NetnsLab
+from outlast.plugins.patroni.cluster import PatroniCluster
 from outlast.systems.base import Cluster
-from outlast.systems.patroni.cluster import PatroniCluster
 from outlast.systems.wait import wait_for, wait_until_ready
 
 pytestmark = pytest.mark.lab

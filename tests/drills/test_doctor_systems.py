@@ -15,7 +15,7 @@ from outlast.clusters.cluster_checks import examine
 from outlast.clusters.diagnosis import CheckState
 from outlast.clusters.service_registry import start_member
 from outlast.config import load_cluster
-from outlast.monitoring.services import with_monitoring
+from outlast.plugins.monitoring.services import with_monitoring
 from outlast.systems.base import Cluster, Role
 from outlast.systems.programs import missing
 from outlast.systems.wait import wait_for, wait_until_ready

@@ -7,8 +7,8 @@ import signal
 import pytest
 
 from outlast.clusters.observation import Observer
+from outlast.plugins.patroni.cluster import PatroniCluster
 from outlast.systems.base import Cluster
-from outlast.systems.patroni.cluster import PatroniCluster
 from outlast.systems.wait import wait_for
 
 pytestmark = pytest.mark.lab

@@ -14,7 +14,7 @@ from verdicts import assert_sound
 from outlast.clusters import lookup
 from outlast.config import load_cluster
 from outlast.faults import journal
-from outlast.systems.pgpool.system import TOOLS
+from outlast.plugins.pgpool.system import TOOLS
 
 pytestmark = pytest.mark.lab
 

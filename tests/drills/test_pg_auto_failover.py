@@ -17,11 +17,11 @@ from outlast.clusters import lifecycle
 from outlast.clusters.cluster_checks import examine
 from outlast.config import load_cluster
 from outlast.errors import ClusterError, UnavailableError
+from outlast.plugins.pg_auto_failover import keeper
+from outlast.plugins.pg_auto_failover.cluster import PgAutoFailoverCluster
+from outlast.plugins.postgres.servers import views
 from outlast.run.conclude import RunResult
 from outlast.systems.base import ClusterView, Role
-from outlast.systems.pg_auto_failover import keeper
-from outlast.systems.pg_auto_failover.cluster import PgAutoFailoverCluster
-from outlast.systems.postgres import views
 from outlast.systems.wait import wait_until_ready
 
 

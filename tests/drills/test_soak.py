@@ -22,11 +22,11 @@ from outlast.config import load_cluster, stored_drill
 from outlast.history.reading import live_counts
 from outlast.history.store import load_run
 from outlast.pace import scaled
+from outlast.plugins.postgres.soak.diary import Diary
+from outlast.plugins.postgres.soak.director import Director
+from outlast.plugins.postgres.soak.plan import SoakTimes
 from outlast.run.conclude import RunResult, judge_again
 from outlast.run.request import RunRequest
-from outlast.soak.diary import Diary
-from outlast.soak.director import Director
-from outlast.soak.plan import SoakTimes
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.wait import wait_for
 

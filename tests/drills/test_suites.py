@@ -13,10 +13,10 @@ from verdicts import assert_sound
 
 from outlast.checkers.base import Finding, Verdict
 from outlast.errors import UnavailableError
-from outlast.suites import toolkit
-from outlast.suites.suite import Stage, SuiteCheck, load_suite
+from outlast.experiments.suites import toolkit
+from outlast.experiments.suites.suite import Stage, SuiteCheck, load_suite
+from outlast.plugins.pg_auto_failover import keeper
 from outlast.systems.base import Cluster
-from outlast.systems.pg_auto_failover import keeper
 
 
 def check(suite: str, name: str) -> SuiteCheck:

@@ -18,9 +18,9 @@ from outlast.errors import HarnessError
 from outlast.history.reading import live_counts
 from outlast.history.store import load_run
 from outlast.pace import scaled
+from outlast.plugins.postgres.servers.views import Connection
 from outlast.run.conclude import RunResult, judge_again
 from outlast.systems.base import Cluster, HasServers
-from outlast.systems.postgres.views import Connection
 from outlast.systems.wait import wait_for
 
 pytestmark = pytest.mark.lab

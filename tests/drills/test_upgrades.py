@@ -16,9 +16,9 @@ from outlast.config import load_cluster
 from outlast.errors import ClusterError
 from outlast.faults import journal
 from outlast.faults.registry import fault
-from outlast.faults.sql_fault import one_row, rows
-from outlast.systems.patroni.cluster import PatroniCluster
-from outlast.systems.patroni.upgrade import ASIDE
+from outlast.plugins.patroni.cluster import PatroniCluster
+from outlast.plugins.patroni.upgrade import ASIDE
+from outlast.plugins.postgres.faults.sql_fault import one_row, rows
 from outlast.systems.wait import wait_until_ready
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]

@@ -24,15 +24,15 @@ from waiting import for_s, until, until_async
 
 from outlast import api
 from outlast.clusters import lookup
-from outlast.clusters.attached.attachment import attach, read_file
-from outlast.clusters.attached.discovery import discover
 from outlast.config import load_cluster, to_document
-from outlast.config.attached import OFFERED_FAULTS
 from outlast.errors import FaultError, HostError, UnavailableError
-from outlast.faults.attached.steps import SteppedFault
-from outlast.faults.host_state import bring_back
+from outlast.faults.host.host_state import bring_back
+from outlast.plugins.attached.attachment import attach, read_file
+from outlast.plugins.attached.discovery import discover
+from outlast.plugins.attached.faults.steps import SteppedFault
+from outlast.plugins.attached.spec import OFFERED_FAULTS
+from outlast.plugins.patroni.settings import REST_PORT, REST_USER
 from outlast.systems.base import Cluster
-from outlast.systems.patroni.settings import REST_PORT, REST_USER
 from outlast.systems.wait import wait_until_ready
 from outlast.web import intents
 from outlast.web.lab_watch import LabWatch

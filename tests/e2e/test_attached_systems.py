@@ -31,12 +31,12 @@ from waiting import for_s, until, until_async
 
 from outlast.clusters import lifecycle, lookup
 from outlast.config import load_cluster
-from outlast.faults.sql_fault import rows
 from outlast.hosts.base import Host, Lab, Program
 from outlast.hosts.runtimes import NETNS, LabPlan, runtime
+from outlast.plugins.pg_auto_failover import settings
+from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.routes.registry import route, with_route
 from outlast.systems.base import Cluster, Role
-from outlast.systems.pg_auto_failover import settings
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

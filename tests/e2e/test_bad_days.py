@@ -22,9 +22,9 @@ from outlast.errors import ClusterError
 from outlast.hosts.base import Host
 from outlast.hosts.state import labs_folder, state_folder
 from outlast.pace import scaled
-from outlast.systems.etcd import member as etcd
-from outlast.systems.patroni import system as patroni
-from outlast.systems.patroni.system import PatroniSystem, PatroniTimeouts
+from outlast.plugins.etcd import member as etcd
+from outlast.plugins.patroni import system as patroni
+from outlast.plugins.patroni.system import PatroniSystem, PatroniTimeouts
 
 pytestmark = pytest.mark.lab
 

@@ -13,9 +13,9 @@ from program import Done, outlast, outlast_in_process
 from skips import needs
 
 from outlast.pace import scaled
-from outlast.systems.pgpool.rest import program as rest
-from outlast.systems.pgpool.system import TOOLS
-from outlast.systems.postgres.install import find
+from outlast.plugins.pgpool.rest import program as rest
+from outlast.plugins.pgpool.system import TOOLS
+from outlast.plugins.postgres.builds.install import find
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
 SIMPLE, PRODUCTION = EXAMPLES / "pgbalancer_cluster_simple.json", EXAMPLES / "pgbalancer_cluster.json"
@@ -25,7 +25,7 @@ needs_pgpool = needs(*TOOLS)
 
 def manager(*words: str) -> Done:
     done = subprocess.run(
-        [sys.executable, "-m", "outlast.cli.balancers", *words],
+        [sys.executable, "-m", "outlast.cli.operate.balancers", *words],
         capture_output=True,
         text=True,
         timeout=scaled(180),

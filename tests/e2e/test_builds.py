@@ -10,8 +10,8 @@ import pytest
 from program import outlast, outlast_in_process
 
 from outlast.history.store import load_run
-from outlast.systems.etcd.member import etcd_program
-from outlast.systems.postgres.install import NEEDED, find
+from outlast.plugins.etcd.member import etcd_program
+from outlast.plugins.postgres.builds.install import NEEDED, find
 
 
 def script(path: Path, body: str) -> None:

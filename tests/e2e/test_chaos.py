@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from program import outlast
 
-from outlast.campaigns.chaos import chaos_drill
 from outlast.config import load_cluster
+from outlast.experiments.campaigns.chaos import chaos_drill
 from outlast.run.plan import make_plan
 
 

@@ -98,7 +98,7 @@ def test_the_cluster_manager_takes_the_daemon_and_its_balancers_share_a_network(
     manager = [
         sys.executable,
         "-m",
-        "outlast.cli.balancers",
+        "outlast.cli.operate.balancers",
         "--json",
         "--config",
         BALANCER.replace("_simple", ""),

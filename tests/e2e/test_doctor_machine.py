@@ -6,8 +6,8 @@ from program import outlast
 from outlast.clusters import trial
 from outlast.clusters.diagnosis import CheckState
 from outlast.hosts.state import labs_folder
-from outlast.systems.postgres.install import find
-from outlast.systems.postgres.seed import seed_path
+from outlast.plugins.postgres.builds.install import find
+from outlast.plugins.postgres.servers.seed import seed_path
 
 pytestmark = pytest.mark.lab
 

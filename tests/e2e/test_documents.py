@@ -18,8 +18,8 @@ from skips import needs
 from waiting import until
 
 from outlast.pace import scaled
-from outlast.systems.pgpool.system import TOOLS
-from outlast.systems.postgres.install import find
+from outlast.plugins.pgpool.system import TOOLS
+from outlast.plugins.postgres.builds.install import find
 
 pytestmark = pytest.mark.timeout(400)
 

@@ -9,8 +9,8 @@ from program import outlast
 from skips import needs, require
 
 from outlast.errors import UnavailableError
-from outlast.workloads.drivers.kit import KIT, SETUPS
-from outlast.workloads.drivers.toolchains import toolchain
+from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
+from outlast.plugins.postgres.workloads.drivers.toolchains import toolchain
 
 pytestmark = pytest.mark.lab
 

@@ -15,11 +15,11 @@ from outlast.config import load_cluster
 from outlast.errors import ClusterError
 from outlast.hosts.base import Program
 from outlast.hosts.state import cache_folder, labs_folder
+from outlast.plugins.postgres.servers.server import PostgresServer
+from outlast.plugins.streaming.cluster import StreamingCluster
+from outlast.plugins.streaming.system import StreamingSystem
 from outlast.systems.base import Progress
-from outlast.systems.postgres.server import PostgresServer
 from outlast.systems.programs import missing, program
-from outlast.systems.streaming.cluster import StreamingCluster
-from outlast.systems.streaming.system import StreamingSystem
 
 pytestmark = pytest.mark.lab
 

@@ -22,10 +22,10 @@ REQUIRED = [
 OLDEST_PYTEST = "7.0.0"
 
 EVERY_COMMAND_AND_FILE = """
-from outlast.cli.listing import KINDS
+from outlast.cli.tools.listing import KINDS
 from outlast.cli.main import COMMANDS, run
 from outlast.config import load_cluster, load_drill, preset_names
-import outlast.campaigns.dask_executor, outlast.systems.pgpool.rest.app, outlast.web.app, raftlog.cli
+import outlast.experiments.campaigns.dask_executor, outlast.plugins.pgpool.rest.app, outlast.web.app, raftlog.cli
 
 for words in [[name, "--help"] for name in COMMANDS] + [["ls", kind] for kind in KINDS]:
     assert run(words) == 0, words

@@ -22,14 +22,14 @@ from program import command, outlast
 from skips import needs
 from waiting import until, until_async
 
-from outlast.alerts.drill import Episode
-from outlast.alerts.own_rules import own_rules
 from outlast.clock import now_ns
 from outlast.clusters import lookup
-from outlast.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
-from outlast.monitoring.grafana.catalogue import DASHBOARDS
-from outlast.monitoring.rule_file import read_rule_file
 from outlast.pace import scaled
+from outlast.plugins.monitoring.alerts.drill import Episode
+from outlast.plugins.monitoring.alerts.own_rules import own_rules
+from outlast.plugins.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
+from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
+from outlast.plugins.monitoring.rule_file import read_rule_file
 
 pytestmark = [
     pytest.mark.timeout(280),

@@ -10,7 +10,7 @@ from program import outlast, outlast_in_process
 from skips import cannot, needs
 
 from outlast.hosts.state import labs_folder, runs_folder
-from outlast.systems.postgres.install import find
+from outlast.plugins.postgres.builds.install import find
 
 pytestmark = needs("pg_autoctl")
 EXAMPLE = Path(__file__).parents[2] / "examples" / "power-failure.pgaf"

@@ -23,9 +23,9 @@ from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.hosts import certificates
 from outlast.hosts.base import Program
+from outlast.plugins.postgres.builds.install import installed
 from outlast.systems.base import Cluster
 from outlast.systems.http import HttpConnection
-from outlast.systems.postgres.install import installed
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(400)]
 

@@ -13,7 +13,7 @@ from types import SimpleNamespace
 import pytest
 
 from outlast import extras
-from outlast.suites.suite import skipped_report
+from outlast.experiments.suites.suite import skipped_report
 
 PROJECT = tomllib.loads(Path("pyproject.toml").read_text())["project"]
 OPTIONAL = PROJECT["optional-dependencies"]
@@ -144,7 +144,7 @@ from outlast.cli.main import COMMANDS
 for module in sorted(set(COMMANDS.values())):
     import_module(f"outlast.cli.{module}")
 import outlast.api, outlast.pytest_plugin, outlast.run.drill, outlast.clusters.machine_checks, outlast.report.html.page
-import outlast.suites.suite, outlast.soak, outlast.monitoring.exporter.main
+import outlast.experiments.suites.suite, outlast.plugins.postgres.soak, outlast.plugins.monitoring.exporter.main
 print("all of them")
 """
     done = run_without(every, code, [], tmp_path)

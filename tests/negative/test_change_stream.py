@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from outlast.checkers.base import Finding, Verdict, run_checker
-from outlast.checkers.change_stream import ChangeStream
+from outlast.checkers.durability.change_stream import ChangeStream
 from outlast.errors import HistoryError
 from outlast.history.changes import (
     CHANGES_FILE,

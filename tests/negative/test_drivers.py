@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from outlast.checkers.base import Verdict
-from outlast.checkers.drivers import ExactlyOnce, Reconnect
+from outlast.checkers.durability.drivers import ExactlyOnce, Reconnect
 from outlast.history.history import FinalRead, History
 from outlast.history.op import Outcome
 from outlast.history.reading import read_ops

@@ -10,7 +10,7 @@ import pytest
 from in_process_log import load_one_node
 
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.group_reads import GroupReads
+from outlast.checkers.logs.group_reads import GroupReads
 from outlast.clock import deadline_ns, now_ns
 from outlast.history.history import History
 from outlast.history.sketch import sketch

@@ -5,16 +5,16 @@ from __future__ import annotations
 
 import pytest
 
-from outlast.checkers.bank import Bank
 from outlast.checkers.base import Checker, Verdict
-from outlast.checkers.counter import CounterBounds
+from outlast.checkers.consistency.counter import CounterBounds
+from outlast.checkers.consistency.sessions import SessionGuarantees
+from outlast.checkers.consistency.set_full import SetFull
+from outlast.checkers.consistency.unique_ids import UniqueIds
 from outlast.checkers.linearizable.check import Linearizable
-from outlast.checkers.log import Log
-from outlast.checkers.long_fork import LongFork
-from outlast.checkers.sessions import SessionGuarantees
-from outlast.checkers.set_full import SetFull
-from outlast.checkers.total_queue import TotalQueue
-from outlast.checkers.unique_ids import UniqueIds
+from outlast.checkers.logs.log import Log
+from outlast.checkers.logs.total_queue import TotalQueue
+from outlast.checkers.transactions.bank import Bank
+from outlast.checkers.transactions.long_fork import LongFork
 from outlast.clock import deadline_ns
 from outlast.errors import HistoryError
 from outlast.history.history import History

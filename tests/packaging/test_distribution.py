@@ -66,8 +66,8 @@ def test_the_wheel_holds_the_packages_whole_and_nothing_else(built: Path) -> Non
     for needed in (
         "outlast/py.typed",
         "raftlog/py.typed",
-        "outlast/drills/node-loss/primary-power-off.yaml",
-        "outlast/config/presets/patroni.yaml",
+        "outlast/plugins/postgres/drills/node-loss/primary-power-off.yaml",
+        "outlast/plugins/patroni/presets/patroni.yaml",
     ):
         assert needed in held
     for folder in (

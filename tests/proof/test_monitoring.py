@@ -13,9 +13,9 @@ from program import outlast
 from skips import needs, require
 from waiting import until
 
-from outlast.monitoring.grafana.catalogue import DASHBOARDS
-from outlast.monitoring.grafana.model import Dashboard
 from outlast.pace import scaled
+from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
+from outlast.plugins.monitoring.grafana.model import Dashboard
 from outlast.systems.programs import missing
 
 pytestmark = [

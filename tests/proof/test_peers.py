@@ -16,7 +16,7 @@ from skips import cannot
 
 import outlast
 from outlast.checkers.judge import judge
-from outlast.cli.histories import check
+from outlast.cli.results.histories import check
 from outlast.history.formats.sessions import SessionTxn, session_ops
 from outlast.history.history import History
 from outlast.history.op import Outcome

@@ -9,12 +9,12 @@ from typing import Any
 import numpy as np
 from histories import Row, Story, content, ops, s, seen
 
+from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Finding, run_checker, worst
+from outlast.checkers.durability.lost_writes import LostWrites
+from outlast.checkers.durability.replicas_equal import ReplicasEqual
+from outlast.checkers.durability.split_brain import SplitBrain
 from outlast.checkers.fault_effects import FaultEffects
-from outlast.checkers.lost_writes import LostWrites
-from outlast.checkers.outage import Outage
-from outlast.checkers.replicas_equal import ReplicasEqual
-from outlast.checkers.split_brain import SplitBrain
 from outlast.history.history import FaultRecord, History, NodeObservation
 from outlast.history.op import Outcome
 from outlast.history.store import RunDocument, save_run

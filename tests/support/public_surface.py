@@ -24,10 +24,12 @@ from pydantic import TypeAdapter
 import outlast
 import raftlog.cli
 from outlast import api, pytest_plugin
-from outlast.cli import balancers, listing, main
+from outlast.cli import main
+from outlast.cli.operate import balancers
+from outlast.cli.tools import listing
 from outlast.config.cluster import ClusterSpec
 from outlast.config.drill import DrillSpec
-from outlast.monitoring.exporter.metrics import LabCollector
+from outlast.plugins.monitoring.exporter.metrics import LabCollector
 from raftlog.config import ENVIRONMENT, NodeConfig
 
 SNAPSHOT: Final = Path(__file__).with_name("released") / "surface.txt"

@@ -40,7 +40,7 @@ grep -ls '^State:.T' /proc/[0-9]*/status
 
 def start_patroni(lab: Lab) -> list[str]:
     """Return what stands for ``systemctl start patroni`` on the hosts of a lab."""
-    from outlast.systems.patroni.servers import MEMBER_FILE
+    from outlast.plugins.patroni.servers import MEMBER_FILE
 
     return [sys.executable, "-c", _START_PATRONI, str(lab.folder / "hosts" / "{node}"), MEMBER_FILE]
 

@@ -18,10 +18,10 @@ from outlast.checkers.base import Verdict
 from outlast.cli.options import route_option
 from outlast.config import load_cluster, load_drill
 from outlast.config.drill import RouteName
+from outlast.experiments.suites.suite import Stage
 from outlast.routes.registry import ROUTES
 from outlast.run.checks import Terms, make_checkers
 from outlast.run.plan import make_plan
-from outlast.suites.suite import Stage
 from outlast.systems.base import CAPABILITIES, ClusterView, NodeView, Role
 from outlast.workloads.base import Options, with_defaults
 

@@ -1,1 +1,1 @@
-../../../src/outlast/workloads/drivers/programs/clients.go
+../../../src/outlast/plugins/postgres/workloads/drivers/programs/clients.go

@@ -1,1 +1,1 @@
-../../../src/outlast/workloads/drivers/programs/Orders.java
+../../../src/outlast/plugins/postgres/workloads/drivers/programs/Orders.java

@@ -1,1 +1,1 @@
-../../../src/outlast/workloads/drivers/programs/with_pg.cjs
+../../../src/outlast/plugins/postgres/workloads/drivers/programs/with_pg.cjs

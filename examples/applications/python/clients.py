@@ -1,1 +1,1 @@
-../../../src/outlast/workloads/drivers/programs/clients.py
+../../../src/outlast/plugins/postgres/workloads/drivers/programs/clients.py

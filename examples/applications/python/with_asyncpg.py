@@ -1,1 +1,1 @@
-../../../src/outlast/workloads/drivers/programs/with_asyncpg.py
+../../../src/outlast/plugins/postgres/workloads/drivers/programs/with_asyncpg.py

@@ -1,1 +1,1 @@
-../../../src/outlast/workloads/drivers/programs/with_sqlalchemy.py
+../../../src/outlast/plugins/postgres/workloads/drivers/programs/with_sqlalchemy.py

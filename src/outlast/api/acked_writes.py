@@ -10,7 +10,7 @@ import psycopg
 from psycopg import sql
 
 from outlast.errors import ClusterError, ConfigError
-from outlast.systems.postgres.views import Connection
+from outlast.plugins.postgres.servers.views import Connection
 
 NAMED_MAX: Final = 10
 READ_TIMEOUT_S: Final = 60.0

@@ -8,12 +8,12 @@ from pathlib import Path
 from outlast.api.base import Limits
 from outlast.api.connection_info import ConnectionInfo
 from outlast.api.lab_cluster import OwnCluster
-from outlast.clusters.attached.attachment import attach, read_file
-from outlast.clusters.attached.compose_lab import attach_project
-from outlast.clusters.attached.session import in_use
-from outlast.clusters.sighting import defaults
+from outlast.plugins.attached.attachment import attach, read_file
+from outlast.plugins.attached.compose_lab import attach_project
+from outlast.plugins.attached.session import in_use
+from outlast.plugins.postgres.servers.sighting import defaults
+from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems.base import Cluster
-from outlast.systems.postgres.views import Connection
 from outlast.systems.wait import wait_until_ready
 
 

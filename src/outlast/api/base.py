@@ -13,8 +13,8 @@ from outlast.api.connection_info import ConnectionInfo
 from outlast.api.loop_thread import LoopThread
 from outlast.clock import deadline_ns, now_ns
 from outlast.errors import ClusterError, ConfigError, OutlastError
+from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems.base import ClusterView, NodeView, Role
-from outlast.systems.postgres.views import Connection
 
 T = TypeVar("T")
 

@@ -10,7 +10,7 @@ from urllib.parse import quote, urlencode
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.errors import ConfigError
-from outlast.systems.postgres.dsn import multi_host_dsn
+from outlast.plugins.postgres.servers.dsn import multi_host_dsn
 
 ATTRIBUTES: Final[Mapping[str, str]] = {
     "primary": "read-write",

@@ -12,11 +12,11 @@ from outlast.api.acked_writes import READ_TIMEOUT_S
 from outlast.api.base import ClusterHandle, Limits
 from outlast.api.connection_info import ConnectionInfo
 from outlast.api.loop_thread import LoopThread
-from outlast.clusters.foreign_cluster import as_view, look
 from outlast.errors import ClusterError, ConfigError, UnavailableError
+from outlast.plugins.postgres.servers.dsn import per_host
+from outlast.plugins.postgres.servers.foreign_cluster import as_view, look
+from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems.base import ClusterView
-from outlast.systems.postgres.dsn import per_host
-from outlast.systems.postgres.views import Connection
 
 FAILOVER_S = 60.0
 _OWN = ("host", "hostaddr", "port", "dbname", "user", "passfile", "target_session_attrs")

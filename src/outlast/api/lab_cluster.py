@@ -32,19 +32,19 @@ from outlast.config.target_lists import join_targets
 from outlast.errors import ClusterError, ConfigError, FaultError, UnavailableError
 from outlast.faults import journal
 from outlast.faults.aim import check_injection
-from outlast.faults.attached import adapted
 from outlast.faults.base import Fault, with_defaults
 from outlast.faults.fast_forward import unsupported_reason
 from outlast.faults.registry import fault as fault_named
 from outlast.history.history import JSON
 from outlast.hosts import certificates
+from outlast.plugins.attached.faults import adapted
+from outlast.plugins.postgres.servers.views import Connection
 from outlast.report.fault_report import ending_note
 from outlast.routes.registry import route as route_to
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.nemesis import FAILOVER_GRACE_S
 from outlast.run.operator import operator
 from outlast.systems.base import Cluster, ClusterView, HasServers, Role, Switchable
-from outlast.systems.postgres.views import Connection
 from outlast.systems.wait import wait_until_ready
 from outlast.units import parse_rate_per_s
 

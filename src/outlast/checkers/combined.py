@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
+from outlast.checkers.availability.requests import OnRequests
 from outlast.checkers.base import Checker, Finding, Verdict, worst
-from outlast.checkers.requests import OnRequests
 from outlast.history.history import History
 
 

@@ -6,25 +6,25 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
-from outlast.checkers.bank import Bank
 from outlast.checkers.base import Checker, Finding, Verdict, run_checker
-from outlast.checkers.counter import CounterBounds
+from outlast.checkers.consistency.counter import CounterBounds
+from outlast.checkers.consistency.sessions import SessionGuarantees
+from outlast.checkers.consistency.set_full import SetFull
+from outlast.checkers.consistency.unique_ids import UniqueIds
+from outlast.checkers.consistency.visible_in_order import Comments, Sequential
+from outlast.checkers.durability.writes import nothing_acknowledged
 from outlast.checkers.etcd_model import ETCD
-from outlast.checkers.kafka import FUNCTIONS as KAFKA_FUNCTIONS
-from outlast.checkers.kafka import KafkaQueue
 from outlast.checkers.linearizable.check import Linearizable
 from outlast.checkers.linearizable.models import MODELS as LINEARIZABLE_MODELS
-from outlast.checkers.log import Log
-from outlast.checkers.long_fork import LongFork
-from outlast.checkers.sessions import SessionGuarantees
-from outlast.checkers.set_full import SetFull
-from outlast.checkers.total_queue import TotalQueue
+from outlast.checkers.logs.kafka import FUNCTIONS as KAFKA_FUNCTIONS
+from outlast.checkers.logs.kafka import KafkaQueue
+from outlast.checkers.logs.log import Log
+from outlast.checkers.logs.total_queue import TotalQueue
+from outlast.checkers.transactions.bank import Bank
 from outlast.checkers.transactions.check import ListAppend, RwRegister
 from outlast.checkers.transactions.consistency import LEVELS
-from outlast.checkers.unique_ids import UniqueIds
+from outlast.checkers.transactions.long_fork import LongFork
 from outlast.checkers.unjudgeable import unjudgeable
-from outlast.checkers.visible_in_order import Comments, Sequential
-from outlast.checkers.writes import nothing_acknowledged
 from outlast.clock import deadline_ns, seconds_until
 from outlast.errors import ConfigError, HistoryError
 from outlast.history.dropped import dropped_from

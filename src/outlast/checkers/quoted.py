@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from outlast.checkers.base import Evidence, Finding, Verdict
-from outlast.checkers.writes import seconds_in
+from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import History
 
 QUOTES_MAX: Final = 6

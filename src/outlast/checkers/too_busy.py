@@ -11,10 +11,10 @@ from typing import ClassVar, Final
 
 import numpy as np
 
+from outlast.checkers.availability.rejoin import HELD_S
+from outlast.checkers.availability.windows import fault_windows, outside
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.overload_delay import OUTAGE_DELAY_S_MAX, Overload, unexplained
-from outlast.checkers.rejoin import HELD_S
-from outlast.checkers.windows import fault_windows, outside
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.lateness import Lateness
 from outlast.history.op import NEVER, UNSENT, Mask, Ops, Outcome

@@ -9,8 +9,8 @@ import numpy as np
 
 from outlast.checkers.base import Verdict
 from outlast.checkers.etcd_model import ETCD
-from outlast.checkers.kafka import FUNCTIONS as KAFKA_FUNCTIONS
 from outlast.checkers.linearizable.models import MODELS as LINEARIZABLE_MODELS
+from outlast.checkers.logs.kafka import FUNCTIONS as KAFKA_FUNCTIONS
 from outlast.checkers.values import any_of
 from outlast.history.dropped import Dropped, dropped_from
 from outlast.history.op import Ops, Outcome

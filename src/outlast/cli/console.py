@@ -13,8 +13,8 @@ from rich.live import Live
 from rich.table import Table
 
 from outlast.cli.output import MANNER, log_line, say
+from outlast.plugins.postgres.builds.fetch_consent import CONFIRM
 from outlast.report.literal import literal_text
-from outlast.systems.postgres.fetch_consent import CONFIRM
 
 PLAIN_WIDTH: Final = 160
 """Columns of a table that goes to a file or a pipe, where nothing wraps."""

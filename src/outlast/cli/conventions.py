@@ -19,7 +19,7 @@ from outlast.cli.help_text import HelpContext
 from outlast.cli.output import MANNER
 from outlast.cli.value_type import ValueType
 from outlast.errors import ConfigError
-from outlast.systems.postgres.fetch_consent import VARIABLE as FETCH_VARIABLE
+from outlast.plugins.postgres.builds.fetch_consent import VARIABLE as FETCH_VARIABLE
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
@@ -71,7 +71,7 @@ class Name(ValueType[str]):
         """Return the names that begin so."""
         from click.shell_completion import CompletionItem  # here: only a shell that completes asks for them
 
-        from outlast.cli.listing import KINDS
+        from outlast.cli.tools.listing import KINDS
 
         names = [str(entry["name"]) for entry in KINDS[self._kind]()]
         return [CompletionItem(name) for name in names if name.startswith(incomplete)]

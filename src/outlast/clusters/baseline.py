@@ -18,8 +18,8 @@ from outlast.clusters.wholeness import wait_until_whole
 from outlast.config import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.pace import scaled
+from outlast.plugins.postgres.servers.views import Connection, fetch_within, within
 from outlast.systems.base import Cluster, HasServers
-from outlast.systems.postgres.views import Connection, fetch_within, within
 
 QUERY_TIMEOUT_S: Final = 5.0
 HEALTHY_TIMEOUT_S: Final = 30.0

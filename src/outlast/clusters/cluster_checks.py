@@ -14,12 +14,14 @@ from typing import Final
 import psycopg
 
 from outlast.clusters import service_checks
-from outlast.clusters.archive_checks import archive
-from outlast.clusters.attached.checks import examine_attached
-from outlast.clusters.attached.cluster import AttachedCluster
 from outlast.clusters.diagnosis import CheckState, Diagnosis
 from outlast.errors import OutlastError
 from outlast.hosts.residue import take_census
+from outlast.plugins.attached.checks import examine_attached
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.postgres.backups.archive_checks import archive
+from outlast.plugins.postgres.servers import contents
+from outlast.plugins.postgres.servers.server import last_lines
 from outlast.systems.base import (
     Cluster,
     ClusterView,
@@ -31,8 +33,6 @@ from outlast.systems.base import (
     Role,
 )
 from outlast.systems.maintenance import STATE as MAINTENANCE
-from outlast.systems.postgres import contents
-from outlast.systems.postgres.server import last_lines
 
 STALL_LOOK_S: Final = 1.0
 STALL_BYTES_MIN: Final = 1024 * 1024

@@ -16,8 +16,8 @@ from outlast.config.importers.base import is_secret, without_secrets
 from outlast.errors import ClusterError, ConfigError, HostError, UnavailableError
 from outlast.hosts.agent import exit_watch
 from outlast.hosts.agent.exit_watch import ExitWatch, WatchedProgram
+from outlast.plugins.postgres.servers.server import last_lines
 from outlast.systems import credentials
-from outlast.systems.postgres.server import last_lines
 
 POLL_S: Final = 0.25
 LINES_READ: Final = 400

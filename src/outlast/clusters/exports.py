@@ -13,18 +13,18 @@ from ruamel.yaml import YAML
 from ruamel.yaml.scalarstring import SingleQuotedScalarString
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.config.etcd import etcd_options
 from outlast.errors import UnavailableError
+from outlast.plugins.etcd.member import CLIENT_PORT
+from outlast.plugins.etcd.section import etcd_options
+from outlast.plugins.patroni import settings as patroni
+from outlast.plugins.pgpool import settings as pgpool
+from outlast.plugins.pgpool.releases import Release, release_of, renamed
+from outlast.plugins.postgres.routes.haproxy import config_text
+from outlast.plugins.postgres.routes.pgbouncer import pgbouncer_config
+from outlast.plugins.postgres.servers.seed import SUPERUSER
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines
 from outlast.routes.base import services_of
-from outlast.routes.haproxy import config_text
-from outlast.routes.pgbouncer import pgbouncer_config
 from outlast.systems.base import HealthCheck, Role
-from outlast.systems.etcd.member import CLIENT_PORT
-from outlast.systems.patroni import settings as patroni
-from outlast.systems.pgpool import settings as pgpool
-from outlast.systems.pgpool.releases import Release, release_of, renamed
-from outlast.systems.postgres.seed import SUPERUSER
-from outlast.systems.postgres.settings import POSTGRES_PORT, REPLICATOR, hba_lines
 
 DATA_DIR: Final = "/var/lib/postgresql/data"
 ETCD_FILE: Final = "etcd.env"

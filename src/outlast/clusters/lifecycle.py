@@ -16,7 +16,6 @@ from outlast import pace
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters.early_exit import failing_on_exit
 from outlast.clusters.lookup import lab_folder, write_spec
-from outlast.clusters.provisioning import provide_postgres
 from outlast.clusters.removal import sweep, take_down
 from outlast.clusters.service_registry import find_service, published_ports, start_services
 from outlast.clusters.spec_refusal import ignored_section, spec_refusal
@@ -24,7 +23,6 @@ from outlast.clusters.system_registry import system
 from outlast.clusters.zone_links import apply_links
 from outlast.config import ClusterSpec
 from outlast.config.cluster import WITHOUT_SERVERS
-from outlast.datasets.load import check_dataset, load_dataset
 from outlast.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
 from outlast.extras import EXTRAS, MissingExtraError, missing
 from outlast.hosts import runtimes
@@ -33,13 +31,15 @@ from outlast.hosts.certificates import Authority
 from outlast.hosts.ports import bind_port, port_holder
 from outlast.hosts.runtimes import LabPlan
 from outlast.hosts.state import labs_folder
+from outlast.plugins.postgres.backups.backup import FOLDER as ARCHIVE
+from outlast.plugins.postgres.backups.backup import prepare_archive, with_archive
+from outlast.plugins.postgres.builds.provisioning import provide_postgres
+from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
+from outlast.plugins.postgres.servers.wal_disk import volume_name
 from outlast.routes.base import services_of
 from outlast.systems import credentials
 from outlast.systems.base import Cluster, Progress
 from outlast.systems.builds import build_folders
-from outlast.systems.postgres.backup import FOLDER as ARCHIVE
-from outlast.systems.postgres.backup import prepare_archive, with_archive
-from outlast.systems.postgres.wal_disk import volume_name
 
 
 @dataclass(frozen=True, slots=True)

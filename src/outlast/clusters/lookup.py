@@ -21,7 +21,7 @@ from outlast.hosts.state import labs_folder
 
 if TYPE_CHECKING:
     from outlast.config import ClusterSpec
-    from outlast.config.attached import AttachedSpec
+    from outlast.plugins.attached.spec import AttachedSpec
     from outlast.systems.base import Cluster
 
 SPEC_NAME: Final = "cluster.json"
@@ -108,9 +108,9 @@ def open_lab(name: str | None, act: str = "") -> OwnLab:
 
 def attached(lab: Lab) -> AttachedSpec:
     """Return what a person has written of a cluster that is not ours. Raises ConfigError."""
-    from outlast.config.attached import AttachedSpec
     from outlast.config.document import read_document as read
     from outlast.config.validate import validate
+    from outlast.plugins.attached.spec import AttachedSpec
 
     return validate(AttachedSpec, read(lab.folder / ATTACHED_NAME))
 
@@ -148,7 +148,7 @@ def attach(name: str | None, act: str = "") -> Cluster:
     except ConfigError as error:
         raise _incomplete(lab.name) from error
     if lab.runtime == runtimes.ATTACHED:
-        from outlast.clusters.attached.cluster import attached_cluster
+        from outlast.plugins.attached.cluster import attached_cluster
 
         return attached_cluster(lab, spec, attached(lab))
     cluster: Cluster = system(spec.system).attach(lab, spec)

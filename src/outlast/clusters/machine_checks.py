@@ -24,8 +24,8 @@ from outlast.hosts import runtimes
 from outlast.hosts.runtimes import LabPlan
 from outlast.hosts.state import cache_folder, labs_folder, state_folder
 from outlast.net.base import KernelPart
-from outlast.systems.etcd.member import etcd_program
-from outlast.systems.postgres.install import installed
+from outlast.plugins.etcd.member import etcd_program
+from outlast.plugins.postgres.builds.install import installed
 from outlast.systems.programs import PROGRAMS, package_hint, postgres_package_hint, program
 
 DISK_BYTES_MIN: Final = 2 * 1024**3

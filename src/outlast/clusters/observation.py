@@ -16,6 +16,7 @@ import psycopg
 
 from outlast.clock import now_ns, seconds_between
 from outlast.history.history import NodeObservation
+from outlast.plugins.postgres.servers.views import Connection, StandbyView, server_view, standby_views, within
 from outlast.systems.base import (
     Cluster,
     HasConsensus,
@@ -25,7 +26,6 @@ from outlast.systems.base import (
     Role,
 )
 from outlast.systems.http import keep_alive
-from outlast.systems.postgres.views import Connection, StandbyView, server_view, standby_views, within
 from outlast.units import NS_PER_S
 
 SAMPLE_S: Final = 0.1

@@ -9,7 +9,6 @@ import contextlib
 import signal
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from importlib import import_module
 from pathlib import Path
 from typing import Final
 
@@ -18,7 +17,7 @@ from outlast.config.cluster import MONITORING_KINDS, ClusterSpec, ServiceSpec
 from outlast.errors import ClusterError, OutlastError, UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems.base import Cluster, ClusterView, HasLogs, Killable, NodeView, Progress, Role
-from outlast.systems.service import Refreshable, Service
+from outlast.systems.service import SERVICES, Refreshable, Service
 from outlast.systems.wait import wait_for
 
 OWNERS: Final = {"monitor": "pg_auto_failover", "witness": "repmgr", "pgpool": "pgpool"}
@@ -42,14 +41,10 @@ class BalancerView:
 
 
 def find_service(kind: str) -> Service | None:
-    """Return the kind of service of that name; None for one that a system runs itself. Imports no other's room."""
+    """Return the kind of service of that name; None for one that a system runs itself."""
     if kind in OWNERS:
         return None
-    module = import_module(
-        f"outlast.{'monitoring.services' if kind in MONITORING_KINDS else 'routes.registry'}"
-    )
-    services: Mapping[str, Service] = module.SERVICES
-    return services.get(kind)
+    return SERVICES.get(kind)
 
 
 def published_ports(spec: ClusterSpec) -> dict[str, int]:

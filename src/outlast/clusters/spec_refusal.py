@@ -6,8 +6,8 @@ from typing import Final
 
 from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec
+from outlast.plugins.postgres.backups.backup_options import refused_backup
 from outlast.routes.registry import refused as refused_routes
-from outlast.systems.postgres.backup_options import refused_backup
 
 _MANAGER_SECTIONS: Final = ("patroni", "pg_auto_failover", "repmgr", "pgpool")
 """Sections of a cluster file that only the system of the same name reads."""

@@ -1,30 +1,25 @@
-"""The systems there are, by name: those that a specification may name, each a package in ``systems``."""
+"""The systems that plugins offer, by name."""
 
 from __future__ import annotations
 
-from importlib import import_module
-from typing import Any, Final, get_args
+from typing import Any, Final
 
-from outlast.config.cluster import System as Name
 from outlast.errors import UnavailableError
+from outlast.registry import Registry
 from outlast.systems.system import System
 
-_NAMES: Final[tuple[str, ...]] = get_args(Name)
+SYSTEMS: Final[Registry[System[Any]]] = Registry("systems")
 
 
 def system_names() -> tuple[str, ...]:
     """Return the names of all systems."""
-    return _NAMES
+    return tuple(SYSTEMS)
 
 
 def system(name: str) -> System[Any]:
-    """Return a system by name: what ``systems/<name>/system.py`` holds as ``SYSTEM``, and no other is imported.
-
-    Raises UnavailableError naming those there are.
-    """
-    if name not in _NAMES:
+    """Return a system by name. Raises UnavailableError, which lists the systems that exist."""
+    if name not in SYSTEMS:
         raise UnavailableError(
-            f"the system {name} cannot be run by this version", hint=f"choose one of: {', '.join(_NAMES)}"
+            f"the system {name} cannot be run by this version", hint=f"choose one of: {', '.join(SYSTEMS)}"
         )
-    registered: System[Any] = import_module(f"outlast.systems.{name}.system").SYSTEM
-    return registered
+    return SYSTEMS[name]

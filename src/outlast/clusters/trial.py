@@ -19,7 +19,7 @@ from outlast.systems.base import HasServers
 CLUSTER_CHECK: Final = "trial cluster"
 LIBRARIES_CHECK: Final = "libraries"
 _TIMEOUT_S: Final = 30.0
-_DRILL_MODULES: Final = "outlast.cli.drills, outlast.run.drill, outlast.workloads.worker"
+_DRILL_MODULES: Final = "outlast.cli.experiments.drills, outlast.run.drill, outlast.workloads.worker"
 
 
 def try_libraries() -> list[Diagnosis]:

@@ -12,15 +12,15 @@ from typing import Final
 import psycopg
 
 from outlast.config.cluster import ATTACHED, WITHOUT_SERVERS, ClusterSpec
-from outlast.config.etcd import chosen_etcd
 from outlast.errors import UnavailableError
 from outlast.former_name import own_versions
+from outlast.plugins.etcd.member import etcd_of
+from outlast.plugins.etcd.section import chosen_etcd
+from outlast.plugins.pg_auto_failover import keeper
+from outlast.plugins.repmgr import settings as repmgr
 from outlast.systems.base import Cluster, HasPrimary, HasServers
 from outlast.systems.builds import builds_in_use, describe_build, postgres_of, postgres_origin, program_of
-from outlast.systems.etcd.member import etcd_of
-from outlast.systems.pg_auto_failover import keeper
 from outlast.systems.programs import self_description
-from outlast.systems.repmgr import settings as repmgr
 
 ASK_TIMEOUT_S: Final = 5.0
 _PROGRAMS: Final = {

@@ -15,9 +15,9 @@ import psycopg
 
 from outlast.clock import now_ns
 from outlast.pace import scaled_deadline_ns
+from outlast.plugins.postgres.servers.server_group import leadership_trouble
+from outlast.plugins.postgres.servers.views import TIMELINE, fetch_within
 from outlast.systems.base import Cluster, ClusterView, HasServers, NodeView, Role
-from outlast.systems.postgres.server_group import leadership_trouble
-from outlast.systems.postgres.views import TIMELINE, fetch_within
 from outlast.systems.wait import wait_for
 from outlast.units import parse_lsn
 

@@ -1,18 +1,3 @@
-from outlast.config.balancer import (
-    BackendSpec as BackendSpec,
-)
-from outlast.config.balancer import (
-    BalancerCluster as BalancerCluster,
-)
-from outlast.config.balancer import (
-    BalancerSpec as BalancerSpec,
-)
-from outlast.config.balancer import (
-    PoolConfig as PoolConfig,
-)
-from outlast.config.balancer import (
-    ReplicaSpec as ReplicaSpec,
-)
 from outlast.config.cluster import (
     ClusterSpec as ClusterSpec,
 )
@@ -45,12 +30,6 @@ from outlast.config.drill import (
 )
 from outlast.config.drill import (
     check_targets as check_targets,
-)
-from outlast.config.envfile import (
-    EnvSettings as EnvSettings,
-)
-from outlast.config.envfile import (
-    load_env_file as load_env_file,
 )
 from outlast.config.loader import (
     drill_names as drill_names,
@@ -90,4 +69,25 @@ from outlast.config.stored import (
 )
 from outlast.config.stored import (
     stored_cluster as stored_cluster,
+)
+from outlast.plugins.pg_auto_failover.envfile import (
+    EnvSettings as EnvSettings,
+)
+from outlast.plugins.pg_auto_failover.envfile import (
+    load_env_file as load_env_file,
+)
+from outlast.plugins.pgpool.balancer_file import (
+    BackendSpec as BackendSpec,
+)
+from outlast.plugins.pgpool.balancer_file import (
+    BalancerCluster as BalancerCluster,
+)
+from outlast.plugins.pgpool.balancer_file import (
+    BalancerSpec as BalancerSpec,
+)
+from outlast.plugins.pgpool.balancer_file import (
+    PoolConfig as PoolConfig,
+)
+from outlast.plugins.pgpool.balancer_file import (
+    ReplicaSpec as ReplicaSpec,
 )

@@ -23,8 +23,6 @@ from outlast.config.addressing import (
 )
 from outlast.config.builds import BUILDABLE, Buildable, BuildPath, ImageName
 from outlast.config.document import kind_of
-from outlast.config.etcd import EtcdChoice as EtcdChoice
-from outlast.config.etcd import EtcdSetting, etcd_options
 from outlast.config.fields import (
     STRICT,
     Address,
@@ -44,15 +42,17 @@ from outlast.config.fields import (
     whole,
 )
 from outlast.config.formats.base import Path
-from outlast.config.haproxy import HaproxySpec
-from outlast.config.pgbackrest import PgbackrestSetting
 from outlast.config.zones import LinkSpec, check_zones, link_ends
+from outlast.plugins.etcd.section import EtcdChoice as EtcdChoice
+from outlast.plugins.etcd.section import EtcdSetting, etcd_options
+from outlast.plugins.postgres.backups.pgbackrest import PgbackrestSetting
+from outlast.plugins.postgres.routes.haproxy_spec import HaproxySpec
 
 System = Literal["patroni", "pg_auto_failover", "repmgr", "streaming", "pgpool", "etcd", "raftlog"]
 WITHOUT_SERVERS = ("etcd", "raftlog")
 """Systems whose nodes are not PostgreSQL servers."""
 ATTACHED: Literal["attached"] = "attached"
-"""The system of a cluster that is not ours (config/attached.py): nobody brings it up."""
+"""The system of a cluster that is not ours (plugins/attached/spec.py): nobody brings it up."""
 Role = Literal["primary", "standby", "read-only"]
 Sync = Literal["off", "on", "strict", "quorum"]
 Profile = Literal["default", "fast"]

@@ -6,12 +6,10 @@ import json
 import re
 from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
-from importlib.resources import files
 from pathlib import Path as FilePath
 
 from pydantic import JsonValue
 
-from outlast.config.balancer import BalancerCluster
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import Document, Place, parse_document, read_document
 from outlast.config.drill import ClusterNeeds, DrillSpec
@@ -23,9 +21,11 @@ from outlast.config.timeline_check import check_timeline
 from outlast.config.until import with_overrides_first
 from outlast.config.validate import settings_of, validate
 from outlast.errors import ConfigError
+from outlast.plugins.pgpool.balancer_file import BalancerCluster
+from outlast.registry import Registry
 
-_ROOT = files("outlast")
-_PRESETS = "config/presets"
+PRESETS: Registry[FilePath] = Registry("presets")
+DRILLS: Registry[FilePath] = Registry("drills")
 _PRESET = "preset "
 """How the place of what a preset says begins."""
 
@@ -57,7 +57,7 @@ def load_clusters(
 
     The arguments are those of load_cluster. Raises ConfigError.
     """
-    document = _find(source, "preset", _shipped(_PRESETS))
+    document = _find(source, "preset", PRESETS)
     if "balancers" not in document.data:
         return (_cluster(_named(document, source), overrides, needs),)
     described = validate(BalancerCluster, document).clusters()
@@ -72,8 +72,8 @@ def load_balancers(path: str | FilePath) -> BalancerCluster:
 
 def load_any(source: str | FilePath, overrides: Sequence[str] = ()) -> tuple[ClusterSpec, ...] | DrillSpec:
     """Return whatever a name or a file describes; a drill's keys make a drill. Raises ConfigError."""
-    is_drill = str(source) in _drills() or (
-        str(source) not in _shipped(_PRESETS)
+    is_drill = str(source) in DRILLS or (
+        str(source) not in PRESETS
         and any(scope_of(key) == "drill" for key in read_document(FilePath(source)).data)
     )
     return load_drill(source, split_overrides(overrides)[1]) if is_drill else load_clusters(source, overrides)
@@ -106,7 +106,7 @@ def load_drill_to_run(source: str | FilePath, overrides: Sequence[str] = ()) -> 
 
 def drill_document(source: str | FilePath, overrides: Sequence[str] = ()) -> Document:
     """Return the keys of a drill, with the place where each was written. Raises ConfigError."""
-    return _overridden_drill(_find(source, "drill", _drills()), overrides)
+    return _overridden_drill(_find(source, "drill", DRILLS), overrides)
 
 
 def _overridden_drill(written: Document, overrides: Sequence[str]) -> Document:
@@ -125,24 +125,26 @@ def stored_drill(document: Mapping[str, JsonValue], file: str, overrides: Sequen
 
 def preset_names() -> tuple[str, ...]:
     """Return the names of the presets, sorted."""
-    return tuple(sorted(_shipped(_PRESETS)))
+    return tuple(sorted(PRESETS))
 
 
 def drill_names() -> tuple[str, ...]:
     """Return the names of all drills that come with Outlast, sorted."""
-    return tuple(sorted(_drills()))
+    return tuple(sorted(DRILLS))
 
 
 def drill_suites() -> dict[str, tuple[str, ...]]:
     """Return the names of the drills in each suite, both sorted."""
-    suites = sorted(suite.name for suite in (_ROOT / "drills").iterdir() if suite.is_dir())
-    return {suite: tuple(sorted(_shipped(f"drills/{suite}"))) for suite in suites}
+    suites: dict[str, tuple[str, ...]] = {}
+    for name, path in sorted(DRILLS.items(), key=lambda drill: (drill[1].parent.name, drill[0])):
+        suites[path.parent.name] = (*suites.get(path.parent.name, ()), name)
+    return suites
 
 
-def _find(source: str | FilePath, kind: str, shipped: Mapping[str, str]) -> Document:
+def _find(source: str | FilePath, kind: str, shipped: Mapping[str, FilePath]) -> Document:
     """Return the shipped document of that name, else the document in the file at that path."""
     if isinstance(source, str) and source in shipped:
-        text = (_ROOT / shipped[source]).read_text(encoding="utf-8")
+        text = shipped[source].read_text(encoding="utf-8")
         return parse_document(text, file=f"{kind} {source}", suffix=".yaml")
     path = FilePath(source)
     if path.name == str(source) and path.suffix not in _SUFFIXES and not _is_file(path):
@@ -166,13 +168,3 @@ def _named(document: Document, source: str | FilePath) -> Document:
         return document
     stem = re.sub(r"[^A-Za-z0-9_-]+", "-", FilePath(source).stem)[:63].strip("-_")
     return document.with_value(("name",), stem or None, document.place(()))
-
-
-def _drills() -> dict[str, str]:
-    suites = (suite.name for suite in (_ROOT / "drills").iterdir() if suite.is_dir())
-    return {name: path for suite in suites for name, path in _shipped(f"drills/{suite}").items()}
-
-
-def _shipped(folder: str) -> dict[str, str]:
-    names = (entry.name for entry in (_ROOT / folder).iterdir())
-    return {name[:-5]: f"{folder}/{name}" for name in names if name.endswith(".yaml")}

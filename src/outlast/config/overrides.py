@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from pydantic import JsonValue
 
 from outlast.config.document import Document, Place, did_you_mean, parse_value
-from outlast.config.etcd import PROGRAM
 from outlast.config.settings import known_keys, scope_of
 from outlast.errors import ConfigError
+from outlast.plugins.etcd.section import PROGRAM
 
 _PART = r'(?:"[^"]+"|[^".=\s]+)'
 _OVERRIDE = re.compile(rf"(?P<key>{_PART}(?:\.{_PART})*)=(?P<value>.*)", re.DOTALL)

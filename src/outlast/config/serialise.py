@@ -9,8 +9,8 @@ from pydantic import JsonValue, TypeAdapter
 from outlast.config.cluster import ClusterSpec
 
 if TYPE_CHECKING:
-    from outlast.config.attached import AttachedSpec
     from outlast.config.drill import DrillSpec
+    from outlast.plugins.attached.spec import AttachedSpec
 
 _PORT = {"__all__": {"port"}}  # `ports` says it already, and can be set to {} in one place
 

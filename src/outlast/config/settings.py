@@ -12,8 +12,8 @@ from pydantic_core import to_jsonable_python
 
 from outlast.config.cluster import ClusterSpec, PostgresqlSpec
 from outlast.config.drill import DrillSpec, WorkloadSpec
-from outlast.config.haproxy import HaproxySpec
 from outlast.config.validate import settings_of
+from outlast.plugins.postgres.routes.haproxy_spec import HaproxySpec
 
 Scope = Literal["cluster", "drill", "workload"]
 

@@ -12,9 +12,9 @@ from pydantic import JsonValue
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, PostgresqlSpec, ServiceSpec
 from outlast.config.document import parse_document, read_document
-from outlast.config.haproxy import HaproxySpec
 from outlast.config.validate import validate
 from outlast.config.zones import LinkSpec
+from outlast.plugins.postgres.routes.haproxy_spec import HaproxySpec
 
 T = TypeVar("T")
 

@@ -17,7 +17,7 @@ from outlast.config.target_lists import DRAWN, split_targets
 from outlast.config.zones import LINK, ZONE, zone_targets, zones_of
 from outlast.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast.faults.base import Fault, Mechanism
-from outlast.faults.net_fault import CLIENT_PREFIX
+from outlast.faults.network.net_fault import CLIENT_PREFIX
 from outlast.faults.scope import Scope
 from outlast.faults.targets import aimed_params
 from outlast.history.history import JSON

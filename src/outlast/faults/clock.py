@@ -15,11 +15,11 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.errors import ConfigError, HostError, UnavailableError
-from outlast.faults import sql_fault
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, of_target
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Clock
+from outlast.plugins.postgres.faults import sql_fault
 from outlast.systems.base import Cluster, HasServers
 
 NO_CLOCKS: Final = (

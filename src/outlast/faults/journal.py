@@ -17,13 +17,13 @@ from typing import Final
 
 from outlast.clock import now_ns
 from outlast.errors import HostError, OutlastError
-from outlast.faults.attached import adapted
 from outlast.faults.base import Fault, Injection, Mechanism
 from outlast.faults.registry import fault
 from outlast.files import write_atomic
 from outlast.history.history import JSON
 from outlast.hosts.base import Lab
 from outlast.pace import scaled_deadline_ns
+from outlast.plugins.attached.faults import adapted
 from outlast.systems.base import Cluster
 from outlast.systems.operator_log import restrictions_in
 
@@ -122,7 +122,9 @@ async def heal(kind: Fault, cluster: Cluster, injection: Injection) -> None:
 
 def is_server_away(error: Exception) -> bool:
     """Whether a healing failed only because its server is down, starting, shutting down or not answering."""
-    from outlast.faults.sql_fault import SqlError  # imports psycopg, which most commands do not need
+    from outlast.plugins.postgres.faults.sql_fault import (
+        SqlError,  # imports psycopg, which most commands do not need
+    )
 
     return isinstance(error, SqlError) and (
         error.sqlstate is None or error.sqlstate.startswith(("08", "53", "57"))

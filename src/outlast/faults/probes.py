@@ -8,7 +8,7 @@ from collections.abc import Collection
 
 from outlast.clock import now_ns
 from outlast.faults.base import End
-from outlast.faults.host_state import booted
+from outlast.faults.host.host_state import booted
 from outlast.history.history import Ending
 from outlast.hosts.base import Host
 from outlast.units import NS_PER_S

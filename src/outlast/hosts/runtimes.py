@@ -1,11 +1,7 @@
-"""What labs can be made of, by name, and labs found again. Nothing outside ``hosts`` knows more of a runtime.
-
-A runtime is a package of this folder whose ``runtime`` module has a ``RUNTIME``; it is imported when it is asked for.
-"""
+"""What labs can be made of, by name, and labs found again. Nothing outside ``hosts`` knows more of a runtime."""
 
 from __future__ import annotations
 
-import importlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -15,6 +11,7 @@ from outlast.errors import HostError, UnavailableError
 from outlast.hosts.agent.host import AgentHost
 from outlast.hosts.agent.lab import saved_lab
 from outlast.hosts.base import Ability, Host, Lab
+from outlast.registry import Registry
 
 NETNS: Final = "netns"
 DOCKER: Final = "docker"
@@ -109,10 +106,12 @@ class Runtime(Protocol):
         ...
 
 
+_RUNTIMES: Final[Registry[Runtime]] = Registry("runtimes")
+
+
 def runtime(name: str) -> Runtime:
     """Return a runtime by its name, one of RUNTIMES."""
-    named: Runtime = importlib.import_module(f"outlast.hosts.{name}.runtime").RUNTIME
-    return named
+    return _RUNTIMES[name]
 
 
 def open_lab(folder: Path) -> OwnLab:

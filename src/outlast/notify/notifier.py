@@ -11,9 +11,9 @@ import psycopg
 
 from outlast.errors import OutlastError
 from outlast.history.history import JSON
-from outlast.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
-from outlast.monitoring.services import watcher
 from outlast.notify.webhook import Sender, receiver
+from outlast.plugins.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
+from outlast.plugins.monitoring.services import watcher
 from outlast.systems.base import Cluster, HasPrimary
 
 LOOK_S: Final = 0.5

@@ -12,7 +12,7 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.writes import missing_writes, seconds_in
+from outlast.checkers.durability.writes import missing_writes, seconds_in
 from outlast.history.history import History
 from outlast.history.op import I64, NEVER, Outcome
 from outlast.report.nodes import node_names, stretches

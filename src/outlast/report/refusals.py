@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.writes import seconds_in
+from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import JSON, History
 from outlast.history.op import NEVER, Outcome
 

@@ -10,7 +10,7 @@ from rich.console import Console
 from rich.table import Table
 
 from outlast.checkers.base import Verdict
-from outlast.checkers.drivers import Reconnect, Score
+from outlast.checkers.durability.drivers import Reconnect, Score
 from outlast.history.history import JSON
 from outlast.report.literal import literal_text
 from outlast.report.run_report import RunReport

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.checkers.writes import seconds_in
+from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import JSON, History
 
 TRANSITIONS_MAX: Final = 500

@@ -13,7 +13,7 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.writes import seconds_in
+from outlast.checkers.durability.writes import seconds_in
 from outlast.history.access import writes
 from outlast.history.history import JSON, History, NodeObservation
 from outlast.history.op import Outcome

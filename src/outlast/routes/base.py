@@ -7,8 +7,8 @@ from typing import Final, Protocol
 
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.hosts.base import PublishedPort
+from outlast.plugins.postgres.servers.dsn import multi_host_dsn
 from outlast.systems.base import Role, RouteView
-from outlast.systems.postgres.dsn import multi_host_dsn
 
 ROLES: Final[Mapping[Role, str]] = {Role.PRIMARY: "read-write", Role.STANDBY: "prefer-standby"}
 """The roles that a route leads to, and what libpq calls the wish for it. It also asks through a balancer: one that

@@ -7,26 +7,17 @@ from typing import Final
 
 from outlast.config.cluster import ATTACHED, ClusterSpec, ServiceSpec
 from outlast.errors import UnavailableError
+from outlast.plugins.postgres.routes.haproxy import refusal as haproxy_refusal
+from outlast.plugins.postgres.routes.libpq import LibpqRoute
+from outlast.plugins.postgres.routes.pgbouncer import refusals as pgbouncer_refusals
+from outlast.plugins.postgres.servers.settings import text
+from outlast.registry import Registry
 from outlast.routes.base import ROLES, Route, services_of
-from outlast.routes.haproxy import HaproxyRoute, HaproxyService
-from outlast.routes.haproxy import refusal as haproxy_refusal
-from outlast.routes.libpq import LibpqRoute
-from outlast.routes.name_service import DnsService
-from outlast.routes.pgbouncer import PgbouncerRoute, PgbouncerService
-from outlast.routes.pgbouncer import refusals as pgbouncer_refusals
 from outlast.systems.base import Cluster, HasRoutes, HasServers, Role, RouteView
-from outlast.systems.postgres.settings import text
-from outlast.systems.service import Service
+from outlast.systems.service import SERVICES
 
-ROUTES: Final[dict[str, Route]] = {
-    route.kind: route for route in (LibpqRoute(), HaproxyRoute(), PgbouncerRoute())
-}
-"""Routes that lead to any cluster of PostgreSQL servers."""
-
-SERVICES: Final[dict[str, Service]] = {
-    service.kind: service for service in (HaproxyService(), PgbouncerService(), DnsService())
-}
-"""The services that they lead through, and the name server, by kind."""
+ROUTES: Final[Registry[Route]] = Registry("routes")
+"""The routes that plugins offer, by kind."""
 
 
 def refused(spec: ClusterSpec) -> str | None:

@@ -31,10 +31,14 @@ def rules_of(system: str) -> tuple[CauseRule, ...]:
     """Return the rules for a system in the order in which they are tried; none for a system that Outlast lacks."""
     if system not in system_names():
         return ()
-    own = _read("systems", system)
+    own = _read("plugins", system)
     rules = own.rules
     if system not in WITHOUT_SERVERS:
-        rules = (*_read("routes").rules, *rules, *_read("systems", "postgres").rules)
+        rules = (
+            *_read("plugins", "postgres", "routes").rules,
+            *rules,
+            *_read("plugins", "postgres", "servers").rules,
+        )
     advised = (replace(rule, remedy=own.remedies.get(rule.id, rule.remedy)) for rule in rules)
     return tuple(sorted(advised, key=lambda rule: rule.fallback))
 

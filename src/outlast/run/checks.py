@@ -10,50 +10,50 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Final
 
-from outlast.checkers.acknowledged import Acknowledged
-from outlast.checkers.availability import Availability
-from outlast.checkers.bank import Bank
+from outlast.checkers.availability.command import CommandEnded
+from outlast.checkers.availability.errors_outside import ErrorsOutside
+from outlast.checkers.availability.growth import Growth, Resource
+from outlast.checkers.availability.outage import Outage
+from outlast.checkers.availability.priorities import Priorities
+from outlast.checkers.availability.promotions import LeaderChanges, Promotions, UnplannedPromotions
+from outlast.checkers.availability.quorum import NoMajority, WritableAgain
+from outlast.checkers.availability.rejoin import Rejoin
+from outlast.checkers.availability.replay_lag import ReplayLag
+from outlast.checkers.availability.requests import REQUESTS, Access
+from outlast.checkers.availability.share import Availability
+from outlast.checkers.availability.steady import Success, Throughput
 from outlast.checkers.base import Checker
-from outlast.checkers.change_stream import ChangeStream
 from outlast.checkers.combined import Combined
-from outlast.checkers.command import CommandEnded
-from outlast.checkers.counter import CounterBounds
-from outlast.checkers.drivers import ExactlyOnce, LostOrders, Reconnect
-from outlast.checkers.errors_outside import ErrorsOutside
+from outlast.checkers.consistency.counter import CounterBounds
+from outlast.checkers.consistency.set_full import SetFull
+from outlast.checkers.consistency.stale_reads import StaleReads
+from outlast.checkers.durability.acknowledged import Acknowledged
+from outlast.checkers.durability.change_stream import ChangeStream
+from outlast.checkers.durability.drivers import ExactlyOnce, LostOrders, Reconnect
+from outlast.checkers.durability.lost_writes import LostWrites
+from outlast.checkers.durability.replicas_equal import ReplicasEqual
+from outlast.checkers.durability.restorable import Restorable
+from outlast.checkers.durability.rows_as_acked import RowsAsAcked
 from outlast.checkers.fault_effects import FaultEffects
-from outlast.checkers.group_reads import GroupReads
-from outlast.checkers.growth import Growth, Resource
 from outlast.checkers.linearizable.check import Linearizable
-from outlast.checkers.log_order import LogOrder
-from outlast.checkers.log_transactions import LogTransactions
-from outlast.checkers.long_fork import LongFork
-from outlast.checkers.lost_writes import LostWrites
-from outlast.checkers.outage import Outage
-from outlast.checkers.priorities import Priorities
-from outlast.checkers.promotions import LeaderChanges, Promotions, UnplannedPromotions
-from outlast.checkers.quorum import NoMajority, WritableAgain
-from outlast.checkers.rejoin import Rejoin
-from outlast.checkers.replay_lag import ReplayLag
-from outlast.checkers.replicas_equal import ReplicasEqual
-from outlast.checkers.requests import REQUESTS, Access
-from outlast.checkers.restorable import Restorable
-from outlast.checkers.rows_as_acked import RowsAsAcked
-from outlast.checkers.set_full import SetFull
-from outlast.checkers.stale_reads import StaleReads
-from outlast.checkers.steady import Success, Throughput
+from outlast.checkers.logs.group_reads import GroupReads
+from outlast.checkers.logs.log_order import LogOrder
+from outlast.checkers.logs.log_transactions import LogTransactions
+from outlast.checkers.transactions.bank import Bank
 from outlast.checkers.transactions.check import ListAppend, RwRegister
+from outlast.checkers.transactions.long_fork import LongFork
 from outlast.config import DrillSpec
 from outlast.config.limits import LIMITS
 from outlast.errors import ConfigError
 from outlast.extras import MissingExtraError, missing
 from outlast.history.history import History
 from outlast.history.op import NEVER
+from outlast.plugins.postgres.workloads.bank import TOTAL
+from outlast.plugins.postgres.workloads.drivers.workload import chosen_setups
 from outlast.run.request_checks import on_requests, outage, setups_named, split_brain
 from outlast.run.terms import CONSISTENCY, Terms
 from outlast.workloads import WORKLOADS, traits
-from outlast.workloads.bank import TOTAL
 from outlast.workloads.base import ProgramKit, Workload
-from outlast.workloads.drivers.workload import chosen_setups
 
 __all__ = [
     "CHECKS",

@@ -13,9 +13,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from outlast.checkers.availability.rejoin import last_healing_ns, whole_again_s
 from outlast.checkers.base import Checker, Finding, Verdict, run_checker, worst
 from outlast.checkers.fast_forward import with_fast_forward
-from outlast.checkers.rejoin import last_healing_ns, whole_again_s
 from outlast.checkers.too_busy import AsPlanned, excused
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters.stopped_members import start_stopped
@@ -40,6 +40,7 @@ from outlast.history.lateness import Lateness
 from outlast.history.reading import read_ops
 from outlast.history.store import RECORDINGS, RunDocument, save_run
 from outlast.pace import scaled
+from outlast.plugins.postgres.backups.restored_final_read import restored_final_read
 from outlast.report.findings import finding_document
 from outlast.report.postgresql_version import UPGRADED_FROM
 from outlast.report.run_report import RunReport, run_report
@@ -51,7 +52,6 @@ from outlast.run.node_logs import store_logs
 from outlast.run.operator import operator_actions
 from outlast.run.prepare import PreparedDrill, prepared_again, priorities
 from outlast.run.request import RunRequest
-from outlast.run.restored_final_read import restored_final_read
 from outlast.run.stated_limits import unjudged_limits
 from outlast.systems.base import Cluster
 from outlast.workloads.config import WorkerConfig

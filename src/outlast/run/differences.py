@@ -14,17 +14,17 @@ from outlast.clusters.versions import postgres_version
 from outlast.config import ClusterSpec, WorkloadSpec
 from outlast.config.cluster import ATTACHED
 from outlast.history.differences import SettingDifference
-from outlast.routes.defaults import rendered_service
+from outlast.plugins.postgres.clients.client_timeouts import with_timeouts
+from outlast.plugins.postgres.clients.endpoints import endpoints
+from outlast.plugins.postgres.routes.defaults import rendered_service
+from outlast.plugins.postgres.servers.defaults import rendered_backup
 from outlast.routes.registry import route
-from outlast.run.client_timeouts import with_timeouts
 from outlast.run.prepare import PreparedDrill
 from outlast.systems.base import Cluster, Role
 from outlast.systems.defaults import DefaultsTable, RenderedSettings
-from outlast.systems.postgres.defaults import rendered_backup
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import OwnProgram, ProgramKit
 from outlast.workloads.config import WorkerConfig
-from outlast.workloads.endpoints import endpoints
 from outlast.workloads.protocol_client import Routed
 
 _TIMEOUTS: Final = {
@@ -63,7 +63,7 @@ def all_differences(rendered: Iterable[RenderedSettings]) -> list[SettingDiffere
 def rendered_cluster(spec: ClusterSpec, running: Collection[str]) -> list[RenderedSettings]:
     """Return what a lab tells each of its programs. running: the members that have a host."""
     major = int(re.split(r"\D", postgres_version(spec) or "0")[0])
-    rendered: list[RenderedSettings] = import_module(f"outlast.systems.{spec.system}.defaults").rendered(
+    rendered: list[RenderedSettings] = import_module(f"outlast.plugins.{spec.system}.defaults").rendered(
         spec, major
     )
     for service in spec.services:

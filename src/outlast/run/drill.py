@@ -12,11 +12,11 @@ import contextlib
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from outlast.checkers.availability.growth import Growth
+from outlast.checkers.availability.outage import Outage
+from outlast.checkers.availability.rejoin import back_in_service
 from outlast.checkers.base import Checker, Finding, Verdict
 from outlast.checkers.combined import innermost
-from outlast.checkers.growth import Growth
-from outlast.checkers.outage import Outage
-from outlast.checkers.rejoin import back_in_service
 from outlast.checkers.too_busy import excused, outage_grace_s
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters import lookup
@@ -29,6 +29,8 @@ from outlast.history.history import JSON, FaultRecord, History, excused_nodes
 from outlast.history.store import RECORDINGS
 from outlast.notify.notifier import notifying
 from outlast.pace import unscaled
+from outlast.plugins.attached.safety_limits import within_limits
+from outlast.plugins.postgres.servers.process_watch import ProcessWatch
 from outlast.report.load_end import LOAD_END, LoadEnd
 from outlast.run.by_hand import BY_HAND, Bystander
 from outlast.run.conclude import RunRecord, RunResult, RunStart, conclude, recover
@@ -40,11 +42,9 @@ from outlast.run.operator import operator
 from outlast.run.own_watch import OwnWatch
 from outlast.run.permanent_faults import PermanentFaults
 from outlast.run.prepare import PreparedDrill
-from outlast.run.process_watch import ProcessWatch
 from outlast.run.recovery_watch import RecoveryWatch
 from outlast.run.request import RunRequest
 from outlast.run.resource_watch import ResourceWatch
-from outlast.run.safety_limits import within_limits
 from outlast.run.unjudged import Unjudged, error_finding, store_unjudged
 from outlast.systems.base import Cluster, OperatedByHand
 from outlast.systems.wait import wait_for, wait_until_ready

@@ -20,16 +20,16 @@ from outlast.history.history import History
 from outlast.history.reading import live_counts, read_ops
 from outlast.history.store import RECORDINGS, RunDocument
 from outlast.pace import scaled, scaled_deadline_ns
+from outlast.plugins.kafka.security import kafka_security
+from outlast.plugins.postgres.servers.server import last_lines
 from outlast.run.checks import Terms, make_checkers
 from outlast.run.conclude import RunResult, RunStart, judge_and_store
 from outlast.run.external_final_read import ExternalFinalRead
 from outlast.run.request import RunRequest
 from outlast.run.stated_limits import judgeable
-from outlast.systems.postgres.server import last_lines
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import with_defaults
 from outlast.workloads.config import WORKER_ENV, WorkerConfig
-from outlast.workloads.kafka_security import kafka_security
 from outlast.workloads.protocol_registry import CLIENTS, client_for
 
 PROTOCOLS: Final = tuple(dict.fromkeys(kind for _, kind in CLIENTS))

@@ -17,9 +17,9 @@ from typing import Protocol
 
 from outlast.config import DrillSpec
 from outlast.history.history import FinalRead
+from outlast.plugins.postgres.clients.sql_final_read import SqlFinalRead
 from outlast.run.load import CLIENT_HOST
 from outlast.run.routed_final_read import RoutedFinalRead
-from outlast.run.sql_final_read import SqlFinalRead
 from outlast.systems.base import Cluster, HasServers
 from outlast.workloads import WORKLOADS
 from outlast.workloads.config import WorkerConfig

@@ -13,17 +13,17 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from outlast.checkers.rejoin import WIRES
+from outlast.checkers.availability.rejoin import WIRES
 from outlast.clock import now_ns, seconds_between, seconds_until
 from outlast.errors import ClusterError, OutlastError, StalledError
 from outlast.faults import journal
-from outlast.faults.attached import adapted
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism
 from outlast.faults.fast_forward import skip_detection
 from outlast.faults.targets import aimed_params, resolve
 from outlast.history.fast_forward import FAST_FORWARD, DetectionSkip
 from outlast.history.history import JSON, POWER_LOSS, Ending, FaultRecord
 from outlast.pace import scaled, scaled_deadline_ns
+from outlast.plugins.attached.faults import adapted
 from outlast.run.fault_watch import ends, interruption, was_reset
 from outlast.systems.base import Cluster
 

@@ -15,8 +15,6 @@ from typing import Final
 import psycopg
 
 from outlast.clock import now_ns
-from outlast.clusters.attached.cluster import AttachedCluster
-from outlast.clusters.attached.session import node_names, prepare_load
 from outlast.config import ClusterSpec, NodeSpec, WorkloadSpec
 from outlast.errors import ClusterError, HarnessError, HostError, UnavailableError
 from outlast.history.reading import live_counts
@@ -24,18 +22,21 @@ from outlast.hosts.attached.local_host import LocalHost
 from outlast.hosts.base import Host, Process, Program
 from outlast.hosts.state import runs_folder
 from outlast.pace import scaled, scaled_deadline_ns
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.session import node_names, prepare_load
+from outlast.plugins.postgres.clients.client_timeouts import check_relayed, with_timeouts
+from outlast.plugins.postgres.clients.own_program import CLIENTS as PROGRAM_CLIENTS
+from outlast.plugins.postgres.clients.program_files import stage_program
+from outlast.plugins.postgres.servers.dsn import multi_host_dsn
+from outlast.plugins.postgres.servers.server import last_lines
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast.plugins.postgres.servers.views import Connection
+from outlast.plugins.postgres.workloads.cdc.load import CdcLoad
+from outlast.plugins.postgres.workloads.drivers.load import driver_configs
 from outlast.routes.registry import carries_prepared, route
-from outlast.run.cdc_load import CdcLoad
-from outlast.run.client_timeouts import check_relayed, with_timeouts
-from outlast.run.driver_load import driver_configs
-from outlast.run.program_files import stage_program
 from outlast.run.routed_load import routed_configs
 from outlast.systems.base import Cluster, HasServers, Role
 from outlast.systems.credentials import PASSFILE
-from outlast.systems.postgres.dsn import multi_host_dsn
-from outlast.systems.postgres.server import last_lines
-from outlast.systems.postgres.settings import POSTGRES_PORT
-from outlast.systems.postgres.views import Connection
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import (
     Consumed,
@@ -48,7 +49,6 @@ from outlast.workloads.base import (
     with_defaults,
 )
 from outlast.workloads.config import WORKER_ENV, WorkerConfig
-from outlast.workloads.own_program import CLIENTS as PROGRAM_CLIENTS
 from outlast.workloads.protocol_client import Routed
 
 CLIENT_HOST: Final = "client-1"
@@ -307,7 +307,11 @@ class Load:
         return numbered
 
     async def _spawn(self, host: Host, name: str, configs: Sequence[WorkerConfig]) -> None:
-        argv = [sys.executable, "-m", f"outlast.workloads.{'own_program' if configs[0].argv else 'worker'}"]
+        argv = [
+            sys.executable,
+            "-m",
+            "outlast.plugins.postgres.clients.own_program" if configs[0].argv else "outlast.workloads.worker",
+        ]
         for config in configs:
             path = host.folder / f"{config.name}.json"
             config.write(path)

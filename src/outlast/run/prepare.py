@@ -12,7 +12,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from outlast.checkers.base import Checker
-from outlast.clusters.attached.cluster import AttachedCluster
 from outlast.config import ClusterSpec, DrillSpec
 from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.config.document import did_you_mean, dotted
@@ -22,14 +21,15 @@ from outlast.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast.faults.fast_forward import unavailable_reason
 from outlast.faults.registry import fault
 from outlast.history.fast_forward import FAST_FORWARD
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.safety_limits import limited
+from outlast.plugins.postgres.backups.restored_final_read import check_restorable
+from outlast.plugins.postgres.clients.client_timeouts import check_timeouts
 from outlast.routes.registry import check_route, own_route
 from outlast.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
-from outlast.run.client_timeouts import check_timeouts
 from outlast.run.permanent_faults import check_permanent, needs_restrictions
 from outlast.run.plan import PlannedInjection, make_plan
-from outlast.run.restored_final_read import check_restorable
 from outlast.run.routed_load import load_route
-from outlast.run.safety_limits import limited
 from outlast.run.stated_limits import check_limits_on
 from outlast.run.timeline_fit import check_timeline_fits
 from outlast.systems.base import CAPABILITIES, Cluster, HasServers

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from outlast.checkers.rejoin import back_in_service
+from outlast.checkers.availability.rejoin import back_in_service
 from outlast.clock import now_ns
 from outlast.clusters.observation import Observer
 from outlast.history.history import FaultRecord, NodeObservation

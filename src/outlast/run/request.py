@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from outlast.clusters import lifecycle, lookup
-from outlast.clusters.attached.session import in_use
 from outlast.config import ClusterSpec, split_overrides
 from outlast.hosts.state import new_run_folder
+from outlast.plugins.attached.session import in_use
 from outlast.systems.base import Cluster
 
 

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
+from outlast.checkers.availability.outage import Outage
+from outlast.checkers.availability.requests import REQUESTS, Access, OnRequests, Requests
 from outlast.checkers.base import Checker
-from outlast.checkers.drivers import EachSetup
-from outlast.checkers.outage import Outage
-from outlast.checkers.requests import REQUESTS, Access, OnRequests, Requests
-from outlast.checkers.split_brain import SplitBrain
+from outlast.checkers.durability.drivers import EachSetup
+from outlast.checkers.durability.split_brain import SplitBrain
+from outlast.plugins.postgres.workloads.drivers.workload import named_setups
 from outlast.run.terms import Terms
 from outlast.workloads import WORKLOADS, traits
 from outlast.workloads.base import OwnProgram, ProgramKit
-from outlast.workloads.drivers.workload import named_setups
 
 
 def on_requests(terms: Terms, checker: Checker, access: Access, *, add_up: bool = False) -> Checker:

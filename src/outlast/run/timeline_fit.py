@@ -7,10 +7,10 @@ from outlast.config import DrillSpec, TimelineEntry
 from outlast.config.cluster import ATTACHED
 from outlast.errors import UnavailableError, UnsuitableError
 from outlast.faults.aim import check_injection
-from outlast.faults.attached import adapted
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.faults.scope import Scope
+from outlast.plugins.attached.faults import adapted
 from outlast.run.load import CLIENT_HOST
 from outlast.systems.base import Cluster
 

@@ -18,8 +18,8 @@ from outlast.hosts.base import Lab
 if TYPE_CHECKING:  # these bring pydantic and psycopg, which nobody needs for the words alone
     from outlast.config.cluster import ClusterSpec, NodeSpec
     from outlast.history.history import NodeContent
+    from outlast.plugins.postgres.servers.views import Connection
     from outlast.systems.credentials import Credentials
-    from outlast.systems.postgres.views import Connection
 
 
 class Role(StrEnum):
@@ -371,7 +371,7 @@ class OperatedByHand(Protocol):
 @runtime_checkable
 class HasHealthChecks(Protocol):
     """Its nodes tell a balancer over HTTP what they are. For any other system with servers a program of our own asks
-    the servers instead (routes/health.py)."""
+    the servers instead (plugins/postgres/routes/health.py)."""
 
     def health_check(self, role: Role) -> HealthCheck:
         """Return the check that only nodes of a role (primary, standby) pass."""

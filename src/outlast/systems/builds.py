@@ -11,7 +11,7 @@ from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.hosts.agent.syscalls import PRIVATE_PLACES
 from outlast.pace import scaled
-from outlast.systems.postgres.install import Origin, PostgresInstall, find
+from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, find
 from outlast.systems.programs import ANSWER_TIMEOUT_S, program
 
 PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries")

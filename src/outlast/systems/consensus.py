@@ -18,9 +18,9 @@ from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.errors import ClusterError, StalledError
 from outlast.history.history import NodeContent
 from outlast.hosts.base import Lab
+from outlast.plugins.postgres.servers.server import last_lines
 from outlast.systems.base import ClusterView, NodeView, OutageModel, Role, RouteView
 from outlast.systems.credentials import Credentials
-from outlast.systems.postgres.server import last_lines
 from outlast.systems.wait import wait_for
 
 LOOK_TIMEOUT_S: Final = 1.0

@@ -1,7 +1,7 @@
 """A program's real defaults, and the comparison with what a lab renders for it.
 
 Each system has a module ``defaults`` with its tables and a function ``rendered``; routes have theirs in
-``routes/defaults.py``.
+``plugins/postgres/routes/defaults.py``.
 """
 
 from __future__ import annotations

@@ -7,9 +7,10 @@ business; any other kind is a Service, found by name in ``clusters/service_regis
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Protocol, runtime_checkable
+from typing import Final, Protocol, runtime_checkable
 
 from outlast.config.cluster import ClusterSpec, ServiceSpec
+from outlast.registry import Registry
 from outlast.systems.base import Cluster, Role
 
 
@@ -64,3 +65,7 @@ class Refreshable(Protocol):
     async def refresh(self, cluster: Cluster, service: ServiceSpec) -> None:
         """Have it know the spec's nodes; what it carries goes on. Raises ClusterError when it does not serve after."""
         ...
+
+
+SERVICES: Final[Registry[Service]] = Registry("services")
+"""The services that plugins offer, by kind."""

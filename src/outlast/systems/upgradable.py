@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol, runtime_checkable
 
-from outlast.systems.postgres.install import PostgresInstall
+from outlast.plugins.postgres.builds.install import PostgresInstall
 
 
 @runtime_checkable

@@ -9,8 +9,8 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator
 from outlast.clock import deadline_ns, now_ns, seconds_between
 from outlast.errors import ClusterError, StalledError
 from outlast.pace import scaled
+from outlast.plugins.postgres.servers.server import last_lines
 from outlast.systems.base import Cluster, HasLogs
-from outlast.systems.postgres.server import last_lines
 
 POLL_S = 0.05
 POLL_SHARE = 0.01

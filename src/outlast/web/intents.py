@@ -17,11 +17,11 @@ from outlast.config.loader import load_drill_to_run
 from outlast.errors import ConfigError, OutlastError, UnavailableError
 from outlast.faults import journal
 from outlast.faults.aim import check_injection
-from outlast.faults.attached import adapted
 from outlast.faults.base import Fault, with_defaults
 from outlast.faults.registry import fault, faults
 from outlast.faults.targets import check_link_target, resolve
 from outlast.history.history import JSON
+from outlast.plugins.attached.faults import adapted
 from outlast.systems.base import Cluster, HasPrimary, Switchable
 
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from outlast.history.history import JSON
 from outlast.history.live import Live
-from outlast.monitoring.exporter.sample import NodeSample
+from outlast.plugins.monitoring.exporter.sample import NodeSample
 
 
 @dataclass(frozen=True, slots=True)

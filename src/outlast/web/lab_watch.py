@@ -22,10 +22,10 @@ from outlast.errors import OutlastError
 from outlast.faults import journal
 from outlast.history.history import JSON
 from outlast.history.live import read_live
-from outlast.monitoring.exporter.sample import QUERY, NodeSample, sample_of
 from outlast.net.base import Rule
+from outlast.plugins.monitoring.exporter.sample import QUERY, NodeSample, sample_of
+from outlast.plugins.postgres.servers.views import Connection, fetch_within, server_view, within
 from outlast.systems.base import Cluster, HasLeaderRecord, HasServers, Role
-from outlast.systems.postgres.views import Connection, fetch_within, server_view, within
 from outlast.web.lab_snapshot import (
     LabSnapshot,
     LinkSnapshot,

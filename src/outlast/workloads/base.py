@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, runtime_checkable
 
 from outlast.errors import ConfigError, UnavailableError
 from outlast.history.op import Outcome
-from outlast.systems.postgres.dsn import SERVER_ADDRESS
+from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
 
 if TYPE_CHECKING:  # it brings pydantic, which no worker needs
     from outlast.config.cluster import ClusterSpec

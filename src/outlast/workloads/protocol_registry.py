@@ -6,14 +6,14 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Final
 
 from outlast.errors import ConfigError
+from outlast.plugins.etcd.client import EtcdLog, EtcdRegisters, read_etcd_log
+from outlast.plugins.kafka.churn_client import KafkaChurner
+from outlast.plugins.kafka.client import KafkaLog, read_kafka_log
+from outlast.plugins.kafka.group_client import group_client
+from outlast.plugins.kafka.transaction_client import KafkaTransactor, read_transactions
+from outlast.plugins.raftlog.client import RaftlogRegisters
 from outlast.workloads.config import WorkerConfig
-from outlast.workloads.etcd_client import EtcdLog, EtcdRegisters, read_etcd_log
-from outlast.workloads.kafka_churn_client import KafkaChurner
-from outlast.workloads.kafka_client import KafkaLog, read_kafka_log
-from outlast.workloads.kafka_group_client import group_client
-from outlast.workloads.kafka_transaction_client import KafkaTransactor, read_transactions
 from outlast.workloads.protocol_client import Contents, ProtocolClient
-from outlast.workloads.raftlog_client import RaftlogRegisters
 
 CLIENTS: Final[Mapping[tuple[str, str], Callable[[WorkerConfig, int], ProtocolClient]]] = {
     ("log", "kafka"): KafkaLog,

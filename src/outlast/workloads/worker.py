@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Protocol
 
 from outlast.errors import ConfigError, OutlastError
+from outlast.plugins.postgres.clients.sql_worker import SqlWorker
+from outlast.plugins.postgres.clients.transaction_worker import TransactionWorker
 from outlast.workloads import WORKLOADS
 from outlast.workloads.config import WorkerConfig
 from outlast.workloads.protocol_client import LIBPQ
-from outlast.workloads.sql_worker import SqlWorker
-from outlast.workloads.transaction_worker import TransactionWorker
 
 
 class Worker(Protocol):

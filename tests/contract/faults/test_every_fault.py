@@ -17,7 +17,7 @@ from waiting import until_async
 
 from outlast.faults import journal
 from outlast.faults.base import Effect, Fault, Injection, Mechanism, with_defaults
-from outlast.faults.host_state import bring_back
+from outlast.faults.host.host_state import bring_back
 from outlast.faults.registry import fault, faults
 from outlast.faults.targets import resolve
 from outlast.hosts import disks

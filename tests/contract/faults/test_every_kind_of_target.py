@@ -18,7 +18,7 @@ from outlast.config import load_cluster
 from outlast.faults import journal
 from outlast.faults.aim import check_injection
 from outlast.faults.base import Injection, with_defaults
-from outlast.faults.process_signal import find
+from outlast.faults.process.process_signal import find
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
 from outlast.history.history import JSON

@@ -11,9 +11,9 @@ import pytest
 from outlast.faults import journal
 from outlast.faults.base import pids_of
 from outlast.faults.registry import fault
-from outlast.faults.sql_fault import one_row, rows
 from outlast.faults.targets import resolve
 from outlast.history.history import Ending
+from outlast.plugins.postgres.faults.sql_fault import one_row, rows
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for, wait_until_ready
 

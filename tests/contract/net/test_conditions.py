@@ -14,14 +14,14 @@ import pytest
 from waiting import until_async
 
 from outlast.errors import ConfigError, HostError
-from outlast.faults.net_blackhole import NetBlackhole
-from outlast.faults.net_corrupt import NetCorrupt
-from outlast.faults.net_delay import NetDelay
-from outlast.faults.net_duplicate import NetDuplicate
-from outlast.faults.net_jitter import NetJitter
-from outlast.faults.net_loss import NetLoss
-from outlast.faults.net_rate import NetRate
-from outlast.faults.net_slow_close import NetSlowClose
+from outlast.faults.network.net_blackhole import NetBlackhole
+from outlast.faults.network.net_corrupt import NetCorrupt
+from outlast.faults.network.net_delay import NetDelay
+from outlast.faults.network.net_duplicate import NetDuplicate
+from outlast.faults.network.net_jitter import NetJitter
+from outlast.faults.network.net_loss import NetLoss
+from outlast.faults.network.net_rate import NetRate
+from outlast.faults.network.net_slow_close import NetSlowClose
 from outlast.hosts.residue import take_census
 from outlast.net.base import NETEM_DELAY_MS_MAX, Conditions, KernelPart, Rule
 

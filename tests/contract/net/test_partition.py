@@ -7,7 +7,7 @@ from itertools import permutations
 
 import pytest
 
-from outlast.faults.net_partition import NetPartition
+from outlast.faults.network.net_partition import NetPartition
 from outlast.hosts.netns.lab import NetnsLab
 
 pytestmark = pytest.mark.lab

@@ -9,7 +9,7 @@ import pytest
 from waiting import until_async
 
 from outlast.errors import HostError
-from outlast.faults.net_reset import NetReset
+from outlast.faults.network.net_reset import NetReset
 from outlast.hosts.base import Program
 
 pytestmark = pytest.mark.lab

@@ -18,14 +18,14 @@ DELAY_MS = 200
 
 HOLD = """
 import sys
-from outlast.systems.pgpool.virtual_address import announce, hold
+from outlast.plugins.pgpool.virtual_address import announce, hold
 hold(sys.argv[1], held=sys.argv[2] == 'take')
 if sys.argv[2] == 'take':
     announce(sys.argv[1])
 """
 PING = """
 import sys
-from outlast.systems.pgpool.virtual_address import ping
+from outlast.plugins.pgpool.virtual_address import ping
 try:
     print(ping(sys.argv[1]).split('/')[4])
 except TimeoutError:

@@ -12,12 +12,12 @@ import pytest
 from skips import needs
 
 from outlast.config import load_cluster
-from outlast.monitoring import alertmanager, prometheus
-from outlast.monitoring.jobs import jobs, receiver
-from outlast.monitoring.services import with_monitoring
 from outlast.pace import scaled
+from outlast.plugins.monitoring import alertmanager, prometheus
+from outlast.plugins.monitoring.jobs import jobs, receiver
+from outlast.plugins.monitoring.services import with_monitoring
 
-RULES = Path(str(files("outlast.monitoring") / "rules"))
+RULES = Path(str(files("outlast.plugins.monitoring") / "rules"))
 needs_promtool = needs("promtool")
 needs_amtool = needs("amtool")
 

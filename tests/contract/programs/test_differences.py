@@ -12,10 +12,10 @@ from skips import needs
 
 from outlast.config import load_cluster, preset_names
 from outlast.history.differences import SettingDifference
+from outlast.plugins.postgres.backups.backup import with_archive
+from outlast.plugins.postgres.servers.defaults import PGBACKREST
 from outlast.routes.registry import with_route
 from outlast.run.differences import all_differences, rendered_cluster
-from outlast.systems.postgres.backup import with_archive
-from outlast.systems.postgres.defaults import PGBACKREST
 from outlast.systems.programs import program
 
 pytestmark = needs("repmgr", "pgbackrest", "haproxy")

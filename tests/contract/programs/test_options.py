@@ -9,8 +9,8 @@ from skips import needs
 
 from outlast.config import load_cluster
 from outlast.errors import ConfigError
-from outlast.systems.postgres.backup import config, with_archive, write_config
-from outlast.systems.repmgr import settings as repmgr
+from outlast.plugins.postgres.backups.backup import config, with_archive, write_config
+from outlast.plugins.repmgr import settings as repmgr
 
 pytestmark = needs("repmgr", "pgbackrest")
 

@@ -8,7 +8,7 @@ import pytest
 from skips import needs
 
 from outlast.errors import ConfigError
-from outlast.monitoring.rule_file import read_rule_file
+from outlast.plugins.monitoring.rule_file import read_rule_file
 
 
 @needs("promtool")

@@ -9,14 +9,14 @@ import pytest
 from skips import needs
 
 from outlast.config import ClusterSpec, load_cluster
+from outlast.plugins.patroni.cluster import PatroniCluster
+from outlast.plugins.postgres.routes.haproxy import config_text, haproxy_config
+from outlast.plugins.postgres.routes.pgbouncer import pgbouncer_config
+from outlast.plugins.postgres.servers.server_group import ServerGroup
 from outlast.routes import registry
-from outlast.routes.haproxy import config_text, haproxy_config
-from outlast.routes.pgbouncer import pgbouncer_config
 from outlast.systems import programs
 from outlast.systems.base import HealthCheck, Role
 from outlast.systems.credentials import Credentials
-from outlast.systems.patroni.cluster import PatroniCluster
-from outlast.systems.postgres.server_group import ServerGroup
 from outlast.testing.fake_host import FakeLab
 
 

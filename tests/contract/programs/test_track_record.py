@@ -8,14 +8,14 @@ import pytest
 from skips import unless
 
 from outlast.errors import UnavailableError
-from outlast.hosts import disks
-from outlast.report.suite_report import SkippedReport
-from outlast.run.request import RunRequest
-from outlast.suites.labs import SuiteLabs
-from outlast.suites.suite import (
+from outlast.experiments.suites.labs import SuiteLabs
+from outlast.experiments.suites.suite import (
     load_suite,
     run_suite,
 )
+from outlast.hosts import disks
+from outlast.report.suite_report import SkippedReport
+from outlast.run.request import RunRequest
 
 pytestmark = unless(disks.unavailable())
 

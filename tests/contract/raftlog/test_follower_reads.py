@@ -17,7 +17,7 @@ from message_log import make_topic
 from waiting import until
 
 from outlast.pace import scaled
-from outlast.workloads.kafka_wire import record_batch
+from outlast.plugins.kafka.wire import record_batch
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess
 
 LEADER, BOUNDED, LINEARIZABLE = 1, 2, 3

@@ -15,7 +15,7 @@ from loop_watch import ELECTION_S, WATCH, longest_stall_s
 from message_log import make_topic, planted
 
 from outlast.pace import scaled
-from outlast.workloads.kafka_wire import record_batch
+from outlast.plugins.kafka.wire import record_batch
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 
 pytestmark = pytest.mark.slow

@@ -13,7 +13,7 @@ from kafka_requests import connect, errors, receive
 from message_log import QUICK_SNAPSHOTS, Writer, assert_nothing_lost, cli, make_topic, planted
 
 from outlast.pace import scaled
-from outlast.workloads.kafka_wire import record_batch
+from outlast.plugins.kafka.wire import record_batch
 from raftlog.testing.local_cluster import LocalCluster, NodeProcess, wait_for
 
 

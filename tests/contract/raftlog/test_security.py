@@ -31,7 +31,7 @@ from skips import needs
 from waiting import until
 
 from outlast.pace import scaled
-from outlast.workloads.kafka_wire import record_batch
+from outlast.plugins.kafka.wire import record_batch
 from raftlog.cli import main
 from raftlog.config import load
 from raftlog.kafka.apis import APIS

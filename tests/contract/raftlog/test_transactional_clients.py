@@ -16,7 +16,7 @@ from message_log import QUICK_SNAPSHOTS, Writer, begun, make_topic, settings
 from waiting import until
 
 from outlast.pace import scaled
-from outlast.workloads.kafka_wire import record_batch
+from outlast.plugins.kafka.wire import record_batch
 from raftlog.peer_protocol import FrameKind, frame
 from raftlog.store.transaction_index import marker
 from raftlog.testing.local_cluster import LocalCluster

@@ -10,7 +10,7 @@ from labs import lab_up
 
 from outlast.clusters import lookup
 from outlast.config import load_cluster
-from outlast.systems.patroni.cluster import PatroniCluster
+from outlast.plugins.patroni.cluster import PatroniCluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

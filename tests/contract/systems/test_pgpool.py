@@ -15,15 +15,15 @@ from waiting import for_s, until_async
 
 from outlast.clusters import lifecycle, lookup
 from outlast.clusters import operation as operate
-from outlast.clusters.parameters import set_parameters
 from outlast.config import load_cluster
 from outlast.errors import ClusterError
+from outlast.plugins.pgpool import settings
+from outlast.plugins.pgpool.cluster import PgpoolCluster
+from outlast.plugins.pgpool.pcp import Pcp
+from outlast.plugins.pgpool.system import TOOLS
+from outlast.plugins.postgres.servers.parameters import set_parameters
+from outlast.plugins.streaming.cluster import StreamingCluster
 from outlast.systems.base import Role
-from outlast.systems.pgpool import settings
-from outlast.systems.pgpool.cluster import PgpoolCluster
-from outlast.systems.pgpool.pcp import Pcp
-from outlast.systems.pgpool.system import TOOLS
-from outlast.systems.streaming.cluster import StreamingCluster
 from outlast.systems.wait import wait_for, wait_until_ready
 
 READS = 300
@@ -266,7 +266,7 @@ def test_without_the_program_the_servers_come_up_and_say_so(
 ) -> None:
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path / "state"))
     monkeypatch.setattr(
-        "outlast.systems.pgpool.system.missing",
+        "outlast.plugins.pgpool.system.missing",
         lambda *_names, image: "pgpool is not installed (make systems)",
     )
     said: list[str] = []

@@ -18,16 +18,16 @@ from outlast.clusters import operation as operate
 from outlast.config import load_cluster
 from outlast.faults import journal
 from outlast.faults.base import with_defaults
-from outlast.faults.host_state import bring_back
+from outlast.faults.host.host_state import bring_back
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
 from outlast.hosts.base import Program
 from outlast.pace import scaled
-from outlast.systems.pgpool.cluster import PgpoolCluster
-from outlast.systems.pgpool.releases import broken_life_check
-from outlast.systems.pgpool.rest.program import REST_USER
-from outlast.systems.pgpool.settings import MAIN_PORT
-from outlast.systems.pgpool.system import TOOLS
+from outlast.plugins.pgpool.cluster import PgpoolCluster
+from outlast.plugins.pgpool.releases import broken_life_check
+from outlast.plugins.pgpool.rest.program import REST_USER
+from outlast.plugins.pgpool.settings import MAIN_PORT
+from outlast.plugins.pgpool.system import TOOLS
 from outlast.systems.wait import wait_for, wait_until_ready
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, needs(*TOOLS)]

@@ -13,7 +13,7 @@ from skips import needs
 
 from outlast.clusters import lookup
 from outlast.config import load_cluster
-from outlast.systems.repmgr.cluster import RepmgrCluster
+from outlast.plugins.repmgr.cluster import RepmgrCluster
 from outlast.systems.wait import wait_until_ready
 
 pytestmark = [pytest.mark.lab, needs("repmgr")]

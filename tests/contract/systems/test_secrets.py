@@ -13,7 +13,7 @@ from outlast.clusters import lookup
 from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec, load_cluster
 from outlast.hosts.netns.lab import NetnsLab
-from outlast.monitoring.services import with_monitoring
+from outlast.plugins.monitoring.services import with_monitoring
 from outlast.routes.registry import with_route
 from outlast.systems.base import HasPrimary, HasServers
 from outlast.systems.programs import missing

@@ -11,9 +11,9 @@ import pytest
 from outlast.clusters import lifecycle
 from outlast.config import load_cluster
 from outlast.errors import ClusterError
+from outlast.plugins.streaming import failover
+from outlast.plugins.streaming.cluster import StreamingCluster
 from outlast.systems.base import Role
-from outlast.systems.streaming import failover
-from outlast.systems.streaming.cluster import StreamingCluster
 from outlast.systems.wait import wait_for, wait_until_ready
 
 

@@ -15,15 +15,15 @@ from typing import Any
 import pytest
 from reports import run_of
 
-from outlast.campaigns.campaign import Campaign, Until
-from outlast.campaigns.executor import TRIES_MAX, LocalExecutor
-from outlast.campaigns.metrics import serving_metrics
-from outlast.campaigns.outcome import RunEnd
-from outlast.campaigns.workers import WorkerExecutor
 from outlast.checkers.base import Evidence, Verdict
 from outlast.checkers.too_busy import TOO_BUSY
 from outlast.cli.main import run
 from outlast.errors import HistoryError, UnavailableError
+from outlast.experiments.campaigns.campaign import Campaign, Until
+from outlast.experiments.campaigns.executor import TRIES_MAX, LocalExecutor
+from outlast.experiments.campaigns.metrics import serving_metrics
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.experiments.campaigns.workers import WorkerExecutor
 from outlast.history.campaigns import CampaignPlan, CampaignRun, CampaignStore
 from outlast.hosts.state import new_run_folder
 from outlast.report.campaign import cell_columns, lines_below
@@ -216,7 +216,7 @@ async def test_as_many_run_at_once_as_cores_and_memory_carry(
             return RunEnd(0, {**report(), "lateness": {"wanted": wanted}})
 
     monkeypatch.setattr(os, "sched_getaffinity", lambda _pid: {0, 1})
-    monkeypatch.setattr("outlast.campaigns.executor._places_by_memory", lambda: 9)
+    monkeypatch.setattr("outlast.experiments.campaigns.executor._places_by_memory", lambda: 9)
     machine = Machine(jobs, tmp_path)
     await Campaign(stored(tmp_path), machine, Until(60), lambda _text: None).run()
     assert machine.places == places

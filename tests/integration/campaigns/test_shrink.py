@@ -12,9 +12,13 @@ from unittest.mock import Mock
 import pytest
 from reports import run_of
 
-from outlast.campaigns.chaos import chaos_drill
-from outlast.campaigns.outcome import RunEnd
-from outlast.campaigns.shrink import (
+from outlast.checkers.base import Verdict
+from outlast.cli.experiments.shrink import _blamed
+from outlast.config import TimelineEntry, load_cluster, load_drill
+from outlast.errors import ConfigError
+from outlast.experiments.campaigns.chaos import chaos_drill
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.experiments.campaigns.shrink import (
     Kept,
     Repeats,
     Reproducer,
@@ -24,10 +28,6 @@ from outlast.campaigns.shrink import (
     smallest,
     with_faults,
 )
-from outlast.checkers.base import Verdict
-from outlast.cli.shrink import _blamed
-from outlast.config import TimelineEntry, load_cluster, load_drill
-from outlast.errors import ConfigError
 from outlast.report.findings import CheckResult
 
 CLUSTER = load_cluster("patroni-3dcs", ["sync=off", "profile=fast"])

@@ -10,16 +10,16 @@ import pytest
 from click.testing import CliRunner
 from reports import run_of
 
-from outlast.campaigns.executor import LocalExecutor
-from outlast.campaigns.outcome import RunEnd
-from outlast.campaigns.timings import KNOBS, timings_within
-from outlast.campaigns.tune import Boundary, Tolerance, boundary, pareto_front
 from outlast.checkers.base import Verdict
-from outlast.cli.tune import tune
+from outlast.cli.experiments.tune import tune
 from outlast.config import ClusterSpec, load_cluster, load_drill
 from outlast.errors import OutlastError
+from outlast.experiments.campaigns.executor import LocalExecutor
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.experiments.campaigns.timings import KNOBS, timings_within
+from outlast.experiments.campaigns.tune import Boundary, Tolerance, boundary, pareto_front
+from outlast.plugins.patroni.settings import illegal_timing, timing
 from outlast.report.findings import CheckResult
-from outlast.systems.patroni.settings import illegal_timing, timing
 
 
 @pytest.mark.parametrize("true", [0.5, 19.0, 20.4, 47.0, 1000.0])

@@ -9,7 +9,7 @@ import pytest
 
 from outlast.checkers.base import worst
 from outlast.checkers.judge import judge
-from outlast.checkers.total_queue import TotalQueue
+from outlast.checkers.logs.total_queue import TotalQueue
 from outlast.history.formats.events import EventPairer
 from outlast.history.history import History
 from outlast.history.op import Outcome

@@ -11,10 +11,10 @@ import pytest
 from program import outlast_in_process
 from ruamel.yaml import YAML
 
-from outlast.clusters.compose.project import SECRET_FILE, SYSTEMS, compose_project, kept_passwords
 from outlast.config import load_cluster
 from outlast.errors import UnavailableError
-from outlast.monitoring.services import with_monitoring
+from outlast.plugins.compose.export.project import SECRET_FILE, SYSTEMS, compose_project, kept_passwords
+from outlast.plugins.monitoring.services import with_monitoring
 
 BALANCED = "services=[{name: lb, kind: haproxy, port: 5000}]"
 

@@ -17,8 +17,9 @@ from typing import Any, cast
 import pytest
 
 from outlast.config import ClusterSpec, load_cluster
-from outlast.faults import disk_full, journal
+from outlast.faults import journal
 from outlast.faults.base import Fault, Mechanism, with_defaults
+from outlast.faults.disk import disk_full
 from outlast.faults.registry import faults
 from outlast.faults.targets import resolve
 from outlast.hosts.base import Lab
@@ -76,9 +77,9 @@ def make_cluster(
     monkeypatch.setattr(asyncio, "sleep", sleep)
     monkeypatch.setattr(asyncio, "to_thread", to_thread)
     monkeypatch.setattr(disk_full, "_fill", lambda folder, _left: (folder / BALLAST).touch())
-    monkeypatch.setattr("outlast.clusters.backups.backups", backups)
-    monkeypatch.setattr("outlast.clusters.backups.back_up", step)
-    monkeypatch.setattr("outlast.clusters.backups.archive_all", step)
+    monkeypatch.setattr("outlast.plugins.postgres.backups.backups.backups", backups)
+    monkeypatch.setattr("outlast.plugins.postgres.backups.backups.back_up", step)
+    monkeypatch.setattr("outlast.plugins.postgres.backups.backups.archive_all", step)
 
     def make() -> SimulatedCluster:
         cluster = SimulatedCluster(spec, tmp_path / str(next(numbers)))

@@ -9,8 +9,8 @@ from histories import s
 
 from outlast.clusters.observation import Observer
 from outlast.history.history import NodeObservation
-from outlast.soak.director import OBSERVATIONS_A_NODE
-from outlast.soak.validation import Counts, Validation
+from outlast.plugins.postgres.soak.director import OBSERVATIONS_A_NODE
+from outlast.plugins.postgres.soak.validation import Counts, Validation
 from outlast.systems.base import Cluster
 
 NODES = [f"pg-node-{number}" for number in range(1, 7)]

@@ -15,9 +15,9 @@ import pytest
 
 from outlast import extras
 from outlast.errors import ConfigError, UnavailableError
-from outlast.systems.postgres.conda_settings import conda_settings
-from outlast.systems.postgres.fetch import fetch, fetched
-from outlast.systems.postgres.install import NEEDED, fetched_folder, find, installed
+from outlast.plugins.postgres.builds.conda_settings import conda_settings
+from outlast.plugins.postgres.builds.fetch import fetch, fetched
+from outlast.plugins.postgres.builds.install import NEEDED, fetched_folder, find, installed
 
 PLACEHOLDER = "/opt/placeholder"
 

@@ -9,16 +9,16 @@ from pathlib import Path
 
 import pytest
 
+from outlast.checkers.availability.command import CommandEnded
+from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Verdict
-from outlast.checkers.command import CommandEnded
-from outlast.checkers.outage import Outage
 from outlast.errors import ConfigError
 from outlast.history.history import History
 from outlast.history.op import Outcome
 from outlast.history.reading import read_ops
+from outlast.plugins.postgres.clients.own_program import ProgramWorker, environment
 from outlast.workloads import WORKLOADS, WorkerConfig
 from outlast.workloads.base import OwnProgram, with_defaults
-from outlast.workloads.own_program import ProgramWorker, environment
 
 DSN = "host=10.0.0.1,10.0.0.2 port=5432,5433 dbname=appdb user=app target_session_attrs=read-write"
 

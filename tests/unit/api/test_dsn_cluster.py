@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from outlast.clusters.failover_cost import ExpectedLoss
-from outlast.clusters.foreign_cluster import HIDDEN, ForeignCluster, as_view
+from outlast.plugins.postgres.servers.failover_cost import ExpectedLoss
+from outlast.plugins.postgres.servers.foreign_cluster import HIDDEN, ForeignCluster, as_view
 from outlast.systems.base import NodeView, Role
 
 PRIMARY = NodeView("a:1", Role.PRIMARY, "a", 1, None, "running", True)

@@ -6,9 +6,9 @@ import itertools
 
 import pytest
 
-from outlast.campaigns.chaos import RANDOM_NODE, SCENARIOS, TAIL_S, chaos_drill
 from outlast.config import ClusterSpec, check_targets, load_cluster
 from outlast.errors import ConfigError, UnavailableError
+from outlast.experiments.campaigns.chaos import RANDOM_NODE, SCENARIOS, TAIL_S, chaos_drill
 from outlast.faults.registry import faults
 from outlast.run.plan import make_plan
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from reports import run_of
 
-from outlast.campaigns.matrix import figure_range, summarise
 from outlast.errors import HistoryError
+from outlast.experiments.campaigns.matrix import figure_range, summarise
 from outlast.history.matrices import FILE, load_matrix, save_matrix
 from outlast.report.matrix import cell_columns
 from outlast.report.matrix_report import CellFigures, CellReport, FigureRange, MatrixReport

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from histories import fault, ops, steady
 
-from outlast.campaigns.executor import _crash, _document
-from outlast.campaigns.outcome import RunEnd, row
 from outlast.checkers.base import Finding, Verdict
+from outlast.experiments.campaigns.executor import _crash, _document
+from outlast.experiments.campaigns.outcome import RunEnd, row
 from outlast.history.history import History
 from outlast.history.store import RunDocument, save_run
 from outlast.report.findings import finding_document

@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 from reports import run_of
 
-from outlast.campaigns.outcome import RunEnd
-from outlast.campaigns.search import Explorer, FaultSpace, Schedule, ScheduleSearch
 from outlast.checkers.base import Verdict
 from outlast.config import TimelineEntry, WorkloadSpec, load_cluster, load_drill
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.experiments.campaigns.search import Explorer, FaultSpace, Schedule, ScheduleSearch
 from outlast.report.findings import CheckResult
 
 SPACE = FaultSpace(

@@ -15,11 +15,11 @@ import pytest
 from histories import Story, fault, refused, s, seen, steady
 from rich.console import Console
 
+from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.causes.diagnosis import Diagnostician
 from outlast.checkers.causes.rules import CauseRule, LinePattern
-from outlast.checkers.outage import Outage
 from outlast.clusters.system_registry import system_names
 from outlast.history.history import History, Said
 from outlast.history.lateness import Lateness

@@ -7,11 +7,11 @@ from dataclasses import replace
 from histories import Story, fault, refused, steady
 from reports import run_of
 
-from outlast.checkers.availability import Availability
+from outlast.checkers.availability.outage import Outage
+from outlast.checkers.availability.share import Availability
 from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.durability.lost_writes import LostWrites
 from outlast.checkers.fast_forward import with_fast_forward
-from outlast.checkers.lost_writes import LostWrites
-from outlast.checkers.outage import Outage
 from outlast.history.fast_forward import FAST_FORWARD, DetectionSkip
 from outlast.history.op import NEVER
 from outlast.report.findings import CheckResult

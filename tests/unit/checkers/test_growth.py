@@ -10,8 +10,8 @@ import pytest
 from histories import Story, refused, s, seen, steady
 from scipy.stats import theilslopes
 
+from outlast.checkers.availability.growth import BLOCKS, MIB, Growth, Resource, trend
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.growth import BLOCKS, MIB, Growth, Resource, trend
 from outlast.history.history import TOOL, History, ResourceSample
 
 Curve = Callable[[int], float]

@@ -9,7 +9,7 @@ import pytest
 from histories import Row, Story, content, fault, s, steady
 
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.lost_writes import LostWrites
+from outlast.checkers.durability.lost_writes import LostWrites
 from outlast.history.history import NodeObservation
 from outlast.history.op import Outcome
 from outlast.history.soak_rows import INSERT

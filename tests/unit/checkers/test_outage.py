@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from histories import Row, Story, fault, refused, seen, steady
 
+from outlast.checkers.availability.outage import Outage, availability, longest_gap
 from outlast.checkers.base import Verdict
-from outlast.checkers.outage import Outage, availability, longest_gap
 from outlast.history.op import ABORTED, UNSENT, Outcome
 
 

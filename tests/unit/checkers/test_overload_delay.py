@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 from histories import Story, fault, refused, s, steady
 
+from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.outage import Outage
 from outlast.checkers.too_busy import TOO_BUSY, excused, outage_grace_s, unsent_share
 from outlast.history.history import History
 from outlast.history.lateness import Lateness

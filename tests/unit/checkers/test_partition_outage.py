@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 from histories import Row, Story, fault, refused, steady
 
+from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.outage import Outage
 
 Sent = tuple[int, int, Sequence[Row]]
 """A process, a partition, and the ops of the one to the other."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from histories import Story, fault, seen
 
+from outlast.checkers.availability.priorities import Priorities
 from outlast.checkers.base import Verdict
-from outlast.checkers.priorities import Priorities
 from outlast.history.history import NodeObservation
 
 RANKS = {"a": 100, "b": 90, "c": 80}

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 from histories import ops
 
+from outlast.checkers.availability.rejoin import Rejoin, last_healing_ns, whole_again_s
 from outlast.checkers.base import Verdict
-from outlast.checkers.rejoin import Rejoin, last_healing_ns, whole_again_s
 from outlast.history.history import FaultRecord, History, NodeObservation
 from outlast.units import NS_PER_S
 

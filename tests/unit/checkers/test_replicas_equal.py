@@ -7,7 +7,7 @@ from dataclasses import replace
 from histories import Row, Story, content, seen, steady
 
 from outlast.checkers.base import Verdict
-from outlast.checkers.replicas_equal import ReplicasEqual
+from outlast.checkers.durability.replicas_equal import ReplicasEqual
 from outlast.history.history import NO_TABLE
 from outlast.history.op import Outcome
 

@@ -8,7 +8,7 @@ import numpy as np
 from histories import Row, Story, s, steady
 
 from outlast.checkers.base import Verdict
-from outlast.checkers.restorable import Restorable
+from outlast.checkers.durability.restorable import Restorable
 from outlast.history.history import History, RestoredRead
 from outlast.history.op import Outcome
 

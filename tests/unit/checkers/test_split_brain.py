@@ -6,7 +6,7 @@ import pytest
 from histories import Row, Story, steady
 
 from outlast.checkers.base import Verdict
-from outlast.checkers.split_brain import SplitBrain
+from outlast.checkers.durability.split_brain import SplitBrain
 from outlast.history.op import Outcome
 
 

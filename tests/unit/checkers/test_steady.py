@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 from histories import Row, Story, fault, s, seen, steady
 
+from outlast.checkers.availability.promotions import LeaderChanges
+from outlast.checkers.availability.steady import Success, Throughput
 from outlast.checkers.base import Verdict
-from outlast.checkers.promotions import LeaderChanges
-from outlast.checkers.steady import Success, Throughput
 from outlast.history.history import History
 from outlast.history.op import Outcome
 

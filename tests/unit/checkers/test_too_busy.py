@@ -8,13 +8,13 @@ import numpy as np
 import pytest
 from histories import Story, fault, refused, s, steady
 
+from outlast.checkers.availability.errors_outside import ErrorsOutside
+from outlast.checkers.availability.outage import Outage
+from outlast.checkers.availability.rejoin import Rejoin
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.errors_outside import ErrorsOutside
-from outlast.checkers.lost_writes import LostWrites
-from outlast.checkers.outage import Outage
-from outlast.checkers.rejoin import Rejoin
-from outlast.checkers.replicas_equal import ReplicasEqual
-from outlast.checkers.split_brain import SplitBrain
+from outlast.checkers.durability.lost_writes import LostWrites
+from outlast.checkers.durability.replicas_equal import ReplicasEqual
+from outlast.checkers.durability.split_brain import SplitBrain
 from outlast.checkers.too_busy import BY_TIME, AsPlanned, excused, figures, too_busy
 from outlast.history.history import FaultRecord, History, NodeObservation
 from outlast.history.lateness import Lateness

@@ -8,8 +8,8 @@ from pathlib import Path
 import click
 import pytest
 
+from outlast.cli.lab.psql import psql
 from outlast.cli.main import COMMANDS, run
-from outlast.cli.psql import psql
 
 FIELDS = {"kind", "message", "file", "key", "line", "hint"}
 

@@ -7,7 +7,7 @@ import shlex
 from program import outlast
 from usage import check_command
 
-from outlast.cli.learn import lessons
+from outlast.cli.tools.learn import lessons
 
 
 def test_each_lesson_runs_commands_that_there_are_and_has_an_answer() -> None:

@@ -13,7 +13,7 @@ import pytest
 from rich.console import Console
 
 from outlast.cli.console import Watcher
-from outlast.cli.live_view import Watched, sparkline, watch
+from outlast.cli.lab.live_view import Watched, sparkline, watch
 from outlast.clock import now_ns
 from outlast.faults import journal
 from outlast.faults.base import Injection

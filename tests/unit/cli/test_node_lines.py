@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from outlast.cli.node_lines import node_rows
+from outlast.cli.lab.node_lines import node_rows
 from outlast.systems.base import NodeView, Role
 
 PRIMARY = NodeView("n1", Role.PRIMARY, "10.0.0.1", 5432, None, "running", True, timeline=1)

@@ -15,16 +15,16 @@ from pathlib import Path
 import pytest
 
 import raftlog.cli
-from outlast.cli import balancers
 from outlast.cli.failure import OUR_FAULT, USAGE
 from outlast.cli.main import READER_GONE, run
+from outlast.cli.operate import balancers
 from outlast.clusters import cluster_checks
 from outlast.clusters.lifecycle import pinned_ports
 from outlast.config import load_cluster
 from outlast.errors import UnavailableError
 from outlast.hosts.agent.lab import remove_tree
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.systems.base import NodeView, Role
-from outlast.systems.postgres.settings import POSTGRES_PORT
 from raftlog.testing.ports import free_ports
 
 LONG = "x" * 5000

@@ -7,21 +7,21 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
-from outlast.campaigns.chaos import SCENARIOS, chaos_drill
 from outlast.clusters import lifecycle
 from outlast.clusters.unstarted import PlannedLab, unstarted
 from outlast.config import drill_suites, load_cluster, load_drill
 from outlast.config.writing import written_drill
 from outlast.errors import ConfigError
+from outlast.experiments.campaigns.chaos import SCENARIOS, chaos_drill
+from outlast.experiments.suites.suite import load_suite
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import faults
 from outlast.hosts import abilities
-from outlast.routes.haproxy import HaproxyService
-from outlast.routes.pgbouncer import PgbouncerService
+from outlast.plugins.postgres.routes.haproxy import HaproxyService
+from outlast.plugins.postgres.routes.pgbouncer import PgbouncerService
 from outlast.routes.registry import with_route
 from outlast.run.prepare import plan_drill
 from outlast.run.timeline_fit import check_timeline_fits
-from outlast.suites.suite import load_suite
 
 USAGE = 64
 KILL = "fault: process_kill, on:"

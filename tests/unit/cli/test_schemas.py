@@ -11,13 +11,13 @@ import pytest
 from ruamel.yaml import YAML
 
 import outlast
-from outlast.cli.schemas import schema
+from outlast.cli.tools.schemas import schema
 
 PACKAGE = Path(outlast.__file__).parent
 EXAMPLES = Path(__file__).parents[3] / "examples"
 FILES = {
-    "cluster": [*(PACKAGE / "config/presets").glob("*.yaml"), EXAMPLES / "cluster.yaml"],
-    "drill": [*(PACKAGE / "drills").glob("*/*.yaml"), EXAMPLES / "drill.yaml"],
+    "cluster": [*(PACKAGE / "plugins").glob("*/presets/*.yaml"), EXAMPLES / "cluster.yaml"],
+    "drill": [*(PACKAGE / "plugins").glob("*/drills/*/*.yaml"), EXAMPLES / "drill.yaml"],
 }
 
 

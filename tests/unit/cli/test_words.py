@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from outlast.cli.followed_logs import FollowedFile, FollowedLogs
+from outlast.cli.lab.followed_logs import FollowedFile, FollowedLogs
 from outlast.cli.main import ALIASES, COMMANDS, outlast_command
 from outlast.clusters.operation import set_paused
 from outlast.errors import UnavailableError
@@ -62,7 +62,7 @@ def test_logs_are_followed_to_the_file_that_a_server_turns_to(
     """As with logging_collector, which begins a new file: that one is read from its start."""
     now = {"postgresql": tmp_path / "first"}
     now["postgresql"].write_text("before\n")
-    monkeypatch.setattr("outlast.cli.followed_logs.log_files", lambda _cluster, _node: now)
+    monkeypatch.setattr("outlast.cli.lab.followed_logs.log_files", lambda _cluster, _node: now)
     cluster: Any = SimpleNamespace()
     logs = FollowedLogs(cluster, ["n1"])
     logs.begin()

@@ -11,14 +11,14 @@ from pathlib import Path
 import pytest
 
 from outlast.clusters import lookup
-from outlast.clusters.attached.attachment import attach, read_file, write_file
-from outlast.clusters.attached.discovery import discover
-from outlast.clusters.attached.managers import PatroniManager
 from outlast.config import to_document
-from outlast.config.attached import GRANTS, AbortWhen, AttachedNode, AttachedSpec
 from outlast.errors import AbortedError, ClusterError, ConfigError, HostError, UnavailableError
 from outlast.hosts.attached.lab import AttachedLab
-from outlast.run.safety_limits import check_alerts
+from outlast.plugins.attached.attachment import attach, read_file, write_file
+from outlast.plugins.attached.discovery import discover
+from outlast.plugins.attached.managers import PatroniManager
+from outlast.plugins.attached.safety_limits import check_alerts
+from outlast.plugins.attached.spec import GRANTS, AbortWhen, AttachedNode, AttachedSpec
 
 SPEC = AttachedSpec(
     name="staging",

@@ -8,16 +8,16 @@ from pathlib import Path
 import pytest
 
 from outlast.clusters.exports import configurations
-from outlast.clusters.this_machine import ThisMachine
 from outlast.config import ClusterSpec, load_cluster
-from outlast.config.importers.importing import import_files
 from outlast.errors import UnavailableError
-from outlast.routes.haproxy import config_text
-from outlast.routes.pgbouncer import pgbouncer_config
+from outlast.plugins.patroni import settings as patroni
+from outlast.plugins.pgpool import settings as pgpool
+from outlast.plugins.postgres.importers.importing import import_files
+from outlast.plugins.postgres.importers.this_machine import ThisMachine
+from outlast.plugins.postgres.routes.haproxy import config_text
+from outlast.plugins.postgres.routes.pgbouncer import pgbouncer_config
+from outlast.plugins.postgres.servers.settings import hba_lines, server_parameters
 from outlast.systems.base import Role
-from outlast.systems.patroni import settings as patroni
-from outlast.systems.pgpool import settings as pgpool
-from outlast.systems.postgres.settings import hba_lines, server_parameters
 
 BALANCED = "services=[{name: haproxy, kind: haproxy}, {name: pgbouncer, kind: pgbouncer}]"
 CLUSTERS = {

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from outlast.clusters.failover_cost import failovers
-from outlast.clusters.foreign_cluster import describe
-from outlast.clusters.sighting import ServerSighting
-from outlast.systems.postgres.inspection import SeenSlot, SeenStandby, Survey
-from outlast.systems.postgres.views import ServerView
+from outlast.plugins.postgres.servers.failover_cost import failovers
+from outlast.plugins.postgres.servers.foreign_cluster import describe
+from outlast.plugins.postgres.servers.inspection import SeenSlot, SeenStandby, Survey
+from outlast.plugins.postgres.servers.sighting import ServerSighting
+from outlast.plugins.postgres.servers.views import ServerView
 
 MIB = 1024**2
 

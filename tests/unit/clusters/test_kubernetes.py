@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from outlast.clusters.attached.discovery import discover
 from outlast.errors import OutlastError
+from outlast.plugins.attached.discovery import discover
 
 CRUNCHY = "postgres-operator.crunchydata.com"
 PODS = {

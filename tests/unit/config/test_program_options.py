@@ -7,15 +7,15 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
-from outlast.clusters.compose.project import compose_project
 from outlast.clusters.exports import configurations
 from outlast.clusters.system_registry import system
 from outlast.config import load_cluster, stored_cluster, to_document
-from outlast.config.etcd import OPTIONS, chosen_etcd, etcd_options
 from outlast.errors import ConfigError
-from outlast.systems.etcd import cluster as etcd_cluster
-from outlast.systems.etcd.member import member_options
-from outlast.systems.repmgr import settings as repmgr
+from outlast.plugins.compose.export.project import compose_project
+from outlast.plugins.etcd import cluster as etcd_cluster
+from outlast.plugins.etcd.member import member_options
+from outlast.plugins.etcd.section import OPTIONS, chosen_etcd, etcd_options
+from outlast.plugins.repmgr import settings as repmgr
 
 QUOTA = "etcd.quota-backend-bytes=65536"
 ALWAYS = "postgresql.parameters.archive_mode=always"

@@ -7,11 +7,11 @@ from collections import Counter, defaultdict
 import pytest
 
 from outlast.config import load_cluster
-from outlast.datasets.base import RowBatch, batch
-from outlast.datasets.healthcare_columns import COLUMNS
-from outlast.datasets.healthcare_rows import made, row_counts
-from outlast.datasets.load import DATASETS, check_dataset
 from outlast.errors import ConfigError
+from outlast.plugins.postgres.datasets.base import RowBatch, batch
+from outlast.plugins.postgres.datasets.healthcare_columns import COLUMNS
+from outlast.plugins.postgres.datasets.healthcare_rows import made, row_counts
+from outlast.plugins.postgres.datasets.load import DATASETS, check_dataset
 
 
 def counted(batches: list[RowBatch]) -> dict[str, int]:

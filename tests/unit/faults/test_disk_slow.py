@@ -6,7 +6,7 @@ import pytest
 
 from outlast.errors import ConfigError
 from outlast.faults.base import with_defaults
-from outlast.faults.disk_slow import (
+from outlast.faults.disk.disk_slow import (
     PAGE_BYTES,
     PROBE_BYTES_MAX,
     DiskSlow,

@@ -16,8 +16,8 @@ from outlast.errors import UnavailableError
 from outlast.faults.aim import check_injection
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault, faults
-from outlast.faults.upgrade import LogicalUpgrade, MajorUpgrade, MinorUpgrade
-from outlast.routes.haproxy import HaproxyService
+from outlast.plugins.postgres.faults.upgrade import LogicalUpgrade, MajorUpgrade, MinorUpgrade
+from outlast.plugins.postgres.routes.haproxy import HaproxyService
 from outlast.systems.base import Cluster
 
 # What a target is. "node" is one that is named and may have either role; "nodes" is several, of both roles.

@@ -11,9 +11,9 @@ import pytest
 from outlast.config import ClusterSpec
 from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, with_defaults
-from outlast.faults.link_fault import agrees, around, enough_to_show, ports_of
-from outlast.faults.net_fault import NetFault, joined, links_of, spread
-from outlast.faults.net_reset import NetReset
+from outlast.faults.network.link_fault import agrees, around, enough_to_show, ports_of
+from outlast.faults.network.net_fault import NetFault, joined, links_of, spread
+from outlast.faults.network.net_reset import NetReset
 from outlast.faults.registry import faults
 from outlast.net.base import CUT
 from outlast.testing.fake_net import FakeNet

@@ -8,8 +8,8 @@ from itertools import permutations
 import pytest
 
 from outlast.errors import ConfigError
-from outlast.faults.net_fault import links_of
-from outlast.faults.net_partition import KINDS, Hosts, partition
+from outlast.faults.network.net_fault import links_of
+from outlast.faults.network.net_partition import KINDS, Hosts, partition
 
 NODES = ("n1", "n2", "n3")
 HOSTS = Hosts(NODES, ("e1",), ("b1",), ("client-1",))

@@ -9,12 +9,12 @@ import pytest
 
 from outlast.config import load_cluster
 from outlast.errors import ConfigError
-from outlast.faults.process_signal import process_name
+from outlast.faults.process.process_signal import process_name
 from outlast.hosts.base import Lab
+from outlast.plugins.patroni.cluster import PatroniCluster
+from outlast.plugins.pg_auto_failover.cluster import PgAutoFailoverCluster
 from outlast.systems.base import Cluster
 from outlast.systems.credentials import Credentials
-from outlast.systems.patroni.cluster import PatroniCluster
-from outlast.systems.pg_auto_failover.cluster import PgAutoFailoverCluster
 
 
 def made(system: str) -> Cluster:

@@ -13,7 +13,7 @@ from outlast.clusters.zone_links import apply_links
 from outlast.config import load_cluster
 from outlast.errors import ConfigError
 from outlast.faults.base import Injection, with_defaults
-from outlast.faults.net_delay import NetDelay
+from outlast.faults.network.net_delay import NetDelay
 from outlast.faults.registry import fault
 from outlast.faults.targets import aimed_params, resolve
 from outlast.net.base import Conditions, Link, Rule

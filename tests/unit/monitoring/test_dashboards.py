@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from outlast.errors import UnavailableError
-from outlast.monitoring.grafana.catalogue import DASHBOARDS
-from outlast.monitoring.grafana.export import dashboard_json, write_all
-from outlast.monitoring.grafana.model import Dashboard
+from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
+from outlast.plugins.monitoring.grafana.export import dashboard_json, write_all
+from outlast.plugins.monitoring.grafana.model import Dashboard
 
 UNITS = {"short", "bytes", "s", "ops", "cps", "Bps", "percentunit"}
 FIELDS = {
@@ -23,10 +23,10 @@ FIELDS = {
 
 @pytest.mark.parametrize("board", DASHBOARDS, ids=lambda board: board.file)
 def test_the_shipped_json_is_what_the_catalogue_says(board: Dashboard) -> None:
-    from outlast.monitoring.grafana import build
+    from outlast.plugins.monitoring.grafana import build
 
     assert dashboard_json(board.file) == build.grafana_json(board), (
-        "python -m outlast.monitoring.grafana.build"
+        "python -m outlast.plugins.monitoring.grafana.build"
     )
 
 

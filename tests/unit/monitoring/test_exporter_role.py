@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 from psycopg import pq
 
-from outlast.monitoring.exporter_service import ROLE, _make_role
+from outlast.plugins.monitoring.exporter_service import ROLE, _make_role
 from outlast.systems import credentials
 
 

@@ -7,16 +7,16 @@ from pathlib import Path
 
 import pytest
 
-from outlast.alerts.drill import QUIET, AlertReport, Episode
-from outlast.alerts.own_rules import LackingSeries, OwnRuleRow, rows_of
 from outlast.checkers.base import Verdict
 from outlast.config import load_cluster
 from outlast.errors import ConfigError
-from outlast.monitoring.exporter.alert_log import OWN_LABEL, AlertEvent, AlertLog
-from outlast.monitoring.jobs import jobs
-from outlast.monitoring.promql import PromqlError, lacking, selectors
-from outlast.monitoring.rule_file import OwnRule, read_rule_file
-from outlast.monitoring.services import with_monitoring
+from outlast.plugins.monitoring.alerts.drill import QUIET, AlertReport, Episode
+from outlast.plugins.monitoring.alerts.own_rules import LackingSeries, OwnRuleRow, rows_of
+from outlast.plugins.monitoring.exporter.alert_log import OWN_LABEL, AlertEvent, AlertLog
+from outlast.plugins.monitoring.jobs import jobs
+from outlast.plugins.monitoring.promql import PromqlError, lacking, selectors
+from outlast.plugins.monitoring.rule_file import OwnRule, read_rule_file
+from outlast.plugins.monitoring.services import with_monitoring
 
 S = 1_000_000_000
 EPISODES = (Episode(QUIET, (), (), 0, 0, 20 * S), Episode("a node dies", (), (), 20 * S, 21 * S, 60 * S))

@@ -8,13 +8,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from outlast.history.live import Live, LiveFault
-from outlast.monitoring.exporter.config import ExporterConfig, ExporterTarget
-from outlast.monitoring.exporter.main import note_alerts
-from outlast.monitoring.exporter.managers.pg_auto_failover import STATE_CODES, manager_sample
-from outlast.monitoring.exporter.metrics import exposition
-from outlast.monitoring.exporter.sample import NodeSample, StandbySample
-from outlast.monitoring.exporter.state import LabSamples, ManagerSample, MemberSample, StoreSample
 from outlast.pace import scaled
+from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast.plugins.monitoring.exporter.main import note_alerts
+from outlast.plugins.monitoring.exporter.managers.pg_auto_failover import STATE_CODES, manager_sample
+from outlast.plugins.monitoring.exporter.metrics import exposition
+from outlast.plugins.monitoring.exporter.sample import NodeSample, StandbySample
+from outlast.plugins.monitoring.exporter.state import LabSamples, ManagerSample, MemberSample, StoreSample
 
 S = 1_000_000_000
 SAMPLE = NodeSample(False, 1, 1000, False, (), (), 3, 0, 0, 0, 10, 0, 0, 5, 0, 0, 0, 100)
@@ -180,7 +180,7 @@ def test_what_is_no_message_of_alertmanager_is_refused() -> None:
 def test_the_exporter_imports_little() -> None:
     """It runs beside a cluster all the time: what only the tool needs would be memory for nothing."""
     done = subprocess.run(
-        [sys.executable, "-c", "import outlast.monitoring.exporter.main, sys; print(*sys.modules)"],
+        [sys.executable, "-c", "import outlast.plugins.monitoring.exporter.main, sys; print(*sys.modules)"],
         capture_output=True,
         text=True,
         check=True,

@@ -7,9 +7,9 @@ from dataclasses import replace
 from histories import ops
 from pages import partition_history
 
+from outlast.checkers.availability.real_ends import healed_at_real_ends
+from outlast.checkers.availability.rejoin import Rejoin
 from outlast.checkers.base import Verdict
-from outlast.checkers.real_ends import healed_at_real_ends
-from outlast.checkers.rejoin import Rejoin
 from outlast.history.history import Ending, FaultRecord, History, NodeObservation
 from outlast.report.picture import picture
 from outlast.units import NS_PER_S

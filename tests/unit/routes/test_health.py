@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from outlast.config.cluster import ServiceSpec
-from outlast.routes.haproxy import HaproxyService
-from outlast.routes.pgbouncer import PgbouncerService
+from outlast.plugins.postgres.routes.haproxy import HaproxyService
+from outlast.plugins.postgres.routes.pgbouncer import PgbouncerService
 
 REFUSAL = b"E\x00\x00\x00\x26SFATAL\x00C08P01\x00Mno such user here\x00\x00"
 

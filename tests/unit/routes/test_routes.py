@@ -10,14 +10,14 @@ from psycopg.conninfo import conninfo_to_dict
 
 from outlast.config import ClusterSpec, load_cluster, load_drill
 from outlast.errors import ConfigError, UnavailableError
+from outlast.plugins.patroni.cluster import PatroniCluster
+from outlast.plugins.postgres.routes.haproxy import HaproxyService, config_text
+from outlast.plugins.postgres.routes.health import CheckedNode, HealthConfig, NodeHealth
+from outlast.plugins.postgres.routes.pgbouncer import PgbouncerService, pgbouncer_config, userlist
 from outlast.routes import registry
-from outlast.routes.haproxy import HaproxyService, config_text
-from outlast.routes.health import CheckedNode, HealthConfig, NodeHealth
-from outlast.routes.pgbouncer import PgbouncerService, pgbouncer_config, userlist
 from outlast.systems import programs
 from outlast.systems.base import Role
 from outlast.systems.credentials import Credentials
-from outlast.systems.patroni.cluster import PatroniCluster
 from outlast.testing.fake_host import FakeLab
 from outlast.units import NS_PER_S
 

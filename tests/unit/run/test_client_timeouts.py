@@ -8,12 +8,12 @@ from psycopg.conninfo import conninfo_to_dict
 from outlast.config import DrillSpec, load_drill, to_document
 from outlast.config.loader import stored_drill
 from outlast.errors import ConfigError
-from outlast.run.client_timeouts import with_timeouts
+from outlast.plugins.postgres.clients.client_timeouts import with_timeouts
+from outlast.plugins.postgres.clients.endpoints import endpoints
+from outlast.plugins.postgres.clients.own_program import environment
+from outlast.plugins.postgres.servers.dsn import multi_host_dsn
 from outlast.run.prepare import plan_drill
-from outlast.systems.postgres.dsn import multi_host_dsn
 from outlast.workloads.config import WorkerConfig
-from outlast.workloads.endpoints import endpoints
-from outlast.workloads.own_program import environment
 
 USUAL = WorkerConfig("append", "ops", multi_host_dsn([("172.28.0.2", 5432)], "appdb", "appuser", "any"), 1)
 

@@ -14,17 +14,17 @@ from patroni.watchdog.base import WatchdogConfig
 
 from outlast.config import WorkloadSpec, load_cluster
 from outlast.history.differences import DIFFERENCES, SettingDifference, stored_differences
+from outlast.plugins.etcd.defaults import ETCD
+from outlast.plugins.etcd.member import etcd_program
+from outlast.plugins.patroni.defaults import PATRONI, SERVER_DEFAULTS
+from outlast.plugins.postgres.backups.backup import with_archive
+from outlast.plugins.postgres.builds.install import find
+from outlast.plugins.postgres.servers.defaults import server_table
+from outlast.plugins.postgres.servers.dsn import multi_host_dsn
+from outlast.plugins.postgres.servers.settings import text
 from outlast.report.differences import difference_lines
 from outlast.run.differences import all_differences, rendered_clients, rendered_cluster
 from outlast.systems.defaults import same_value
-from outlast.systems.etcd.defaults import ETCD
-from outlast.systems.etcd.member import etcd_program
-from outlast.systems.patroni.defaults import PATRONI, SERVER_DEFAULTS
-from outlast.systems.postgres.backup import with_archive
-from outlast.systems.postgres.defaults import server_table
-from outlast.systems.postgres.dsn import multi_host_dsn
-from outlast.systems.postgres.install import find
-from outlast.systems.postgres.settings import text
 
 DSN = multi_host_dsn([("172.28.0.2", 5432)], "appdb", "appuser", "read-write")
 SERVICES = "services=[{name: lb, kind: haproxy}, {name: pool, kind: pgbouncer}]"

@@ -20,9 +20,9 @@ from outlast.clock import now_ns
 from outlast.errors import ClusterError, HostError, OutlastError, StalledError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism
 from outlast.faults.registry import fault, faults
-from outlast.faults.sql_fault import SqlError
 from outlast.history.history import Ending, History
 from outlast.pace import scaled_deadline_ns
+from outlast.plugins.postgres.faults.sql_fault import SqlError
 from outlast.run.injections import Injections, OpenInjection
 from outlast.run.nemesis import Nemesis
 from outlast.run.plan import PlannedInjection

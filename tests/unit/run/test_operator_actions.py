@@ -11,8 +11,8 @@ import pytest
 from histories import Story, fault, s, steady
 from rich.console import Console
 
+from outlast.checkers.availability.rejoin import Rejoin
 from outlast.checkers.base import Verdict
-from outlast.checkers.rejoin import Rejoin
 from outlast.clock import now_ns
 from outlast.config import load_drill
 from outlast.config.operator import OPERATOR_ACTIONS, turned_off

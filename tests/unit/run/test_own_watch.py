@@ -11,7 +11,7 @@ import pytest
 from histories import fault
 from waiting import for_s, until, until_async
 
-from outlast.checkers.outage import Outage
+from outlast.checkers.availability.outage import Outage
 from outlast.clock import now_ns
 from outlast.config import load_drill
 from outlast.history.history import FaultRecord

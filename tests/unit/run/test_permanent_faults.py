@@ -9,8 +9,8 @@ import pytest
 from histories import Story, content, fault, seen, steady
 
 from outlast.checkers.base import Verdict
+from outlast.checkers.durability.replicas_equal import ReplicasEqual
 from outlast.checkers.fault_effects import FaultEffects
-from outlast.checkers.replicas_equal import ReplicasEqual
 from outlast.clusters.wholeness import remaining
 from outlast.config import load_cluster, load_drill
 from outlast.errors import ConfigError

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from outlast.run.program_files import FILES_MAX, is_hidden, stage_program
+from outlast.plugins.postgres.clients.program_files import FILES_MAX, is_hidden, stage_program
 
 
 def test_places_of_a_host_of_its_own_hide_what_is_there() -> None:

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 from histories import Row, Story, fault, s, steady
 
+from outlast.checkers.availability.outage import Outage
 from outlast.checkers.base import Verdict
-from outlast.checkers.outage import Outage
 from outlast.checkers.quoted import quoted
 from outlast.clock import now_ns
 from outlast.history.history import Said

@@ -11,7 +11,7 @@ import pytest
 from outlast.history.op import NONE, Outcome
 from outlast.history.recorder import Recorder
 from outlast.history.soak_rows import INSERT, UPDATE
-from outlast.soak.acked import Acked, Mark
+from outlast.plugins.postgres.soak.acked import Acked, Mark
 
 FAR_NS = 10**15
 BIG = 2**62

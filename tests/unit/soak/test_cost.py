@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from histories import s
 
-from outlast.checkers.growth import MIB
+from outlast.checkers.availability.growth import MIB
+from outlast.plugins.postgres.soak.cost import MemoryFigures, Sample, cost_figures, own_usage
+from outlast.plugins.postgres.soak.summary import _cost_lines
 from outlast.run.load import Usage, _usage
-from outlast.soak.cost import MemoryFigures, Sample, cost_figures, own_usage
-from outlast.soak.summary import _cost_lines
 
 
 def sample(at: float, writer_s: float, reader_s: float, tool_mib: float = 80) -> Sample:

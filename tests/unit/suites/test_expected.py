@@ -10,11 +10,7 @@ from reports import run_of
 
 from outlast.checkers.base import Verdict
 from outlast.config import drill_names, load_cluster, load_drill, split_overrides
-from outlast.report.findings import CheckResult
-from outlast.report.junit import junit
-from outlast.report.run_report import OpCounts, RunReport
-from outlast.report.suite_report import SkippedReport
-from outlast.suites.expected import (
+from outlast.experiments.suites.expected import (
     FOUND,
     LONG_FORK,
     NOT_FOUND,
@@ -25,7 +21,11 @@ from outlast.suites.expected import (
     expected_of,
     judged,
 )
-from outlast.suites.suite import load_suite, suite_names
+from outlast.experiments.suites.suite import load_suite, suite_names
+from outlast.report.findings import CheckResult
+from outlast.report.junit import junit
+from outlast.report.run_report import OpCounts, RunReport
+from outlast.report.suite_report import SkippedReport
 
 LOSS = Expected(("lost_writes", "split_brain"), "it loses writes")
 MUST = Expected(LOSS.checks, LOSS.why, must=True)

@@ -10,7 +10,7 @@ import pytest
 import outlast
 from outlast.config import load_drill
 
-DRILLS = sorted((Path(outlast.__file__).parent / "drills").glob("*/*.yaml"))
+DRILLS = sorted((Path(outlast.__file__).parent / "plugins").glob("*/drills/*/*.yaml"))
 PROMISE = re.compile(
     r"failover|tak(?:es|en|e) over|another (?:node )?leads|others elect|switchover|move a healthy primary",
     re.IGNORECASE,

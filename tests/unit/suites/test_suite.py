@@ -12,17 +12,12 @@ from xml.etree import ElementTree
 import pytest
 from waiting import forever
 
-import outlast.suites.suite as suite_module
+import outlast.experiments.suites.suite as suite_module
 from outlast.checkers.base import Finding
-from outlast.clusters.attached.cluster import AttachedCluster
 from outlast.config import drill_suites, load_drill
 from outlast.errors import ClusterError, ConfigError, HistoryError, HostError, UnavailableError
-from outlast.history.store import load_run
-from outlast.report.junit import junit
-from outlast.report.suite_report import SkippedReport
-from outlast.run.request import RunRequest
-from outlast.suites.labs import SuiteLabs
-from outlast.suites.suite import (
+from outlast.experiments.suites.labs import SuiteLabs
+from outlast.experiments.suites.suite import (
     Stage,
     Suite,
     SuiteCheck,
@@ -31,6 +26,11 @@ from outlast.suites.suite import (
     run_suite,
     suite_names,
 )
+from outlast.history.store import load_run
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.report.junit import junit
+from outlast.report.suite_report import SkippedReport
+from outlast.run.request import RunRequest
 
 
 def test_every_folder_of_drills_is_a_suite_whose_drills_load() -> None:
@@ -38,7 +38,7 @@ def test_every_folder_of_drills_is_a_suite_whose_drills_load() -> None:
     for name in suite_names():
         suite = load_suite(name)
         assert suite.drills or suite.checks, name
-        assert suite.title, f"{name} has no TITLE: see suites/catalog/__init__.py"
+        assert suite.title, f"{name} has no TITLE: see experiments/suites/catalog/__init__.py"
         assert all(load_drill(drill).name == drill for drill in suite.drills)
         assert len({*suite.drills, *(check.name for check in suite.checks)}) == len(suite.drills) + len(
             suite.checks

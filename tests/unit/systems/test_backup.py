@@ -8,13 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from outlast.clusters import backups
 from outlast.config import load_cluster
 from outlast.errors import ConfigError, UnavailableError
-from outlast.systems.postgres import backup
-from outlast.systems.postgres.backup import Backup, RecoveryTarget
-from outlast.systems.postgres.install import PostgresInstall
-from outlast.systems.postgres.settings import server_parameters
+from outlast.plugins.postgres.backups import backup, backups
+from outlast.plugins.postgres.backups.backup import Backup, RecoveryTarget
+from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.plugins.postgres.servers.settings import server_parameters
 
 FOLDER = Path("/state/labs/one")
 NOW = datetime(2026, 1, 2, 12, tzinfo=UTC)

@@ -9,10 +9,10 @@ import pytest
 from outlast import extras
 from outlast.config import load_cluster
 from outlast.errors import UnavailableError
+from outlast.plugins.etcd import cluster as etcd
+from outlast.plugins.etcd.member import etcd_program
+from outlast.plugins.raftlog import settings, system
 from outlast.systems.consensus import MemberLook, _leader, _missing
-from outlast.systems.etcd import cluster as etcd
-from outlast.systems.etcd.member import etcd_program
-from outlast.systems.raftlog import settings, system
 
 
 def look(

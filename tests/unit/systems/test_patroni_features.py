@@ -8,8 +8,8 @@ import pytest
 
 from outlast.config import ClusterSpec, load_cluster
 from outlast.errors import UnavailableError
-from outlast.systems.patroni.features import QUORUM, RACE_BACKOFF, require
-from outlast.systems.patroni.system import SYSTEM
+from outlast.plugins.patroni.features import QUORUM, RACE_BACKOFF, require
+from outlast.plugins.patroni.system import SYSTEM
 
 
 def built(folder: Path, version: str, source: str | None = None, *settings: str) -> ClusterSpec:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from outlast.errors import StalledError
+from outlast.plugins.patroni.replies import raise_if_unfinished
 from outlast.systems import http
-from outlast.systems.patroni.replies import raise_if_unfinished
 
 
 @pytest.mark.parametrize("body", ["Switchover status unknown", "Failover failed", "restart failed"])

@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 
 from outlast.config import ClusterSpec
+from outlast.plugins.patroni import settings
+from outlast.plugins.patroni.servers import Look, PatroniServers
+from outlast.plugins.patroni.system import SYSTEM
+from outlast.plugins.patroni.watchdog import read_orders
+from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.plugins.postgres.servers.views import ServerView, StandbyView
 from outlast.systems.credentials import Credentials
-from outlast.systems.patroni import settings
-from outlast.systems.patroni.servers import Look, PatroniServers
-from outlast.systems.patroni.system import SYSTEM
-from outlast.systems.patroni.watchdog import read_orders
-from outlast.systems.postgres.install import PostgresInstall
-from outlast.systems.postgres.views import ServerView, StandbyView
 from outlast.testing.fake_host import FakeHost
 
 WORDS = Credentials(dict.fromkeys(("postgres", "replicator", "patroni", "appuser"), "word"), Path("pgpass"))

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from outlast.config import load_cluster
+from outlast.plugins.pg_auto_failover import fast_forward_fix, keeper, settings
+from outlast.plugins.pg_auto_failover.cluster import PgAutoFailoverCluster
 from outlast.systems.base import CAPABILITIES, HasConsensus
-from outlast.systems.pg_auto_failover import fast_forward_fix, keeper, settings
-from outlast.systems.pg_auto_failover.cluster import PgAutoFailoverCluster
 
 PRESET = "pg_auto_failover"
 

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from outlast.cli.balancers import spelled
+from outlast.cli.operate.balancers import spelled
 from outlast.config import ClusterSpec, load_cluster
 from outlast.hosts.base import Completed, Program
+from outlast.plugins.pgpool import settings
+from outlast.plugins.pgpool.pcp import Pcp, PcpError
+from outlast.plugins.pgpool.system import PgpoolSystem
 from outlast.systems.credentials import Credentials
-from outlast.systems.pgpool import settings
-from outlast.systems.pgpool.pcp import Pcp, PcpError
-from outlast.systems.pgpool.system import PgpoolSystem
 from outlast.testing.fake_host import FakeHost
 
 SECRETS = {
@@ -107,7 +107,7 @@ class ToolHost(FakeHost):
 
 @pytest.fixture(autouse=True)
 def _tools(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("outlast.systems.pgpool.pcp.program", lambda name, _image: f"/usr/sbin/{name}")
+    monkeypatch.setattr("outlast.plugins.pgpool.pcp.program", lambda name, _image: f"/usr/sbin/{name}")
 
 
 async def test_backends_are_read_from_the_tools_words() -> None:

@@ -9,13 +9,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from outlast.clusters.compose.project import compose_project
 from outlast.clusters.exports import configurations
 from outlast.config import load_cluster
 from outlast.errors import ConfigError, UnavailableError
-from outlast.systems.pgpool import lease, orders, settings
-from outlast.systems.pgpool.system import PgpoolSystem
-from outlast.systems.streaming.leadership import Leadership, Record
+from outlast.plugins.compose.export.project import compose_project
+from outlast.plugins.pgpool import lease, orders, settings
+from outlast.plugins.pgpool.system import PgpoolSystem
+from outlast.plugins.streaming.leadership import Leadership, Record
 
 
 @pytest.mark.parametrize(

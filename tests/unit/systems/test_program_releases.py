@@ -10,10 +10,10 @@ import pytest
 from outlast.clusters import exports
 from outlast.config.loader import load_cluster
 from outlast.errors import UnavailableError
-from outlast.systems.pg_auto_failover import keeper
-from outlast.systems.pgpool import command, orders, releases, settings
-from outlast.systems.pgpool.system import SYSTEM
-from outlast.systems.streaming.leadership import Leadership, Record
+from outlast.plugins.pg_auto_failover import keeper
+from outlast.plugins.pgpool import command, orders, releases, settings
+from outlast.plugins.pgpool.system import SYSTEM
+from outlast.plugins.streaming.leadership import Leadership, Record
 
 RENAMED = {"socket_dir", "unix_socket_directories", "delegate_IP", "delegate_ip", "logdir", "work_dir"}
 

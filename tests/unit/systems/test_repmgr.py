@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from outlast.config import load_cluster
-from outlast.systems.repmgr import settings
+from outlast.plugins.repmgr import settings
 
 
 @pytest.mark.parametrize(

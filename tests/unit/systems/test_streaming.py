@@ -11,12 +11,12 @@ from waiting import for_s, until_async
 from outlast.clusters.system_registry import system as registered_system
 from outlast.config import ClusterSpec, load_cluster
 from outlast.errors import ClusterError, HostError
+from outlast.plugins.streaming import settings
+from outlast.plugins.streaming.cluster import StreamingCluster
+from outlast.plugins.streaming.leadership import Leadership, Record
+from outlast.plugins.streaming.operator import trouble
+from outlast.plugins.streaming.promotion import Held, choose, needs_catch_up, synchronous_standby_names
 from outlast.systems.base import ClusterView, NodeView, OperatedByHand, Role
-from outlast.systems.streaming import settings
-from outlast.systems.streaming.cluster import StreamingCluster
-from outlast.systems.streaming.leadership import Leadership, Record
-from outlast.systems.streaming.operator import trouble
-from outlast.systems.streaming.promotion import Held, choose, needs_catch_up, synchronous_standby_names
 
 
 def test_the_first_candidate_catches_up_with_whoever_holds_more() -> None:

@@ -7,8 +7,8 @@ import pytest
 from outlast.config import load_cluster
 from outlast.errors import UnavailableError
 from outlast.history.changes import RowDelivered
-from outlast.workloads.cdc import CdcWorkload
-from outlast.workloads.cdc_consumer import PgoutputDecoder
+from outlast.plugins.postgres.workloads.cdc.consumer import PgoutputDecoder
+from outlast.plugins.postgres.workloads.cdc.workload import CdcWorkload
 
 DATA = b"w" + bytes(24)
 

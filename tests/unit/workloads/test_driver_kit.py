@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from outlast.errors import ConfigError, UnavailableError
+from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
+from outlast.plugins.postgres.workloads.drivers.toolchains import toolchain
+from outlast.plugins.postgres.workloads.drivers.workload import chosen_setups
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import with_defaults
-from outlast.workloads.drivers.kit import KIT, SETUPS
-from outlast.workloads.drivers.toolchains import toolchain
-from outlast.workloads.drivers.workload import chosen_setups
 
 
 def test_set_ups_are_chosen_by_driver_or_by_name() -> None:

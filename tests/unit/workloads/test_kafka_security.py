@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from outlast.errors import ConfigError
-from outlast.workloads.kafka_security import kafka_security
+from outlast.plugins.kafka.security import kafka_security
 
 LOGIN = "security.protocol=sasl_plaintext\nsasl.username=u\n"
 

@@ -8,7 +8,7 @@ import pytest
 from aiokafka.record import default_records
 from aiokafka.record import memory_records as records
 
-from outlast.workloads import kafka_wire as wire
+from outlast.plugins.kafka import wire
 from outlast.workloads.protocol_client import addresses_of
 
 

@@ -6,7 +6,7 @@ import pytest
 from psycopg import pq
 
 from outlast.history.op import Outcome
-from outlast.workloads.outcome import is_local_commit, outcome_of_error
+from outlast.plugins.postgres.clients.outcome import is_local_commit, outcome_of_error
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.causes.cause import NOT_IDENTIFIED, Cause, QuotedLine
 from outlast.checkers.causes.rules import CauseRule, LinePattern
 from outlast.checkers.causes.symptoms import Symptom, symptoms_of
-from outlast.checkers.writes import no_final_read, seconds_in
+from outlast.checkers.durability.writes import no_final_read, seconds_in
 from outlast.history.history import History, Said
 from outlast.history.op import NEVER
 from outlast.units import NS_PER_S

@@ -11,7 +11,7 @@ import numpy as np
 
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.causes.rules import Fact, SymptomKind
-from outlast.checkers.writes import seconds_in
+from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import History, NodeObservation
 from outlast.history.op import NEVER, Outcome
 from outlast.units import NS_PER_S

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Protocol
 
 from outlast.config.importers.base import Source
-from outlast.config.importers.draft import Draft
+from outlast.plugins.postgres.importers.draft import Draft
 
 
 class Importer(Protocol):
@@ -14,6 +14,11 @@ class Importer(Protocol):
     @property
     def name(self) -> str:
         """``patroni``, ``haproxy``, …: what ``--format`` says."""
+        ...
+
+    @property
+    def rank(self) -> int:
+        """Importers of a lower rank are tried and read first: they name the nodes best."""
         ...
 
     def fits(self, source: Source) -> bool:

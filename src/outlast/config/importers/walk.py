@@ -9,7 +9,7 @@ from pydantic import JsonValue
 from outlast.config.document import Document, dotted, kind_of
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, is_secret
-from outlast.config.importers.draft import Draft
+from outlast.plugins.postgres.importers.draft import Draft
 
 Mapped = dict[str, JsonValue]
 

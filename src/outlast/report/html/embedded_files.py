@@ -14,7 +14,7 @@ from arro3.core import Array
 from arro3.io import write_csv
 from nanoarrow.c_array import CArray
 
-from outlast.checkers.writes import seconds_in
+from outlast.checkers.durability.writes import seconds_in
 from outlast.history import arrow
 from outlast.history.history import History, NodeObservation
 from outlast.history.op import I64, NONE, Outcome

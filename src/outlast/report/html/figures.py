@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.checkers.outage import Gap
-from outlast.checkers.writes import seconds_in
+from outlast.checkers.availability.outage import Gap
+from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import JSON, History
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import Number, RunReport, lateness_words

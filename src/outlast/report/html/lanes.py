@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.checkers.split_brain import TwoWriters
-from outlast.checkers.writes import seconds_in
+from outlast.checkers.durability.split_brain import TwoWriters
+from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import FaultRecord, History
 from outlast.report.fault_report import ending_note
 from outlast.report.html.axes import TimeFrame

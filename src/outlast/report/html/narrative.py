@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from outlast.checkers.outage import Gap, longest_gap
-from outlast.checkers.split_brain import TwoWriters
-from outlast.checkers.writes import acks_of, final_values, seconds_in
+from outlast.checkers.availability.outage import Gap, longest_gap
+from outlast.checkers.durability.split_brain import TwoWriters
+from outlast.checkers.durability.writes import acks_of, final_values, seconds_in
 from outlast.history.history import FaultRecord, History
 from outlast.report.fault_report import ending_note
 from outlast.report.html.losses import LossGroup

@@ -18,7 +18,7 @@ from markupsafe import Markup
 
 from outlast.checkers.base import Evidence
 from outlast.checkers.causes.cause import Cause
-from outlast.checkers.split_brain import two_writers
+from outlast.checkers.durability.split_brain import two_writers
 from outlast.history.history import JSON, History
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult

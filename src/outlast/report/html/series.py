@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from outlast.checkers.writes import acks_of, final_values, found_in
+from outlast.checkers.durability.writes import acks_of, final_values, found_in
 from outlast.history.history import History
 from outlast.history.op import F64, NEVER, Mask, Outcome
 from outlast.units import NS_PER_S

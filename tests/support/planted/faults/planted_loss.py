@@ -4,8 +4,8 @@ import random
 from collections.abc import Mapping
 
 from outlast.faults.base import Effect, Injection
-from outlast.faults.sql_fault import SqlFault
 from outlast.history.history import JSON
+from outlast.plugins.postgres.faults.sql_fault import SqlFault
 from outlast.systems.base import Cluster, HasServers
 
 

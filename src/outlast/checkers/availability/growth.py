@@ -1,0 +1,153 @@
+"""Growth: what the members would gain in a day, in memory, descriptors or disk, by the trend of a shorter run.
+
+The first half of a run is its warm-up. The second is cut into equal blocks, and the trend is that of their peaks: a log
+that is truncated, or a member that leads now and then, goes up and down, and it is the peak that has to fit. Of
+descriptors it is the troughs: their peaks count the clients of the moment, and a leak is what stays when those leave.
+The slope is the median of those of all pairs of blocks, which a few outliers do not move, with its distribution-free
+interval. Source: Sen, "Estimates of the Regression Coefficient Based on Kendall's Tau", JASA 63 (1968).
+"""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final, Literal
+
+import numpy as np
+
+from outlast.checkers.base import Evidence, Finding, Verdict, worst
+from outlast.checkers.durability.writes import nothing_acknowledged
+from outlast.history.history import TOOL, History, ResourceSample
+from outlast.history.op import Outcome
+from outlast.units import NS_PER_S
+
+SETTLED_SHARE: Final = 0.5
+"""What comes before this share of the time is warming up, and left out of the slope: a recorder has its full size after
+50,000 ops, 40 minutes at the usual pace of a soak."""
+SLOPE_LEAST_S: Final = 600.0
+"""A slope of a shorter time is none: programs that warm up would seem to grow."""
+BLOCKS: Final = 12
+PEAKS_MIN: Final = 5
+"""Of fewer there is no interval of 95 %."""
+Z_95: Final = 1.959964
+DAY_S: Final = 86_400
+MIB: Final = 1 << 20
+
+Resource = Literal["memory", "descriptors", "disk"]
+
+
+@dataclass(frozen=True, slots=True)
+class Trend:
+    """A slope and its interval of 95 %, in units a second. peak: the largest value after the warm-up."""
+
+    slope: float
+    low: float
+    high: float
+    peak: float
+
+
+def trend(
+    series: Sequence[tuple[int, float]], least_s: float = SLOPE_LEAST_S, *, troughs: bool = False
+) -> Trend | None:
+    """Return the trend of the peaks after the warm-up; None where that is shorter than least_s or has too few samples.
+
+    series: (monotonic ns, value), in order of time. troughs: go by them instead. O(n).
+    """
+    if not series:
+        return None
+    settled_ns = series[0][0] + SETTLED_SHARE * (series[-1][0] - series[0][0])
+    span_ns = series[-1][0] - settled_ns
+    if span_ns <= 0 or span_ns < least_s * NS_PER_S:
+        return None
+    blocks: defaultdict[int, list[tuple[float, float]]] = defaultdict(list)
+    for at_ns, value in series:
+        if at_ns >= settled_ns:
+            block = min(BLOCKS - 1, int((at_ns - settled_ns) / span_ns * BLOCKS))
+            blocks[block].append((value, (at_ns - settled_ns) / NS_PER_S))
+    count = len(blocks)
+    if count < PEAKS_MIN:
+        return None
+    values, times = np.array([min(seen) if troughs else max(seen) for seen in blocks.values()]).T
+    first, second = np.triu_indices(count, 1)
+    slopes = np.sort((values[second] - values[first]) / (times[second] - times[first]))
+    spread = Z_95 * math.sqrt(count * (count - 1) * (2 * count + 5) / 18)
+    rank = max(0, round((len(slopes) - spread) / 2) - 1)
+    peak, _ = max(map(max, blocks.values()))
+    return Trend(float(np.median(slopes)), float(slopes[rank]), float(slopes[-1 - rank]), peak)
+
+
+@dataclass(frozen=True, slots=True)
+class Growth:
+    """Holds what each member would gain in a day to a limit: MiB of memory or of disk, or descriptors.
+
+    least_s: how long the time after the warm-up must be.
+    """
+
+    resource: Resource
+    limit: float
+    least_s: float = SLOPE_LEAST_S
+
+    @property
+    def name(self) -> str:
+        """``memory_growth``, ``descriptors_growth`` or ``disk_growth``."""
+        return f"{self.resource}_growth"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return the growth in a day of the worst member as value; the evidence has each, and the tool's own memory.
+
+        FAIL when a member's whole interval is above the limit, PASS when none reaches above it, else UNKNOWN; that too
+        for a run that is too short, and for the memory and descriptors of a member that was restarted. O(samples).
+        """
+        if not history.ops.outcome_is(Outcome.OK).any():
+            return nothing_acknowledged(self.name, self.limit)
+        by_node: defaultdict[str, list[ResourceSample]] = defaultdict(list)
+        for sample in history.resources:
+            by_node[sample.node].append(sample)
+        own = by_node.pop(TOOL, [])
+        if not by_node:
+            said = "no member was sampled: that is done for raftlog and etcd"
+            return Finding(self.name, Verdict.UNKNOWN, said, limit=self.limit)
+        by_node |= {seen.node: by_node[seen.node] for seen in history.observations if seen.source == "node"}
+        judged = [self._judge(node, samples) for node, samples in by_node.items()]
+        judged.sort(key=lambda one: -math.inf if one[1] is None else one[1], reverse=True)
+        verdict = worst(one[0] for one in judged)
+        judged.sort(key=lambda one: one[0] is not verdict)
+        evidence = [one[2] for one in judged]
+        if own and self.resource == "memory":
+            evidence.append(self._judge("Outlast with its load, which is not judged,", own)[2])
+        summary = evidence[0].message
+        if verdict is Verdict.UNKNOWN and judged[0][1] is not None:
+            summary += "; a longer run would tell on which side of the limit"
+        return Finding(self.name, verdict, summary, judged[0][1], self.limit, evidence=tuple(evidence))
+
+    def _judge(self, node: str, samples: Sequence[ResourceSample]) -> tuple[Verdict, float | None, Evidence]:
+        """Return one member's verdict, its growth in a day, and both in words."""
+        if self.resource != "disk" and len({sample.pid for sample in samples}) > 1:
+            said = f"{node} was restarted, so its {self.resource} cannot show a trend"
+            return Verdict.UNKNOWN, None, Evidence(said, (), {"node": node})
+        series = [(sample.at_ns, self._amount(sample)) for sample in samples]
+        found = trend(series, self.least_s, troughs=self.resource == "descriptors")
+        if found is None:
+            least_min = self.least_s / (1 - SETTLED_SHARE) / 60
+            said = f"{node} was seen too briefly for a trend: that takes more than {least_min:g} minutes"
+            return Verdict.UNKNOWN, None, Evidence(said, (), {"node": node})
+        per_day, low, high = (round(each * DAY_S, 1) + 0.0 for each in (found.slope, found.low, found.high))
+        unit = "descriptors" if self.resource == "descriptors" else f"MiB of {self.resource}"
+        said = (
+            f"{node} has up to {found.peak:.0f} {unit} and would gain {per_day:.0f} in a day "
+            f"(95 %: {low:.0f} to {high:.0f})"
+        )
+        details = {"per_day": per_day, "low": low, "high": high, "peak": round(found.peak, 1)}
+        within = Verdict.PASS if high <= self.limit else Verdict.UNKNOWN
+        return (
+            Verdict.FAIL if low > self.limit else within,
+            per_day,
+            Evidence(said, (), {"node": node, **details}),
+        )
+
+    def _amount(self, sample: ResourceSample) -> float:
+        if self.resource == "descriptors":
+            return sample.descriptors
+        return (sample.memory_bytes if self.resource == "memory" else sample.disk_bytes) / MIB

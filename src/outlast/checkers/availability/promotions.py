@@ -1,0 +1,144 @@
+"""Promotions: nobody becomes primary but by a fault or on an operator's word; somebody does where that was promised."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import ClassVar
+
+from outlast.checkers.availability.windows import fault_windows
+from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.durability.writes import EVIDENCE_MAX, seconds_in
+from outlast.history.history import History
+from outlast.units import NS_PER_S
+
+
+def _first_seen(history: History) -> dict[tuple[str, int], int]:
+    """Return when each node was first seen as the primary of each timeline, ns; the earliest first."""
+    first: dict[tuple[str, int], int] = {}
+    for seen in sorted(history.observations, key=lambda seen: seen.at_ns):
+        if seen.source == "node" and seen.role == "primary":
+            first.setdefault((seen.node, seen.timeline), seen.at_ns)
+    return first
+
+
+@dataclass(frozen=True, slots=True)
+class Promotions:
+    """Counts all promotions, also those during a fault: for faults that must not cost a failover."""
+
+    limit: int = 0
+
+    name: ClassVar[str] = "promotions"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return their number as value; UNKNOWN when no primary was observed. O(observations log observations)."""
+        first = _first_seen(history)
+        if not first:
+            return Finding(self.name, Verdict.UNKNOWN, "no primary was observed", limit=self.limit)
+        later = [f"{node} at {seconds_in(history, at_ns):.3f} s" for (node, _), at_ns in first.items()][1:]
+        said = f"promoted: {', '.join(later[:EVIDENCE_MAX])}" if later else "nobody was promoted"
+        verdict = Verdict.FAIL if len(later) > self.limit else Verdict.PASS
+        return Finding(self.name, verdict, said, value=len(later), limit=self.limit)
+
+
+@dataclass(frozen=True, slots=True)
+class UnplannedPromotions:
+    """Counts the nodes that took writes on a timeline of their own while no fault or act of ours was under way.
+
+    The first primary is nobody's promotion. A node that says that it is primary on a timeline that it was seen to lead
+    before is the same one.
+    """
+
+    limit: int = 0
+
+    name: ClassVar[str] = "unplanned_promotions"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return their number as value; UNKNOWN when no primary was observed. O(observations + faults)."""
+        windows = fault_windows(history)
+        first = _first_seen(history)
+        if not first:
+            return Finding(self.name, Verdict.UNKNOWN, "no primary was observed", limit=self.limit)
+        began_ns = min(first.values())
+        strange = [
+            (node, timeline, at_ns)
+            for (node, timeline), at_ns in first.items()
+            if at_ns != began_ns and not any(start <= at_ns <= end for start, end in windows)
+        ]
+        said = f"{len(first) - 1} promotions, {len(strange)} of them unasked"
+        evidence = tuple(
+            Evidence(
+                f"{node} took writes on timeline {timeline} from {seconds_in(history, at_ns):.3f} s on, unasked",
+                (),
+                {"node": node, "timeline": timeline},
+            )
+            for node, timeline, at_ns in strange[:EVIDENCE_MAX]
+        )
+        return Finding(
+            self.name,
+            Verdict.FAIL if len(strange) > self.limit else Verdict.PASS,
+            said,
+            value=len(strange),
+            limit=self.limit,
+            anomalies={"unplanned": len(strange)} if strange else {},
+            evidence=evidence,
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class LeaderChanges:
+    """Counts how often another node came to lead, and holds that to a lower limit: who promises a failover shows it.
+
+    limit: 0 wants no change at all, since every run has at least that many.
+    model_s: the longest outage that the system's own settings allow. A load that ended sooner after the first fault
+    proves nothing of who would have taken over.
+    """
+
+    limit: int = 1
+    model_s: float = 0.0
+
+    name: ClassVar[str] = "leader_changes"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return their number as value, with who followed whom as evidence; UNKNOWN when no leader was observed.
+
+        A node that leads again on a later timeline, with nobody in between, is no change. O(observations).
+        """
+        led = {(timeline, node): at_ns for (node, timeline), at_ns in _first_seen(history).items()}
+        at_least = self.limit > 0
+        if not led:
+            return Finding(
+                self.name, Verdict.UNKNOWN, "no leader was observed", limit=self.limit, at_least=at_least
+            )
+        order = sorted(led)
+        changes = [
+            (before, node, led[timeline, node])
+            for (_, before), (timeline, node) in pairwise(order)
+            if node != before
+        ]
+        holds = len(changes) >= self.limit if at_least else not changes
+        verdict = Verdict.PASS if holds else Verdict.FAIL
+        wanted = f"at least {self.limit}" if at_least else "none"
+        said = f"{len(changes)} change{'s' * (len(changes) != 1)} of leader, {wanted} wanted"
+        begun_ns = min((fault.started_ns for fault in history.faults), default=history.start_ns)
+        left_s = (history.end_ns - begun_ns) / NS_PER_S
+        if at_least and not holds and left_s < self.model_s:
+            verdict = Verdict.INVALID
+            said += f": the load ended {left_s:.1f} s after the first fault, and a failover may take {self.model_s:g} s"
+        evidence = tuple(
+            Evidence(
+                f"{node} leads from {seconds_in(history, at_ns):.3f} s on, after {before}",
+                (),
+                {"node": node, "before": before, "at_s": round(seconds_in(history, at_ns), 3)},
+            )
+            for before, node, at_ns in changes[:EVIDENCE_MAX]
+        )
+        return Finding(
+            self.name,
+            verdict,
+            said,
+            value=len(changes),
+            limit=self.limit,
+            evidence=evidence,
+            at_least=at_least,
+        )

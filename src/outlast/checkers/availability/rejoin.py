@@ -1,0 +1,212 @@
+"""Rejoin: a node that a fault took comes back once the fault is healed, and whether Outlast had to help."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import ClassVar, Final
+
+from outlast.checkers.availability.real_ends import healed_at_real_ends
+from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.durability.writes import seconds_in
+from outlast.history.history import FaultRecord, History, NodeObservation, excused_nodes
+from outlast.history.op import NEVER
+from outlast.units import NS_PER_S
+
+WIRES: Final = "net_"
+"""How the names of faults of the wires begin."""
+HELD_S: Final = "held_s"
+"""The detail that says how much of a time our own faults took: no slowness made that."""
+HELP_SHOWN: Final = 4
+_REJOIN_ACTIONS: Final = ("start", "rejoin", "attach", "follow_script", "lease")
+
+
+@dataclass(frozen=True, slots=True)
+class Rejoin:
+    """Holds the time from a fault's real end until its targets follow again to a limit in seconds.
+
+    relink_s: how long the system, by its own documentation, may take to notice after a partition that a peer's
+    connection is dead and to dial anew. Faults of the wires are given that much more, and the finding says so.
+
+    A target has rejoined when it follows again and no balancer has it detached. A fault that the next one on the same
+    target overtook is judged by that one. A node with a fault that is never healed is not judged.
+    """
+
+    limit: float
+    relink_s: float = 0.0
+
+    name: ClassVar[str] = "rejoin"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return the longest rejoin in seconds as value. O(faults · observations).
+
+        UNKNOWN when no healed fault had a node for a target.
+        """
+        history = replace(history, faults=healed_at_real_ends(history.faults))
+        shown = {seen.node for seen in history.observations if seen.source == "node"}
+        shown -= excused_nodes(history.faults)
+        times: dict[str, float | None] = {}
+        held_s = 0.0
+        wires = False
+        for fault in history.faults:
+            for target in fault.targets:
+                if fault.healed_ns is None or target not in shown:
+                    continue
+                seconds = _seconds(history, fault, target)
+                if seconds is None and _is_hit_again(history, fault, target):
+                    continue
+                held_s = max(held_s, _held_s(history, fault, target, seconds))
+                known = times.get(target, 0.0)
+                times[target] = None if seconds is None or known is None else max(seconds, known)
+                wires = wires or fault.fault.startswith(WIRES)
+        limit = self.limit + (self.relink_s if wires else 0.0)
+        if not times:
+            return Finding(self.name, Verdict.UNKNOWN, "no fault took a node that could rejoin", limit=limit)
+        absent = sorted(node for node, seconds in times.items() if seconds is None)
+        if absent:
+            evidence = tuple(_not_back(history, node) for node in absent)
+            summary = f"{', '.join(absent)} did not rejoin while it was watched"
+            return Finding(self.name, Verdict.FAIL, summary, limit=limit, evidence=evidence)
+        longest = max(seconds for seconds in times.values() if seconds is not None)
+        verdict = Verdict.PASS if longest <= limit else Verdict.FAIL
+        summary = f"{', '.join(sorted(times))} back within {longest:.3f} s of healing"
+        if limit > self.limit:
+            summary += (
+                f" (asked: {self.limit:g} s; the system may take {self.relink_s:g} s more to dial its peers)"
+            )
+        if helped := operator_help(history, times):
+            summary += f", with Outlast's help as operator: {helped}"
+        evidence = ()
+        if held_s > limit:
+            message = f"for {held_s:.3f} s of it another fault kept a node away"
+            evidence = (Evidence(message, (), {HELD_S: round(held_s, 6)}),)
+        return Finding(self.name, verdict, summary, value=round(longest, 6), limit=limit, evidence=evidence)
+
+
+def operator_help(history: History, nodes: Collection[str]) -> str:
+    """Return the operator actions that brought nodes back, as a clause; "" if they came back by themselves."""
+    actions = [one for one in history.operator_actions if one.node in nodes and one.action in _REJOIN_ACTIONS]
+    listed = [
+        f"{one.action} on {one.node} at {seconds_in(history, one.at_ns):.1f} s"
+        for one in actions[:HELP_SHOWN]
+    ]
+    more = [f"{len(actions) - HELP_SHOWN} more"] if len(actions) > HELP_SHOWN else []
+    return ", ".join(listed + more)
+
+
+def _not_back(history: History, node: str) -> Evidence:
+    detached = _attached_again(history.observations, node, NEVER - 1) is None
+    why = ": the balancer still has it detached" if detached else ""
+    return Evidence(f"{node} was not seen to rejoin{why}", (), {"node": node})
+
+
+def back_in_service(
+    observations: Sequence[NodeObservation], node: str, since_ns: int, until_ns: int = NEVER
+) -> int | None:
+    """Return when a node first followed again and was attached to its balancer; None if not before until_ns."""
+    follows_ns = follows_again(observations, node, since_ns, until_ns)
+    return None if follows_ns is None else _attached_again(observations, node, follows_ns, until_ns)
+
+
+def _attached_again(
+    observations: Iterable[NodeObservation], node: str, since_ns: int, until_ns: int = NEVER
+) -> int | None:
+    """Return the first moment from since_ns on at which no balancer had a node detached."""
+    back_ns: int | None = since_ns
+    changes = (seen for seen in observations if seen.source == "balancer" and seen.node == node)
+    for seen in sorted(changes, key=lambda seen: seen.at_ns):
+        if seen.at_ns >= until_ns or (back_ns is not None and seen.at_ns > since_ns):
+            break
+        back_ns = None if seen.state == "detached" else max(since_ns, seen.at_ns)
+    return back_ns
+
+
+def follows_again(
+    observations: Iterable[NodeObservation], node: str, since_ns: int, until_ns: int = NEVER
+) -> int | None:
+    """Return when a node was first seen to follow after since_ns, or to lead; None when it was not, until until_ns.
+
+    It follows when it is on the newest timeline that any node showed by then, and its own position moves with the
+    primary's, seen twice in a row: first it has what the primary had at since_ns, then also what the primary had after
+    that first sight. What a node or its primary merely says of it, such as that it streams, is no sight of anything: a
+    server that is up and gets nothing says so too. O(observations).
+    """
+    newest, goal = 0, -1  # goal: the position to be reached, −1 while it is not known
+    first: NodeObservation | None = None
+    for seen in sorted(observations, key=lambda seen: seen.at_ns):
+        if seen.source != "node" or seen.at_ns >= until_ns:
+            continue
+        if seen.timeline > newest:
+            newest, goal, first = seen.timeline, -1, None
+        is_current = bool(seen.role) and seen.timeline == newest
+        if is_current and seen.role == "primary" and (goal < 0 or seen.at_ns <= since_ns):
+            goal = seen.lsn
+        if seen.node != node or seen.at_ns < since_ns:
+            continue
+        if not is_current:
+            first = None
+        elif first is None:
+            if seen.role == "primary" or 0 <= goal <= seen.lsn:
+                first, goal = seen, -1
+        elif seen.role == "primary" or (goal <= seen.lsn if goal >= 0 else first.lsn < seen.lsn):
+            return first.at_ns
+    return None
+
+
+def last_healing_ns(faults: Sequence[FaultRecord]) -> int | None:
+    """Return when the last fault ended; None without one, and when a later one never was."""
+    faults = healed_at_real_ends(faults)
+    healed_ns = max((fault.healed_ns for fault in faults if fault.healed_ns is not None), default=None)
+    if healed_ns is None or any(fault.healed_ns is None and fault.started_ns > healed_ns for fault in faults):
+        return None
+    return healed_ns
+
+
+def whole_again_s(history: History) -> float | None:
+    """Return the seconds from the last healing until each node that was seen followed or led; None: not known.
+
+    O(nodes · observations).
+    """
+    healed_ns = last_healing_ns(history.faults)
+    gone = history.final.removed if history.final is not None else ()
+    nodes = {seen.node for seen in history.observations if seen.source == "node"} - set(gone)
+    nodes -= excused_nodes(history.faults)
+    if healed_ns is None or not nodes:
+        return None
+    back = [back_in_service(history.observations, node, healed_ns) for node in nodes]
+    found = [at_ns for at_ns in back if at_ns is not None]
+    return (max(found) - healed_ns) / NS_PER_S if len(found) == len(back) else None
+
+
+def _seconds(history: History, fault: FaultRecord, node: str) -> float | None:
+    healed = fault.healed_ns
+    assert healed is not None
+    until_ns = min((other.started_ns for other in _later(history, fault, node)), default=NEVER)
+    back = back_in_service(history.observations, node, healed, until_ns)
+    return None if back is None else (back - healed) / NS_PER_S
+
+
+def _held_s(history: History, fault: FaultRecord, node: str, seconds: float | None) -> float:
+    """Return for how long of a rejoin a fault that was there before held the node: it was back only after that."""
+    healed = fault.healed_ns
+    assert healed is not None
+    ends = (
+        other.healed_ns - healed
+        for other in history.faults
+        if node in other.targets and other.started_ns < healed and other.healed_ns is not None
+    )
+    return max(
+        (end / NS_PER_S for end in ends if seconds is not None and end / NS_PER_S <= seconds), default=0.0
+    )
+
+
+def _is_hit_again(history: History, fault: FaultRecord, node: str) -> bool:
+    return any(True for _ in _later(history, fault, node))
+
+
+def _later(history: History, fault: FaultRecord, node: str) -> Iterator[FaultRecord]:
+    """Yield the faults that hit the node after this one was healed."""
+    assert fault.healed_ns is not None
+    for other in history.faults:
+        if node in other.targets and other.started_ns >= fault.healed_ns:
+            yield other

@@ -1,0 +1,30 @@
+"""Availability: the share of the application's operations that succeeded and survived."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import ClassVar
+
+from outlast.checkers.availability.outage import availability
+from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.durability.writes import acks_of, nothing_acknowledged
+from outlast.history.history import History
+
+
+@dataclass(frozen=True, slots=True)
+class Availability:
+    """Holds the share of a workload's ops that succeeded and survived to a lower limit, from 0 to 1."""
+
+    workload: str
+    limit: float
+
+    name: ClassVar[str] = "availability"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return the share as value; ops that were due and could not be sent count against it. O(n)."""
+        if not acks_of(history, self.workload).any():
+            return nothing_acknowledged(self.name, self.limit)
+        share = availability(history, self.workload)
+        verdict = Verdict.PASS if share >= self.limit else Verdict.FAIL
+        summary = f"{share:.3%} of operations succeeded and survived, at least {self.limit:.3%} wanted"
+        return Finding(self.name, verdict, summary, value=round(share, 6), limit=self.limit, at_least=True)

@@ -1,0 +1,108 @@
+"""Stale reads of the workload ``set``: which node served them, and how old their data was.
+
+A read is stale when it misses a write that was acknowledged before the read began. Its age is the time from the
+acknowledgement of the oldest such write to the start of the read. A write that was lost makes no read stale.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import ClassVar, Final
+
+import numpy as np
+
+from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.durability.writes import (
+    acks_of,
+    final_values,
+    found_in,
+    nothing_acknowledged,
+    seconds_in,
+)
+from outlast.checkers.values import list_of
+from outlast.clock import now_ns
+from outlast.history.access import without_probes
+from outlast.history.history import JSON, History
+from outlast.history.op import Outcome
+from outlast.units import NS_PER_S
+
+ADD: Final = "add"
+
+
+@dataclass(frozen=True, slots=True)
+class NodeStaleness:
+    """The stale reads of one node. oldest: the index of the read with the greatest age."""
+
+    node: str
+    reads: int
+    age_s: float
+    oldest: int
+
+    def __str__(self) -> str:
+        reads = f"{self.reads} stale read{'s' * (self.reads != 1)}"
+        return f"{self.node} served {reads}, up to {self.age_s:.3f} s old"
+
+
+def staleness(history: History, deadline: int) -> list[NodeStaleness] | None:
+    """Return the nodes that served the application stale reads, the oldest data first.
+
+    None when the deadline (monotonic ns) passes. O(reads · elements).
+    """
+    ops = history.ops
+    added = acks_of(history, ADD)
+    if (kept := final_values(history, ADD)) is not None:
+        added &= found_in(kept, ops.value)
+    adds = np.flatnonzero(added)
+    adds = adds[np.argsort(ops.complete_ns[adds])]
+    elements, acked_ns = ops.value[adds], ops.complete_ns[adds]
+    by_node: dict[str, list[tuple[float, int]]] = {}
+    answered = without_probes(ops, ops.f_is("read")) & ops.outcome_is(Outcome.OK)
+    for read in np.flatnonzero(answered).tolist():
+        if now_ns() > deadline:
+            return None
+        due = elements[: np.searchsorted(acked_ns, ops.invoke_ns[read])]
+        missed = np.flatnonzero(~found_in(np.sort(np.array(list_of(ops, read), dtype=np.int64)), due))
+        if len(missed):
+            age_s = int(ops.invoke_ns[read] - acked_ns[missed[0]]) / NS_PER_S
+            by_node.setdefault(ops.node_name(read) or "an unknown node", []).append((age_s, read))
+    found = (NodeStaleness(node, len(ages), *max(ages)) for node, ages in by_node.items())
+    return sorted(found, key=lambda node: -node.age_s)
+
+
+def staleness_evidence(history: History, nodes: list[NodeStaleness]) -> tuple[Evidence, ...]:
+    """Return one piece of evidence for each node, with the period that its oldest read missed."""
+    pieces = []
+    for node in nodes:
+        at_s = seconds_in(history, int(history.ops.invoke_ns[node.oldest]))
+        details: dict[str, JSON] = {"node": node.node, "reads": node.reads, "age_s": round(node.age_s, 6)}
+        details |= {"from_s": round(at_s - node.age_s, 6), "until_s": round(at_s, 6)}
+        pieces.append(Evidence(f"{node}, at {at_s:.1f} s", (node.oldest,), details))
+    return tuple(pieces)
+
+
+@dataclass(frozen=True, slots=True)
+class StaleReads:
+    """Holds the greatest age of a read to a limit in seconds."""
+
+    limit: float
+
+    name: ClassVar[str] = "stale_reads"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return the greatest age as value. INVALID when no write or no read was acknowledged."""
+        ops = history.ops
+        reads = int((without_probes(ops, ops.f_is("read")) & ops.outcome_is(Outcome.OK)).sum())
+        if not reads or not acks_of(history, ADD).any():
+            return nothing_acknowledged(self.name, self.limit)
+        nodes = staleness(history, deadline)
+        if nodes is None:
+            return Finding(self.name, Verdict.UNKNOWN, "the check ran out of time", limit=self.limit)
+        age_s = nodes[0].age_s if nodes else 0.0
+        return Finding(
+            self.name,
+            Verdict.FAIL if age_s > self.limit else Verdict.PASS,
+            "; ".join(map(str, nodes)) or f"none of {reads} reads was stale",
+            value=round(age_s, 6),
+            limit=self.limit,
+            evidence=staleness_evidence(history, nodes),
+        )

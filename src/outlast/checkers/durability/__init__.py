@@ -1,0 +1,1 @@
+"""Checkers of data: lost writes, two writers, equal replicas and restores."""

@@ -1,0 +1,179 @@
+"""Change stream: a consumer gets every acknowledged row that the table holds, once, in order, and no other row."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import accumulate
+from typing import ClassVar, Final
+
+import numpy as np
+
+from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.durability.writes import (
+    acks_of,
+    final_values,
+    no_final_read,
+    nothing_acknowledged,
+    writes_of,
+)
+from outlast.history.changes import CDC, RowDelivered, StreamBroke, StreamDrained, StreamStarted
+from outlast.history.history import History
+from outlast.history.op import I64
+from outlast.units import format_lsn
+
+_UNUSABLE_SLOT: Final = "55000"
+"""object_not_in_prerequisite_state, which has other reasons too."""
+_PENDING: Final = "pending"
+
+
+@dataclass(frozen=True, slots=True)
+class _WrongRow:
+    anomaly: str
+    value: int
+    cause: str
+    why: str
+
+
+@dataclass(frozen=True, slots=True)
+class ChangeStream:
+    """Compares what the consumer of the workload ``cdc`` received with the acknowledgements and the final read."""
+
+    name: ClassVar[str] = "change_stream"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return the number of anomalies as value, and the first row of each cause as evidence. O(n log n).
+
+        A row that the database itself lost is for ``lost_writes``. UNKNOWN when the consumer did not catch up, and all
+        that it lacks might still have come.
+        """
+        if not acks_of(history, CDC).any():
+            return nothing_acknowledged(self.name, 0)
+        if (final := final_values(history, CDC)) is None:
+            return no_final_read(self.name, 0)
+        stream = _Received(history, final)
+        if not stream.sessions:
+            return Finding(
+                self.name, Verdict.INVALID, "no consumer streamed, so the run proves nothing", limit=0
+            )
+        found = [*stream.missed(), *stream.surplus, *stream.reordered()]
+        wrong = [row for row in found if row.cause != _PENDING]
+        if found and not wrong:
+            summary = f"the consumer was still {len(found)} rows behind at the end{found[0].why}"
+            return Finding(self.name, Verdict.UNKNOWN, summary, limit=0)
+        groups: dict[tuple[str, str], list[_WrongRow]] = {}
+        for row in wrong:
+            groups.setdefault((row.anomaly, row.cause), []).append(row)
+        evidence = tuple(
+            Evidence(
+                f"{len(rows)} {anomaly} ({cause}): {rows[0].why}",
+                (stream.op_of[rows[0].value],) if rows[0].value in stream.op_of else (),
+                {"anomaly": anomaly, "cause": cause, "rows": len(rows), "value": rows[0].value},
+            )
+            for (anomaly, cause), rows in groups.items()
+        )
+        nodes = ", ".join(dict.fromkeys(session.node for session in stream.sessions))
+        return Finding(
+            self.name,
+            Verdict.FAIL if wrong else Verdict.PASS,
+            "; ".join(piece.message for piece in evidence)
+            or f"{len(stream.session_of)} rows from {nodes}, each once and in order",
+            value=len(wrong),
+            limit=0,
+            anomalies=dict(Counter(row.anomaly for row in wrong)),
+            evidence=evidence,
+        )
+
+
+class _Received:
+    """The consumer's events, indexed. session_of: by row, in order of arrival, the session that first brought it."""
+
+    def __init__(self, history: History, final: I64) -> None:
+        ops = self._ops = history.ops
+        writes = np.flatnonzero(writes_of(history, CDC))
+        self.op_of: dict[int, int] = dict(zip(ops.value[writes].tolist(), writes.tolist(), strict=True))
+        self._kept = set(final.tolist())
+        self._due = self._kept.intersection(ops.value[acks_of(history, CDC)].tolist())
+        self._last = history.changes[-1] if history.changes else None
+        self.sessions: list[StreamStarted] = []
+        self.session_of: dict[int, int] = {}
+        self.surplus: list[_WrongRow] = []
+        for event in history.changes:
+            if isinstance(event, StreamStarted):
+                self.sessions.append(event)
+            elif isinstance(event, RowDelivered):
+                self._take(event, history.final.timeline if history.final else 0)
+        self._arrived = [value for value in self.session_of if value in self._kept and value in self.op_of]
+        self._newest = list(accumulate((int(ops.invoke_pos[self.op_of[row]]) for row in self._arrived), max))
+
+    def _take(self, row: RowDelivered, final_timeline: int) -> None:
+        number, session = len(self.sessions) - 1, self.sessions[-1]
+        sent = f"{session.node} sent the commit at {format_lsn(row.lsn)} on timeline {session.timeline}"
+        if row.value in self.session_of:
+            is_resent = self.session_of[row.value] < number and session.slot_lsn < row.lsn
+            why = f"{sent} again; its slot stood at {format_lsn(session.slot_lsn)}"
+            self.surplus.append(
+                _WrongRow("duplicated", row.value, "slot-behind" if is_resent else "unexplained", why)
+            )
+        elif row.value not in self._kept:
+            cause = "ahead-of-standby" if session.timeline < final_timeline else "unexplained"
+            why = f"{sent}, but the table does not have the row"
+            self.surplus.append(_WrongRow("phantom", row.value, cause, why))
+        self.session_of.setdefault(row.value, number)
+
+    def _overtaken_at(self, value: int) -> int:
+        """Return the place of the first arrival that was written after this row's acknowledgement, else their number.
+
+        Transactions are streamed in commit order, so this row was due before that one.
+        """
+        return bisect_right(self._newest, int(self._ops.complete_pos[self.op_of[value]]))
+
+    def reordered(self) -> Iterator[_WrongRow]:
+        """Yield the acknowledged rows that arrived after a later one."""
+        for place, value in enumerate(self._arrived):
+            if value in self._due and (at := self._overtaken_at(value)) < place:
+                why = (
+                    f"{value} arrived after {self._arrived[at]}, which was written after its acknowledgement"
+                )
+                yield _WrongRow("reordered", value, "unexplained", why)
+
+    def missed(self) -> Iterator[_WrongRow]:
+        """Yield the acknowledged rows of the table that never arrived."""
+        last = self._last
+        for value in sorted(self._due - self.session_of.keys(), key=self.op_of.__getitem__):
+            if (at := self._overtaken_at(value)) < len(self._arrived):
+                cause = self._skipped(value, self.session_of[self._arrived[at]] + 1)
+            elif isinstance(last, StreamDrained):
+                cause = self._skipped(value, len(self.sessions))
+            elif isinstance(last, StreamBroke) and _is_invalidation(last):
+                cause = "slot-invalidated", last.message
+            else:
+                cause = _PENDING, f": {last.message}" if isinstance(last, StreamBroke) else ""
+            yield _WrongRow("missed", value, *cause)
+
+    def _skipped(self, value: int, sessions: int) -> tuple[str, str]:
+        """Return why one of the first so many sessions passed a row over, as a cause and in words."""
+        op = self.op_of[value]
+        lsn, timeline = int(self._ops.lsn[op]), int(self._ops.timeline[op])
+        for before, session in zip(self.sessions, self.sessions[1:sessions], strict=False):
+            slot, confirmed = format_lsn(session.slot_lsn), format_lsn(session.confirmed_lsn)
+            gap = f"at {slot}; the consumer had confirmed {confirmed}"
+            if session.created and lsn <= session.slot_lsn:
+                return "slot-gone", f"{session.node} had no slot, and a new one began {gap}"
+            if lsn <= session.slot_lsn and session.confirmed_lsn < session.slot_lsn:
+                return "slot-ahead", f"the slot on {session.node} stood {gap}"
+            if before.timeline < timeline and lsn <= session.offset_lsn:
+                offset = f"{format_lsn(session.offset_lsn)} of timeline {before.timeline}"
+                cause, who = (
+                    ("origin-ahead", "the replication origin")
+                    if session.origin
+                    else ("offset-ahead", "the consumer")
+                )
+                return cause, f"{who} resumed at {offset}, past new commits of timeline {timeline}"
+        return "unexplained", f"the stream passed {format_lsn(lsn)} without row {value}"
+
+
+def _is_invalidation(broke: StreamBroke) -> bool:
+    return broke.sqlstate == _UNUSABLE_SLOT and "invalidated" in broke.message

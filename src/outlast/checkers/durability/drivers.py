@@ -1,0 +1,283 @@
+"""Scores each set-up of the driver kit: did every order arrive exactly once, and how soon did it write again?
+
+A driver is not to blame for the time in which the cluster has no primary. So its delays are measured on a clock that
+runs only while the cluster is known to be writable, that is, while some client gets acknowledgements that survive.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass
+from typing import ClassVar, Final
+
+import numpy as np
+
+from outlast.checkers.availability.requests import OnRequests, Requests
+from outlast.checkers.base import Checker, Evidence, Finding, Verdict
+from outlast.checkers.combined import Combined
+from outlast.checkers.durability.writes import (
+    final_values,
+    found_in,
+    missing_writes,
+    no_final_read,
+    nothing_acknowledged,
+)
+from outlast.history.history import History
+from outlast.history.op import F64, I64, Outcome
+from outlast.history.orders import DRIVERS, PREFIX, must_survive
+from outlast.units import NS_PER_S
+
+READ_ONLY: Final = "25006"
+WRITABLE_GAP_S: Final = 0.5
+"""Between two acknowledgements this close, the cluster counts as writable."""
+SILENT_S: Final = 3.0
+"""A set-up without an acknowledgement in the last so many seconds of the load has not recovered."""
+
+
+@dataclass(frozen=True, slots=True)
+class Score:
+    """How one set-up fared.
+
+    outage_s: its longest time without an acknowledgement. delay_s: the same, counting only time in which the cluster
+    was writable. hung: attempts that were open for longer than the limit, and read_only_s: from its first to its last
+    write refused as read-only, both on that clock. errors: attempts by error class.
+
+    The rest count orders. lost: acknowledged and missing. half: one item without the other. doubled: stored more than
+    once. unasked: stored more often than the program's attempts can explain, so the driver retried on its own or
+    reported a failure that was none.
+    """
+
+    setup: str
+    acked: int
+    outage_s: float
+    delay_s: float
+    recovered: bool
+    hung: int
+    read_only_s: float
+    errors: Mapping[str, int]
+    lost: int
+    half: int
+    doubled: int
+    unasked: int
+
+    def wrong_writes(self) -> list[str]:
+        """Return what is wrong with its orders, in words."""
+        counts = {
+            "lost": self.lost,
+            "half written": self.half,
+            "doubled": self.doubled,
+            "applied behind the program's back": self.unasked,
+        }
+        return [f"{count} {what}" for what, count in counts.items() if count]
+
+    def delays(self, limit_s: float) -> list[str]:
+        """Return in what ways it was slower than the limit, in words."""
+        found = {
+            "stayed on a read-only node": self.read_only_s > limit_s,
+            "slow to reconnect" if self.recovered else "never recovered": self.delay_s > limit_s,
+            f"{self.hung} hung": self.hung > 0,
+        }
+        return [what for what, holds in found.items() if holds]
+
+
+class _WritableClock:
+    """Converts monotonic ns to the seconds of the load for which the cluster had been writable by then."""
+
+    def __init__(self, history: History, rows: I64) -> None:
+        ops = history.ops
+        orders = np.isin(ops.f, [code for code, name in enumerate(ops.f_names) if name.startswith(PREFIX)])
+        survived = orders & found_in(rows // 2, ops.value)
+        for workload, missing in missing_writes(history):
+            survived |= ops.f_is(workload) & ~missing
+        self._at_ns = _within_load(history, ops.complete_ns[survived & ops.outcome_is(Outcome.OK)])
+        gaps_s = np.diff(self._at_ns, prepend=history.start_ns) / NS_PER_S
+        self._seconds = np.cumsum(np.where(gaps_s <= WRITABLE_GAP_S, gaps_s, 0.0))
+
+    def __call__(self, at_ns: I64) -> F64:
+        return np.asarray(np.interp(at_ns, self._at_ns, self._seconds))
+
+
+def _within_load(history: History, at_ns: I64) -> I64:
+    """Return the load's start, the given moments within it in order, and its end."""
+    inside = np.sort(at_ns[(history.start_ns < at_ns) & (at_ns < history.end_ns)])
+    return np.concatenate([[history.start_ns], inside, [history.end_ns]])
+
+
+def scores(history: History, limit_s: float = np.inf) -> list[Score] | None:
+    """Return the score of each set-up that ran, None without a final read. O(set-ups × ops log ops)."""
+    rows = final_values(history, DRIVERS)
+    if rows is None:
+        return None
+    clock = _WritableClock(history, rows)
+    functions = sorted(name for name in history.ops.f_names if name.startswith(PREFIX))
+    return [_score(history, function, rows, clock, limit_s) for function in functions]
+
+
+def _score(history: History, function: str, rows: I64, clock: _WritableClock, limit_s: float) -> Score:
+    ops = history.ops
+    attempts = ops.f_is(function)
+    acks = attempts & ops.outcome_is(Outcome.OK)
+    orders = np.unique(ops.value[attempts])
+    first, second = _occurrences(rows, orders * 2), _occurrences(rows, orders * 2 + 1)
+    stored = np.maximum(first, second)
+    possible = _occurrences(np.sort(ops.value[attempts & ~ops.outcome_is(Outcome.FAIL)]), orders)
+    acked = np.isin(orders, ops.value[acks])
+    classes = {
+        index: (ops.error_text(index) or "").partition(" ")[0].rstrip(":")
+        for index in np.flatnonzero(attempts & (ops.error >= 0)).tolist()
+    }
+    refused = clock(ops.complete_ns[[index for index, kind in classes.items() if kind == READ_ONLY]])
+    moments = _within_load(history, ops.complete_ns[acks & found_in(rows // 2, ops.value)])
+    gaps_s = np.diff(moments) / NS_PER_S
+    return Score(
+        setup=function.removeprefix(PREFIX),
+        acked=int(acked.sum()),
+        outage_s=round(float(gaps_s.max()), 3),
+        delay_s=round(float(np.diff(clock(moments)).max()), 3),
+        recovered=bool(gaps_s[-1] <= SILENT_S),
+        hung=int((clock(ops.complete_ns[attempts]) - clock(ops.invoke_ns[attempts]) > limit_s).sum()),
+        read_only_s=round(float(np.ptp(refused)), 3) if len(refused) else 0.0,
+        errors=dict(Counter(classes.values()).most_common()),
+        lost=int((acked & (stored == 0)).sum()),
+        half=int((first != second).sum()),
+        doubled=int((stored > 1).sum()),
+        unasked=int((stored > possible).sum()),
+    )
+
+
+def _occurrences(ordered: I64, wanted: I64) -> I64:
+    return np.searchsorted(ordered, wanted, side="right") - np.searchsorted(ordered, wanted)
+
+
+def _judged(troubles: Mapping[str, Sequence[str]], good: str, named: Sequence[str]) -> tuple[Verdict, str]:
+    """Return the verdict and summary for the troubles of each set-up. good: what those without any did."""
+    troubled = {setup: f"{setup} ({', '.join(found)})" for setup, found in troubles.items() if found}
+    failed = [words for setup, words in troubled.items() if must_survive(setup, named)]
+    if failed:
+        return Verdict.FAIL, ", ".join(failed)
+    others = f"; not hardened, and in trouble: {', '.join(troubled.values())}" if troubled else ""
+    return Verdict.PASS, f"{len(troubles) - len(troubled)} of {len(troubles)} set-ups {good}{others}"
+
+
+@dataclass(frozen=True, slots=True)
+class ExactlyOnce:
+    """Fails when a set-up that must survive lost, doubled or half wrote an order. named: see must_survive."""
+
+    named: tuple[str, ...] = ()
+
+    name: ClassVar[str] = "exactly_once"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Judge the orders. UNKNOWN without a final read, INVALID when a set-up had none acknowledged."""
+        found = scores(history)
+        if found is None:
+            return no_final_read(self.name)
+        if not found or not all(score.acked for score in found):
+            return nothing_acknowledged(self.name)
+        troubles = {score.setup: score.wrong_writes() for score in found}
+        return Finding(
+            self.name, *_judged(troubles, "stored every acknowledged order exactly once", self.named)
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class LostOrders:
+    """Holds the acknowledged orders that are missing, of the set-ups that must survive, to a limit."""
+
+    limit: int
+    named: tuple[str, ...] = ()
+
+    name: ClassVar[str] = "lost_writes"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return their number as value. UNKNOWN without a final read, INVALID when none was acknowledged."""
+        found = scores(history)
+        if found is None:
+            return no_final_read(self.name, self.limit)
+        held = [score for score in found if must_survive(score.setup, self.named)]
+        acked, lost = sum(score.acked for score in held), sum(score.lost for score in held)
+        if not acked:
+            return nothing_acknowledged(self.name, self.limit)
+        return Finding(
+            self.name,
+            Verdict.FAIL if lost > self.limit else Verdict.PASS,
+            f"{lost} of {acked} acknowledged orders are lost",
+            lost,
+            self.limit,
+            {"lost": lost} if lost else {},
+            tuple(Evidence(f"{score.setup} lost {score.lost} orders") for score in held if score.lost),
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class EachSetup:
+    """Runs a checker for each set-up that must survive and that ran, so that one's success hides no other's outage.
+
+    checker: made for the workload REQUESTS.
+    """
+
+    checker: Checker
+    named: tuple[str, ...] = ()
+    add_up: bool = False
+
+    @property
+    def name(self) -> str:
+        """The inner checker's name."""
+        return self.checker.name
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return the combined finding; INVALID when no such set-up ran."""
+        ran = sorted(f.removeprefix(PREFIX) for f in history.ops.f_names if f.startswith(PREFIX))
+        parts = {
+            setup: OnRequests(self.checker, Requests((PREFIX + setup,)))
+            for setup in ran
+            if must_survive(setup, self.named)
+        }
+        if not parts:
+            return nothing_acknowledged(self.name)
+        return Combined(parts, self.add_up).check(history, deadline)
+
+
+@dataclass(frozen=True, slots=True)
+class Reconnect:
+    """Fails when a set-up that must survive could not write for over limit_s while other clients could.
+
+    wanted: the set-ups that the drill asked for; those that did not run are reported as skipped.
+    named: see must_survive.
+    """
+
+    limit_s: float
+    wanted: tuple[str, ...] = ()
+    named: tuple[str, ...] = ()
+
+    name: ClassVar[str] = "reconnect"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return their longest delay as value and every score as evidence. UNKNOWN when the load ended too soon."""
+        found = scores(history, self.limit_s)
+        if found is None:
+            return no_final_read(self.name, self.limit_s)
+        if not found:
+            return nothing_acknowledged(self.name, self.limit_s)
+        troubles = {score.setup: score.delays(self.limit_s) for score in found}
+        verdict, summary = _judged(troubles, "stayed within the limit", self.named)
+        held = [score for score in found if must_survive(score.setup, self.named)]
+        if verdict is Verdict.PASS and (silent := [score.setup for score in held if not score.recovered]):
+            verdict = Verdict.UNKNOWN
+            summary = f"the load ended before {', '.join(silent)} wrote again; try a longer duration"
+        if skipped := [name for name in self.wanted if name not in troubles]:
+            summary += f"; {len(skipped)} skipped for lack of a toolchain: {', '.join(skipped)}"
+        # Only the load itself counts when we ask whether the machine was too busy, not the compilers before it.
+        window = {"from_s": 0.0, "until_s": (history.end_ns - history.start_ns) / NS_PER_S}
+        evidence = tuple(
+            Evidence(
+                f"{score.setup}: no write for {score.outage_s:.1f} s, {score.delay_s:.1f} s of it while others wrote",
+                details={"score": asdict(score), **window},
+            )
+            for score in sorted(
+                found, key=lambda score: (not must_survive(score.setup, self.named), -score.delay_s)
+            )
+        )
+        longest_s = max((score.delay_s for score in held), default=None)
+        return Finding(self.name, verdict, summary, longest_s, self.limit_s, evidence=evidence)

@@ -1,0 +1,132 @@
+"""A consumer group: each message to exactly one member, offsets that never go back, nothing passed over.
+
+An acknowledged ``take`` says which messages a member read and committed. Source: what Kafka promises to consumer groups
+(kafka.apache.org/documentation, "Consumer Position"), for reads that count once their offset is committed.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import ClassVar, Final
+
+import numpy as np
+
+from outlast.checkers.anomalies import finding_of
+from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.durability.writes import EVIDENCE_MAX
+from outlast.checkers.values import nothing_to_judge, value_of
+from outlast.history.history import History
+from outlast.history.op import Ops, Outcome
+from outlast.history.values import written
+
+_TAKE: Final = "take"
+
+
+@dataclass(frozen=True, slots=True)
+class _Take:
+    """One take of messages [start, after) of a partition."""
+
+    op: int
+    process: int
+    partition: int
+    start: int
+    after: int
+    values: tuple[int, ...]
+    generation: int
+
+
+@dataclass(frozen=True, slots=True)
+class GroupReads:
+    """Judges the takes of one group.
+
+    Anomalies: ``twice``, messages that two takes read; ``back``, a take that began before the end of one that had been
+    acknowledged before it was invoked; ``skipped``, messages before a committed offset that nobody read;
+    ``two-owners``, a partition read by two members of one generation.
+    """
+
+    name: ClassVar[str] = "group_reads"
+
+    def check(self, history: History, deadline: int) -> Finding:
+        """Return the number of anomalies as value. O(n log n). INVALID when nothing was taken; what an unanswered
+        commit may have passed over is not judged."""
+        ops = history.ops
+        if (nothing := nothing_to_judge(self.name, ops)) is not None:
+            return nothing
+        taken = [_take(ops, index) for index in np.flatnonzero(ops.f_is(_TAKE)).tolist()]
+        sure = [take for take in taken if take is not None and ops.outcome[take.op] == int(Outcome.OK)]
+        unsure = [take for take in taken if take is not None and ops.outcome[take.op] == int(Outcome.INFO)]
+        if not sure:
+            return Finding(self.name, Verdict.INVALID, "the group read nothing")
+        messages = sum(len(take.values) for take in sure)
+        members = len({take.process for take in sure})
+        generations = len({take.generation for take in sure})
+        sound = f"{messages} messages, each to one of {members} members, over {generations} generations"
+        return finding_of(self.name, _violations(ops, sure, unsure), sound, EVIDENCE_MAX // 2)
+
+
+def _take(ops: Ops, index: int) -> _Take | None:
+    """Return an op's take, None when it read nothing or never said what."""
+    value = value_of(ops, index)
+    if not isinstance(value, list):
+        return None
+    partition, start, after, values, generation = value
+    return _Take(index, int(ops.process[index]), partition, start, after, tuple(values), generation)
+
+
+def _violations(
+    ops: Ops, sure: list[_Take], unsure: list[_Take]
+) -> Iterator[tuple[str, str, tuple[int, ...]]]:
+    first: dict[int, _Take] = {}
+    owners: dict[tuple[int, int], _Take] = {}
+    by_partition: dict[int, list[_Take]] = defaultdict(list)
+    for take in sure:
+        by_partition[take.partition].append(take)
+        for value in take.values:
+            other = first.setdefault(value, take)
+            if other is not take:
+                yield (
+                    "twice",
+                    f"{written(value)} was read by ops {other.op} and {take.op}",
+                    (other.op, take.op),
+                )
+                break
+        owner = owners.setdefault((take.partition, take.generation), take)
+        if owner.process != take.process:
+            message = (
+                f"partition {take.partition} was read by {ops.process_name(owner.op)} and "
+                f"{ops.process_name(take.op)} in generation {take.generation}"
+            )
+            yield "two-owners", message, (owner.op, take.op)
+    for partition, takes in sorted(by_partition.items()):
+        yield from _back(ops, partition, takes)
+        yield from _skipped(partition, takes, [take for take in unsure if take.partition == partition])
+
+
+def _back(ops: Ops, partition: int, takes: list[_Take]) -> Iterator[tuple[str, str, tuple[int, ...]]]:
+    ended = sorted(takes, key=lambda take: int(ops.complete_pos[take.op]))
+    furthest: _Take | None = None
+    place = 0
+    for take in takes:  # by invocation
+        while ops.complete_pos[ended[place].op] < ops.invoke_pos[take.op]:
+            if furthest is None or ended[place].after > furthest.after:
+                furthest = ended[place]
+            place += 1
+        if furthest is not None and take.start < furthest.after:
+            message = (
+                f"partition {partition} was committed up to {furthest.after}, and then read from {take.start}"
+            )
+            yield "back", message, (furthest.op, take.op)
+
+
+def _skipped(
+    partition: int, sure: list[_Take], unsure: list[_Take]
+) -> Iterator[tuple[str, str, tuple[int, ...]]]:
+    committed = max(take.after for take in sure)
+    reached = 0
+    for take in sorted([*sure, *unsure], key=lambda take: take.start):
+        if take.start > reached and reached < committed:
+            missed = f"{take.start - reached} messages of partition {partition} from offset {reached} on"
+            yield "skipped", f"nobody read {missed}, and the group went on behind them", (take.op,)
+        reached = max(reached, take.after)

@@ -1,0 +1,64 @@
+"""``outlast drill alerts``: does each alert fire on its cause, how late, and never without."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from outlast.cli.console import OUT, table
+from outlast.cli.output import say
+from outlast.plugins.monitoring.alerts.drill import AlertReport, check_watched, run_alert_drill
+from outlast.report.literal import literal_text
+
+if TYPE_CHECKING:
+    from outlast.config import ClusterSpec
+    from outlast.plugins.monitoring.rule_file import RuleFile
+    from outlast.run.request import RunRequest
+
+
+async def drill_alerts(spec: ClusterSpec, request: RunRequest, rules: RuleFile | None) -> AlertReport:
+    """Run the drill on a lab that is up and watched, or on a fresh one. rules: a person's own, None for ours alone.
+
+    Raises as run_alert_drill does.
+    """
+    async with request.cluster(spec, "alerts") as cluster:
+        check_watched(cluster)
+        throwaway = request.lab is None and not request.keep
+        return await run_alert_drill(cluster, request, throwaway=throwaway, rules=rules)
+
+
+def print_alerts(report: AlertReport) -> None:
+    """Print what came of each alert, for a person."""
+    say(f"alerts on {report.system}, profile {report.profile}: {report.verdict} in {report.duration_s:.0f} s")
+    if report.rules_file is not None:
+        _print_own(report)
+        say("Outlast's own alerts, for comparison; they do not count:")
+    shown = table("alert", "fired", "delay", "false alarms", "cause")
+    for row in report.rows:
+        fired = "skipped" if row.skipped else "yes" if row.fired else "NO"
+        delay = "" if row.delay_s is None else f"{row.delay_s:.1f} s"
+        shown.add_row(row.alert, fired, delay, str(row.false_alarms), literal_text(row.skipped or row.cause))
+    OUT.print(shown)
+    for event, episode in report.false_alarms:
+        say(f"false alarm: {event.name} while {episode.cause}")
+    say(f"nothing was broken for {report.quiet_s:g} s")
+
+
+def _print_own(report: AlertReport) -> None:
+    """Print what came of the rules of a person's file: first of all which can never fire, and why."""
+    shown = table("rule", "came of it", "why")
+    for row in report.own:
+        lacks = [f"{lack.series}: {lack.words}" for lack in row.lacks]
+        causes = [f"{cause}: after {delay_s:.1f} s" for cause, delay_s in row.fired]
+        why = {
+            "cannot-fire": "; ".join(lacks),
+            "false-alarm": f"{row.false_alarms} times while nothing was broken",
+            "fired": "; ".join(causes),
+            "not-fired": "no cause of this drill brings it",
+            "constant": "asks for no series",
+            "recorded": "a recording rule",
+        }[row.state]
+        if row.rule.drilled_for_s < row.rule.for_s:
+            why += f" (for: {row.rule.for_s:g}s, drilled as {row.rule.drilled_for_s:g}s)"
+        labels = {"cannot-fire": "CAN NEVER FIRE", "false-alarm": "FALSE ALARM"}
+        shown.add_row(literal_text(row.rule.name), labels.get(row.state, row.state), literal_text(why))
+    OUT.print(shown)

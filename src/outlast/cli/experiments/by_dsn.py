@@ -1,0 +1,50 @@
+"""``--dsn`` of load, drill and soak: a cluster that is attached for one command."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine
+from dataclasses import replace
+from functools import wraps
+from typing import Any
+
+import click
+
+from outlast.cli.options import RunOptions
+from outlast.errors import ConfigError
+
+Command = Callable[..., Coroutine[Any, Any, int]]
+
+dsn_option = click.option(
+    "--dsn",
+    multiple=True,
+    metavar="DSN",
+    help="Run on a cluster of your own, in a schema that is dropped afterwards. Repeat it to add Patroni's URL.",
+)
+allow_option = click.option(
+    "--allow",
+    multiple=True,
+    metavar="WHAT",
+    help="What may be done to a cluster of your own: load, switchover, faults=NAME,…",
+)
+
+
+def attaching(command: Command) -> Command:
+    """Give a command the cluster of --dsn as its lab. Asking for a load on it allows that load, and nothing else."""
+
+    @wraps(command)
+    async def call(options: RunOptions, **arguments: object) -> int:
+        if not options.dsn:
+            if options.allow:
+                raise ConfigError("needs --dsn", key="--allow", hint="outlast attach LAB --allow WHAT")
+            return await command(options=options, **arguments)
+        if options.lab is not None or options.system is not None:
+            raise ConfigError("names the cluster, so --lab and --system cannot", key="--dsn")
+        from outlast.plugins.attached.attachment import attached_briefly
+        from outlast.plugins.attached.discovery import discover
+        from outlast.plugins.attached.spec import parse_grants
+
+        allow = parse_grants(("load", *options.allow))
+        async with attached_briefly(await discover(options.dsn, None), allow) as cluster:
+            return await command(options=replace(options, lab=cluster.lab.name), **arguments)
+
+    return call

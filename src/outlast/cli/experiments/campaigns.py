@@ -1,0 +1,315 @@
+"""``outlast campaign``: a drill or chaos many times over, several at once, for its rate of failure."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import hashlib
+import json
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+import click
+
+import outlast
+from outlast.cli.console import ERR, OUT, Reporter
+from outlast.cli.experiments import chaos, drills
+from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
+from outlast.cli.failure import INTERRUPTED
+from outlast.cli.options import (
+    Duration,
+    OutputFile,
+    RunOptions,
+    bin_option,
+    collect,
+    fast_forward_option,
+    given,
+    image_option,
+    json_option,
+    profile_option,
+    route_option,
+    runtime_option,
+    seed_option,
+    set_option,
+    set_words,
+)
+from outlast.cli.output import EXIT_CODES, asynchronous, print_json, warn
+from outlast.cli.value_type import ValueType
+from outlast.clock import timestamp
+from outlast.config import ClusterSpec, DrillSpec, drill_suites, to_document
+from outlast.config.document import did_you_mean
+from outlast.errors import ConfigError, HistoryError, UnavailableError
+from outlast.experiments.campaigns.campaign import Campaign, Until
+from outlast.experiments.campaigns.chaos import ALIASES, SCENARIOS
+from outlast.experiments.campaigns.executor import Executor
+from outlast.experiments.campaigns.grid import CELLS_MAX, grid
+from outlast.experiments.campaigns.metrics import serving_metrics
+from outlast.experiments.campaigns.workers import WorkerExecutor, runs_per_core
+from outlast.experiments.suites.suite import load_suite, suite_names
+from outlast.history.campaigns import DRILL, FILE, SYSTEM, CampaignPlan, CampaignStore
+from outlast.hosts.state import new_run_folder, runs_folder
+from outlast.report.campaign import campaign_table, print_campaign
+from outlast.report.campaign_report import campaign_report
+from outlast.report.html.write import write_campaign_page
+from outlast.report.literal import literal_text
+from outlast.run.kept_lab import faults_of, reuse_obstacle
+from outlast.units import parse_duration_s
+
+CHAOS: Final = "chaos"
+RUNS: Final = 10
+RUNS_MAX: Final = 100_000
+OPEN_RUNS: Final = 1000
+"""At most so many runs of each cell where something else ends the campaign."""
+CHAOS_S: Final = 60.0
+
+
+class UntilParam(ValueType[Until]):
+    """``fail``, ``ci=5%`` or ``time=2h``."""
+
+    name = "end"
+
+    def convert(self, value: object, param: click.Parameter | None, context: click.Context | None) -> Until:
+        """Return what ends the campaign beside the number of its runs."""
+        kind, _equals, amount = str(value).partition("=")
+        try:
+            if value == "fail":
+                return Until(OPEN_RUNS, failure=True)
+            if kind == "time":
+                return Until(OPEN_RUNS, time_s=parse_duration_s(amount))
+            if kind == "ci" and 0 < (within := float(amount.removesuffix("%")) / 100) < 0.5:
+                return Until(OPEN_RUNS, within=within)
+        except ValueError as error:
+            self.fail(f"{value}: {error}", param, context)
+        return self.fail(f"{value} is none of fail, ci=5% (0 to 50) and time=2h", param, context)
+
+
+@dataclass(frozen=True, slots=True)
+class CampaignOptions(RunOptions):
+    """RunOptions, and those of a campaign alone. duration: of each load, seconds."""
+
+    runs: int | None = None
+    draw: int | None = None
+    executor: str = LOCAL
+    jobs: int | None = None
+    until: Until | None = None
+    duration: float | None = None
+    resume: bool = False
+    reuse_labs: bool = False
+    html_file: str | None = None
+    metrics_port: int | None = None
+
+    def end(self) -> Until:
+        """Return when the campaign ends."""
+        until = self.until or Until(RUNS)
+        return until if self.runs is None else replace(until, runs=self.runs)
+
+
+@click.command()
+@click.argument("what", nargs=-1, required=True, metavar="DRILL...|FILE...|SUITE|chaos [SCENARIO]")
+@collect(
+    CampaignOptions,
+    click.option(
+        "--runs",
+        type=click.IntRange(1, RUNS_MAX),
+        help=f"Of each setting; {RUNS}, or {OPEN_RUNS} with --until.",
+    ),
+    executor_option,
+    jobs_option,
+    click.option(
+        "--reuse-labs",
+        is_flag=True,
+        help="Reset and reuse the lab of a run that passed. A failure there is repeated on a fresh lab.",
+    ),
+    click.option(
+        "--until",
+        type=UntilParam(),
+        metavar="END",
+        help="End earlier: fail (at the first failure), ci=5% (each rate is known to so much), time=2h.",
+    ),
+    seed_option("Of the first run of each setting; the next has one more.", top=2**62),
+    click.option("--resume", is_flag=True, help="Go on with the last campaign of the same words."),
+    click.option("--system", metavar="S,...", help="Presets or cluster files; the drill's own by default."),
+    profile_option,
+    runtime_option,
+    image_option,
+    bin_option,
+    route_option,
+    click.option("--duration", type=Duration(), metavar="D", help=f"Of each load; of chaos {CHAOS_S:g}s."),
+    fast_forward_option,
+    set_option,
+    click.option(
+        "--draw", type=click.IntRange(1, CELLS_MAX), metavar="N", help="Run a sample of N combinations."
+    ),
+    click.option("--html", "html_file", type=OutputFile(), metavar="FILE", help="Keep a page up to date."),
+    click.option(
+        "--metrics-port", type=click.IntRange(1, 65535), help="Serve progress to Prometheus on 127.0.0.1."
+    ),
+    json_option,
+)
+@asynchronous
+async def campaign(what: tuple[str, ...], options: CampaignOptions) -> int:
+    """Run drills, or chaos, many times, several at once: how often do they fail, and why?
+
+    --set and --system with several values (sync=on,off) run each of them, and say whether they differ. What the machine
+    was too busy for is begun again and never counted. The result is stored: ``outlast report``.
+    """
+    if what[0] == CHAOS and options.fast_forward:
+        raise ConfigError("does not go with chaos, which may draw no power-off", key="--fast-forward")
+    (plan, drills_planned), page, code = _plan(what, options), options.html_file, None
+    async with contextlib.AsyncExitStack() as stack:
+        executor_for = await stack.enter_async_context(executors(options.executor, options.jobs))
+        served = options.metrics_port and stack.enter_context(serving_metrics(options.metrics_port))
+        store = _last(plan) if options.resume else CampaignStore.create(new_run_folder("campaign"), plan)
+        stack.enter_context(store.locked())
+        progress = stack.enter_context(Reporter(f"campaign {plan.drill}"))
+        if served:
+            served[0].store = store
+
+        def say(text: str) -> None:
+            progress(text)
+            if progress.is_live:
+                progress.show_below(campaign_table(campaign_report(store)))
+            if page:
+                write_campaign_page(Path(page), campaign_report(store), live=True)
+
+        if options.executor == LOCAL and drills_planned:
+            executor: Executor = (
+                workers := WorkerExecutor(options.jobs, store.stores, runs_per_core(drills_planned))
+            )
+            stack.push_async_callback(workers.close)
+        else:
+            executor = executor_for(store.stores)
+        try:
+            say(f"{len(store.runs)} runs are there; {executor.places} at once")
+            await Campaign(store, executor, options.end(), say).run()
+        except asyncio.CancelledError:
+            code = INTERRUPTED
+    report = campaign_report(store)
+    if page:
+        write_campaign_page(Path(page), report)
+    if options.as_json:
+        print_json(report.to_document())
+    else:
+        print_campaign(OUT, report)
+    if code is not None:
+        ERR.print(literal_text("interrupted; the same command with --resume goes on"))
+    return EXIT_CODES[report.verdict] if code is None else code
+
+
+def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, list[DrillSpec]]:
+    """Return what is to be run, and its drills (none for chaos). Raises ConfigError, UnavailableError."""
+    duration = None if options.duration is None else f"{options.duration:g}s"
+    replay = [
+        *("outlast", "campaign", *map(_from_anywhere, what)),
+        *given(("--system", options.system), ("--route", options.route), ("--duration", duration)),
+        *set_words(options.overrides()),
+        *(("--draw", str(options.draw)) if options.draw else ()),
+        *(("--reuse-labs",) if options.reuse_labs else ()),
+        *("--runs", str(options.end().runs), "--seed", str(options.seed)),
+    ]
+    if is_chaos := what[0] == CHAOS:
+        names, duration_s, duration = [_scenario(what[1:])], options.duration or CHAOS_S, None
+        command = [CHAOS, *names, "--duration", f"{duration_s:g}s"]
+    else:
+        names, options = _drills(what, options)
+        command = ["drill", *(names if len(names) == 1 else ())]
+    systems = [_from_anywhere(source) for source in (options.system or "").split(",") if source]
+    fixed, cells = grid(options.overrides(duration=duration), {DRILL: names, SYSTEM: systems}, options.draw)
+    system = systems[0] if len(systems) == 1 else None
+    command += [*given(("--system", system), ("--route", options.route)), *set_words(fixed)]
+
+    refused: list[Sequence[str]] = []
+    found: list[tuple[DrillSpec, ClusterSpec]] = []
+
+    def resolve(cell: Sequence[str]) -> object:
+        own = dict(text.split("=", 1) for text in cell)
+        name, where = own.pop(DRILL, names[0]), replace(options, system=own.pop(SYSTEM, system))
+        overrides = [*fixed, *(f"{key}={value}" for key, value in own.items())]
+        try:
+            if is_chaos:  # what is drawn differs from run to run
+                return to_document(chaos.plan(name, duration_s, where, overrides)[1])
+            planned, spec = drills.plan(name, where, overrides)
+        except UnavailableError:
+            refused.append(cell)
+            if len(refused) == len(cells):
+                raise
+            return None  # its first run is refused too, which leaves the cell out with the reason
+        found.append((planned.drill, spec))
+        return to_document(planned.drill), to_document(spec)
+
+    resolved = [outlast.__version__, command, cells, *map(resolve, cells)]
+    if options.reuse_labs:
+        _check_reuse(found, options)
+        resolved.append("reuse")
+    plan = CampaignPlan(
+        drill=" ".join(command[:2] if is_chaos else what),
+        cells=cells,
+        command=tuple(command),
+        seed=options.seed,
+        replay=shlex.join(replay),
+        started=timestamp(),
+        digest=hashlib.sha256(json.dumps(resolved).encode()).hexdigest(),
+        reuse_labs=options.reuse_labs,
+    )
+    return plan, [drill for drill, _spec in found]
+
+
+def _check_reuse(cells: Sequence[tuple[DrillSpec, ClusterSpec]], options: CampaignOptions) -> None:
+    """Raise ConfigError if no lab of the campaign could ever be reused."""
+    if options.executor != LOCAL:
+        raise ConfigError("works with the local executor only", key="--reuse-labs")
+    reasons = [reuse_obstacle(spec, faults_of(drill)) for drill, spec in cells]
+    if all(reasons):
+        reason = next(filter(None, reasons), "chaos may draw faults that leave traces in a lab")
+        raise ConfigError(reason, key="--reuse-labs", hint="run it without --reuse-labs")
+
+
+def _scenario(words: Sequence[str]) -> str:
+    name = " ".join(words) or "all"
+    if name not in {*SCENARIOS, *ALIASES}:
+        raise ConfigError(f"there is no scenario {name}", hint=did_you_mean(name, SCENARIOS))
+    return ALIASES.get(name, name)
+
+
+def _drills(what: Sequence[str], options: CampaignOptions) -> tuple[list[str], CampaignOptions]:
+    """Return the drills that are meant. A suite stands for its drills, and adds its cluster to the options."""
+    if drills.ALERTS in what:
+        raise ConfigError(
+            f"{drills.ALERTS} cannot be run in a campaign", hint="name drills, a suite, or chaos"
+        )
+    if len(what) > 1 or what[0] not in set(suite_names()).difference(*drill_suites().values()):
+        return [*map(_from_anywhere, dict.fromkeys(what))], options
+    suite = load_suite(what[0])
+    if not suite.drills:
+        raise ConfigError(
+            f"the suite {suite.name} has no drills", hint=f"outlast suite {suite.name} runs its checks"
+        )
+    return [*suite.drills], replace(
+        options, system=options.system or suite.system, sets=(*suite.settings, *options.sets)
+    )
+
+
+def _from_anywhere(source: str) -> str:
+    """Return a file's whole path, so that a campaign can go on from another folder, and a name as it is."""
+    return str(Path(source).absolute()) if Path(source).is_file() else source
+
+
+def _last(plan: CampaignPlan) -> CampaignStore:
+    """Return the last stored campaign that runs the same. Raises UnavailableError when there is none."""
+    for path in sorted(runs_folder().glob(f"*/{FILE}"), reverse=True):
+        try:
+            store = CampaignStore.load(path.parent)
+        except HistoryError as error:
+            warn(f"skipped {error.message}")
+            continue
+        if store.plan.digest == plan.digest:
+            return store
+    raise UnavailableError(
+        f"no campaign of {plan.drill} with these settings is stored", hint="begin one without --resume"
+    )
+
+
+COMMANDS: Final = (campaign,)

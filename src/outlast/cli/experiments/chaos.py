@@ -1,0 +1,170 @@
+"""``outlast chaos``: faults drawn from a seed, under load, all healed, judged."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final, TextIO
+
+import click
+
+from outlast.cli.console import OUT, Reporter
+from outlast.cli.options import (
+    Duration,
+    RunOptions,
+    as_it_is,
+    bin_option,
+    collect,
+    image_option,
+    json_option,
+    junit_option,
+    keep_option,
+    lab_option,
+    profile_option,
+    route_option,
+    runtime_option,
+    seed_option,
+    set_option,
+    webhook_option,
+)
+from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast.clock import timestamp
+from outlast.clusters import lookup
+from outlast.config import ClusterSpec, load_cluster
+from outlast.errors import ConfigError
+from outlast.experiments.campaigns.chaos import ALIASES, SCENARIOS, chaos_drill
+from outlast.report.junit import junit
+from outlast.report.terminal import print_run
+from outlast.routes.registry import with_route
+from outlast.run.conclude import RunResult
+from outlast.run.drill import run_drill
+from outlast.run.preflight import preflight
+from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
+from outlast.run.request import RunRequest
+
+USUAL: Final = "patroni-3dcs"
+SETTLE_S: Final = 60.0
+
+
+def _log(folder: Path) -> TextIO:
+    """Return a new log in a folder, which is made. Raises ConfigError when it cannot be."""
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        return (folder / f"chaos_test_{timestamp()}.log").open("w", buffering=1)
+    except OSError as error:
+        raise ConfigError(
+            f"cannot be written to: {error.strerror or error}", key="--log-dir", file=str(folder)
+        ) from error
+
+
+@dataclass(frozen=True, slots=True)
+class ChaosOptions(RunOptions):
+    """RunOptions, and those of chaos alone. duration_s: of the load, seconds."""
+
+    duration_s: float = 300.0
+    log_folder: Path = Path()
+
+
+@click.command()
+@click.argument("scenario", default="all", type=click.Choice([*SCENARIOS, *ALIASES]), metavar="[SCENARIO]")
+@collect(
+    ChaosOptions,
+    click.option(
+        "--duration",
+        "duration_s",
+        type=Duration(),
+        default="300s",
+        show_default=True,
+        help="How long the load runs.",
+    ),
+    seed_option("Repeat the plan of an earlier run."),
+    click.option("--system", metavar="S", show_default=USUAL, help="Preset or cluster file."),
+    profile_option,
+    runtime_option,
+    image_option,
+    bin_option,
+    click.option(
+        "--log-dir",
+        "--log",
+        "log_folder",
+        type=click.Path(path_type=Path, file_okay=False),
+        default=Path(),
+        help="Folder for chaos_test_<time>.log; the current one by default.",
+    ),
+    route_option,
+    junit_option,
+    keep_option,
+    lab_option,
+    webhook_option,
+    set_option,
+    json_option,
+)
+@asynchronous
+async def chaos(scenario: str, options: ChaosOptions) -> int:
+    """Inject random faults under load, heal them, and check the result. The seed repeats a run.
+
+    SCENARIO: all (also called run), random-node, primary-failure, network-partition, network-delay, cascading,
+    etcd-failure (also called members) or sustained-load; health injects nothing.
+    """
+    scenario = ALIASES.get(scenario, scenario)
+    as_it_is(options.lab, options.system is not None, options.overrides())
+    with _log(options.log_folder) as log, Reporter(f"chaos {scenario}") as reporter:
+
+        def progress(text: str) -> None:
+            log.write(f"{timestamp()} {text}\n")
+            reporter(text)
+
+        request = options.request(_replay(scenario, options), progress, options.overrides())
+        progress(f"repeat: {request.replay}")
+        result = await _run(scenario, options, request)
+        progress(f"verdict: {result.verdict}")
+    report = result.report()
+    if options.junit_file is not None:
+        write_file(options.junit_file, junit([report]))
+    if options.as_json:
+        print_json(
+            {
+                "verdict": result.verdict,
+                "scenario": scenario,
+                "seed": options.seed,
+                "plan": [dict(step) for step in report.plan],
+                "log": log.name,
+                "drills": [report.to_document()],
+            }
+        )
+    else:
+        print_run(OUT, report)
+        say(f"  log    {log.name}")
+    return EXIT_CODES[result.verdict]
+
+
+def _replay(scenario: str, options: ChaosOptions) -> list[str]:
+    """Return the words that repeat a run of chaos."""
+    return ["outlast", "chaos", scenario, "--duration", f"{options.duration_s:g}s", *options.words()]
+
+
+def plan(
+    scenario: str, duration_s: float, options: RunOptions, overrides: Sequence[str]
+) -> tuple[PlannedDrill, ClusterSpec]:
+    """Return a scenario's drill, drawn from the seed, and its cluster. Raises ConfigError, UnavailableError."""
+    if options.lab is not None:
+        spec = lookup.attach(options.lab, "load").spec
+    else:
+        spec = with_route(load_cluster(options.system or USUAL, overrides), options.route)
+    drill = chaos_drill(scenario, duration_s, options.seed, spec)
+    planned = plan_drill(replace(drill, route=options.route), spec)  # type: ignore[arg-type]
+    preflight(planned, spec, is_up=options.lab is not None)
+    return planned, spec
+
+
+async def _run(scenario: str, options: ChaosOptions, request: RunRequest) -> RunResult:
+    """Draw the drill, tell its plan, and run it; what cannot be drawn is refused before a lab is made."""
+    planned, spec = plan(scenario, options.duration_s, options, request.overrides)
+    for step in planned.plan:
+        request.say(f"plan: {step.at_s:g} s {step.fault} on {step.on}, healed {step.heal}")
+    async with request.cluster(spec, f"chaos-{scenario}") as cluster:
+        return await run_drill(cluster, prepare_drill(planned, cluster), request)
+
+
+COMMANDS: Final = (chaos,)

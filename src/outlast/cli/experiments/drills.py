@@ -1,0 +1,267 @@
+"""Commands that run experiments: drill."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+import click
+
+from outlast.checkers.base import worst
+from outlast.cli.console import OUT, Reporter
+from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
+from outlast.cli.lab import live_view
+from outlast.cli.options import (
+    RunOptions,
+    as_it_is,
+    bin_option,
+    collect,
+    duration_option,
+    fast_forward_option,
+    given,
+    image_option,
+    json_option,
+    junit_option,
+    keep_option,
+    lab_option,
+    profile_option,
+    route_option,
+    runtime_option,
+    seed_option,
+    set_option,
+    webhook_option,
+)
+from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast.clusters import lookup
+from outlast.config import ClusterSpec, DrillSpec, load_cluster, split_overrides
+from outlast.config.document import Document
+from outlast.config.loader import NEEDS_PLACE, drill_document, load_drill_to_run
+from outlast.errors import ConfigError, UnavailableError, UnsuitableError
+from outlast.history.history import JSON
+from outlast.plugins.monitoring.services import with_monitoring
+from outlast.report.junit import junit
+from outlast.report.run_report import RunReport
+from outlast.report.suite_report import CodeCheckReport
+from outlast.report.tap import tap
+from outlast.report.terminal import print_brief, print_run
+from outlast.routes.registry import with_route
+from outlast.run.by_hand import BY_HAND, by_hand_drill
+from outlast.run.conclude import RunResult
+from outlast.run.drill import run_drill
+from outlast.run.kept_lab import KEPT_LAB
+from outlast.run.preflight import preflight
+from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
+from outlast.run.request import RunRequest
+
+ALERTS: Final = "alerts"
+PGAF: Final = ".pgaf"
+
+
+@dataclass(frozen=True, slots=True)
+class DrillOptions(RunOptions):
+    """RunOptions, the load's duration as it was written, and for the drill of alerts a person's own rule file."""
+
+    duration: str | None = None
+    rules_file: str | None = None
+    dry_run: bool = False
+    tap: bool = False
+
+    @property
+    def is_for_people(self) -> bool:
+        """Whether stdout is for a person to read."""
+        return not (self.as_json or self.tap)
+
+
+@click.command()
+@click.argument("names", nargs=-1, required=True, metavar="NAME|FILE…")
+@collect(
+    DrillOptions,
+    click.option(
+        "--alerts",
+        "rules_file",
+        metavar="F",
+        help="For the alerts drill: your own Prometheus rule file to test.",
+    ),
+    click.option(
+        "--system",
+        metavar="S",
+        help="The preset to run on, or a cluster file; the drill's own or patroni by default.",
+    ),
+    profile_option,
+    runtime_option,
+    image_option,
+    bin_option,
+    route_option,
+    seed_option(),
+    duration_option,
+    fast_forward_option,
+    junit_option,
+    keep_option,
+    lab_option,
+    dsn_option,
+    allow_option,
+    click.option("--dry-run", is_flag=True, help="Print what would be done where on an attached cluster."),
+    webhook_option,
+    set_option,
+    click.option("--tap", is_flag=True, help="Print each check in the Test Anything Protocol."),
+    json_option,
+)
+@asynchronous
+@attaching
+async def drill(names: Sequence[str], options: DrillOptions) -> int:
+    """Run drills and print their verdicts. Each gets a fresh lab, unless --lab names a running one.
+
+    The drill by-hand injects nothing: it waits for you to break something, and judges that. A FILE.pgaf is one
+    of pg_auto_failover's test specifications.
+    """
+    overrides = options.overrides(route=options.route, duration=options.duration)
+    for_cluster, _ = split_overrides(overrides)
+    as_it_is(options.lab, options.system is not None, for_cluster)
+    if options.tap and (options.as_json or options.dry_run or ALERTS in names):
+        raise ConfigError(f"does not go with --json, --dry-run or the drill {ALERTS}", key="--tap")
+    if any(name.endswith(PGAF) for name in names):
+        return _conclude(await _specifications(names, options), options)
+    if options.dry_run:
+        return await _dry_run(names, options, overrides)
+    if ALERTS in names:
+        if len(names) > 1:
+            raise ConfigError(f"{ALERTS} is a drill of its own kind", hint="run it alone")
+        return await _alerts(options, for_cluster)
+    if options.rules_file is not None:
+        raise ConfigError(f"goes with the drill {ALERTS} alone", key="--alerts")
+    planned = [plan(name, options, overrides) for name in names]
+    reports = []
+    for name, (ready, spec) in zip(names, planned, strict=True):
+        replay = ["outlast", "drill", name, *given(("--duration", options.duration)), *options.words()]
+        with Reporter(f"drill {ready.drill.name}") as progress:
+            result = await _run(ready, spec, options.request(replay, progress, overrides), progress)
+        reports.append(result.report())
+        if options.is_for_people:
+            print_run(OUT, reports[-1])
+    return _conclude(reports, options)
+
+
+def _conclude(reports: Sequence[RunReport | CodeCheckReport], options: DrillOptions) -> int:
+    if options.tap:
+        say(tap(reports))
+    if options.junit_file is not None:
+        write_file(options.junit_file, junit(reports))
+    verdict = worst(report.verdict for report in reports)
+    if options.as_json:
+        documents: list[JSON] = [report.to_document() for report in reports]
+        print_json(documents[0] if len(documents) == 1 else {"verdict": verdict, "drills": documents})
+    return EXIT_CODES[verdict]
+
+
+def plan(name: str, options: RunOptions, overrides: Sequence[str]) -> tuple[PlannedDrill, ClusterSpec]:
+    """Return a drill with its plan, and the cluster it is to run on. Raises ConfigError, UnavailableError."""
+    for_cluster, for_drill = split_overrides(overrides)
+    drill = by_hand_drill(for_drill) if name == BY_HAND else load_drill_to_run(name, for_drill)
+    try:
+        if options.lab is not None:
+            spec = lookup.attach(options.lab, lookup.LOOK).spec
+        else:
+            source = options.system or drill.cluster.preset or "patroni"
+            spec = with_route(load_cluster(source, for_cluster, needs=drill.cluster), drill.route)
+        planned = plan_drill(drill, spec)
+        preflight(planned, spec, is_up=options.lab is not None)
+    except ConfigError as error:
+        if name == BY_HAND:
+            raise
+        raise _located(error, drill, drill_document(name, for_drill)) from error
+    return planned, spec
+
+
+def _located(error: ConfigError, drill: DrillSpec, document: Document) -> ConfigError:
+    """Return an error about a drill's key with the file and line where that key was written."""
+    key = error.key or ""
+    if error.file == NEEDS_PLACE:
+        key = f"cluster.{key}"
+    elif error.file not in (None, f"drill {drill.name}") or not key:
+        return error
+    path = tuple(int(part) if part.isdecimal() else part for part in key.split("."))
+    if path[0] not in document.data:
+        return error
+    place = document.place(path)
+    kind = UnsuitableError if isinstance(error, UnavailableError) else ConfigError
+    return kind(error.reason, file=place.file, line=place.line, key=key, hint=error.hint)
+
+
+async def _specifications(names: Sequence[str], options: DrillOptions) -> list[CodeCheckReport]:
+    from outlast.plugins.pg_auto_failover.pgaf.language import load_pgaf
+    from outlast.plugins.pg_auto_failover.pgaf.runner import PgafRun
+
+    if not all(name.endswith(PGAF) for name in names):
+        raise ConfigError(
+            f"{PGAF} files do not go with other drills", hint="run them by a command of their own"
+        )
+    programs = tuple(text for text in options.sets if text.startswith(("bin.", "version=")))
+    if replace(options, tap=False, as_json=False, junit_file=None) != DrillOptions(
+        options.seed, sets=programs
+    ):
+        hint = "it takes --bin, --set version=N, --tap, --json and --junit"
+        raise ConfigError(f"a {PGAF} file describes its own cluster", hint=hint)
+    spec = load_cluster("pg_auto_failover", programs)
+    runs = [PgafRun(load_pgaf(Path(name)), spec) for name in names]
+    reports = []
+    for name, run in zip(names, runs, strict=True):
+        with Reporter(f"drill {Path(name).stem}") as progress:
+            replay = ["outlast", "drill", name, *options.words()]
+            reports.append(await run.run(options.request(replay, progress, programs)))
+        if options.is_for_people:
+            print_brief(OUT, reports[-1])
+    return reports
+
+
+async def _dry_run(names: Sequence[str], options: DrillOptions, overrides: Sequence[str]) -> int:
+    from outlast.plugins.attached.dry_run import dry_run
+
+    cluster = lookup.attach(options.lab, lookup.LOOK)
+    lines: list[str] = []
+    for name in names:
+        planned, _spec = plan(name, replace(options, lab=cluster.lab.name), overrides)
+        lines += await dry_run(cluster, planned.plan, options.seed)
+    if options.as_json:
+        print_json({"lab": cluster.lab.name, "dry_run": list(lines)})
+    else:
+        for line in lines:
+            say(line)
+    return 0
+
+
+async def _alerts(options: DrillOptions, overrides: Sequence[str]) -> int:
+    from outlast.cli.experiments.alerts import drill_alerts, print_alerts
+    from outlast.plugins.monitoring.rule_file import read_rule_file
+
+    if options.junit_file is not None:
+        raise ConfigError(f"--junit does not go with {ALERTS}", hint="its findings are in --json")
+    if options.fast_forward:
+        raise ConfigError(f"does not go with {ALERTS}, which tests detection", key="--fast-forward")
+    if options.lab is not None:
+        lookup.open_lab(options.lab)  # refuses a cluster that is not ours
+    rules = None if options.rules_file is None else read_rule_file(options.rules_file)
+    system = options.system
+    spec = with_monitoring(load_cluster(system or "patroni-3dcs", overrides))
+    with Reporter("drill alerts") as progress:
+        report = await drill_alerts(spec, options.request((), progress, overrides), rules)
+    if options.as_json:
+        print_json(report.to_document())
+    else:
+        print_alerts(report)
+    return EXIT_CODES[report.verdict]
+
+
+async def _run(
+    planned: PlannedDrill, spec: ClusterSpec, request: RunRequest, progress: Reporter
+) -> RunResult:
+    drill, kept = planned.drill, KEPT_LAB.get()
+    lab = request.cluster(spec, drill.name) if kept is None else kept.for_drill(drill, spec, request.say)
+    async with lab as cluster:
+        prepared = prepare_drill(planned, cluster)
+        async with live_view.shown_below(cluster, progress):
+            return await run_drill(cluster, prepared, request)
+
+
+COMMANDS: Final = (drill,)

@@ -1,0 +1,51 @@
+"""``--executor`` and ``--jobs``: where the runs of ``campaign``, ``search``, ``shrink`` and ``tune`` are made."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from collections.abc import AsyncIterator, Callable
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import click
+
+from outlast.errors import ConfigError
+from outlast.experiments.campaigns.executor import Executor, LocalExecutor
+from outlast.extras import require
+
+LOCAL: Final = "local"
+_DASK_SCHEMES: Final = {"dask": "tcp", "dask+tls": "tls"}
+
+executor_option = click.option(
+    "--executor",
+    default=LOCAL,
+    metavar="WHERE",
+    help="local (the default), or a Dask scheduler: dask://HOST:PORT, dask+tls://HOST:PORT.",
+)
+jobs_option = click.option(
+    "--jobs",
+    type=click.IntRange(1, 1000),
+    help="Runs at once. Default: as many as this machine turns out to carry, or what the Dask workers offer.",
+)
+
+
+@contextlib.asynccontextmanager
+async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Path], Executor]]:
+    """Yield what makes an executor for a folder of stores. Raises ConfigError, UnavailableError."""
+    if where == LOCAL:
+        yield partial(LocalExecutor, jobs)
+        return
+    scheme, _, address = where.partition("://")
+    if scheme not in _DASK_SCHEMES or not address:
+        raise ConfigError(
+            f"{where!r} is not an executor", key="--executor", hint="local, or dask://HOST:PORT"
+        )
+    require("dask")
+    from outlast.experiments.campaigns.dask_executor import DaskExecutor, connected
+
+    for logger in ("distributed", "distributed.client"):  # a lost connection is reported once, by us
+        logging.getLogger(logger).setLevel(logging.CRITICAL)
+    async with connected(f"{_DASK_SCHEMES[scheme]}://{address}") as (client, places):
+        yield partial(DaskExecutor, client, jobs or places)

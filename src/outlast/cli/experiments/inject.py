@@ -1,0 +1,199 @@
+"""``outlast inject`` and ``outlast heal``: a fault in a lab that is up, for as long as a person wants it."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from outlast.checkers.base import Verdict
+from outlast.cli.options import (
+    Duration,
+    RunOptions,
+    collect,
+    fast_forward_option,
+    json_option,
+    lab_option,
+    seed_option,
+)
+from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say
+from outlast.clusters import lookup
+from outlast.clusters.service_registry import start_member
+from outlast.config.document import parse_value
+from outlast.config.target_lists import join_targets
+from outlast.errors import ConfigError, HostError
+from outlast.faults import journal
+from outlast.faults.aim import check_injection
+from outlast.faults.base import Injection, with_defaults
+from outlast.faults.fast_forward import skip_detection, unavailable_reason
+from outlast.faults.registry import fault
+from outlast.faults.targets import aimed_params, resolve
+from outlast.history.history import means
+from outlast.plugins.attached.faults import adapted
+from outlast.systems.base import Cluster
+from outlast.systems.wait import wait_for, wait_until_ready
+
+if TYPE_CHECKING:
+    from outlast.history.history import JSON
+
+SHOW_TIMEOUT_S: Final = 3.0
+HOLD_S: Final = 30.0
+
+
+@dataclass(frozen=True, slots=True)
+class InjectOptions(RunOptions):
+    """RunOptions, and those of ``inject`` alone. Here --set gives parameters of the fault."""
+
+    targets: tuple[str, ...] = ()
+    hold_s: float | None = None
+
+
+@click.command()
+@click.argument("name", metavar="FAULT")
+@collect(
+    InjectOptions,
+    click.option(
+        "--on",
+        "targets",
+        multiple=True,
+        required=True,
+        metavar="TARGET",
+        help="primary, one-standby, zone:a, link:a-b, …, or a node. Repeat it, or use commas, for several.",
+    ),
+    lab_option,
+    click.option("--set", "sets", multiple=True, metavar="PARAM=VALUE", help="A parameter of the fault."),
+    click.option("--for", "hold_s", type=Duration(), help="Wait this long, then heal it."),
+    fast_forward_option,
+    seed_option("Repeat the choices of an earlier injection."),
+    json_option,
+)
+@asynchronous
+async def inject(name: str, options: InjectOptions) -> int:
+    """Inject a fault into a running lab and check that it took effect. It lasts until ``outlast heal``.
+
+    On an attached cluster no fault outlives the command: it lasts 30 s, or as long as --for says.
+    """
+    target, hold_s = join_targets(options.targets), options.hold_s
+    cluster = lookup.attach(options.lab, lookup.LOOK)
+    if options.fast_forward and (reason := unavailable_reason(cluster.spec, [(fault(name), target)])):
+        raise ConfigError(reason, key="--fast-forward")
+    if hold_s is None and not lookup.is_attached(cluster.lab.name):
+        return await _inject(cluster, name, target, options)
+    from outlast.plugins.attached.session import in_use
+
+    async with in_use(cluster):
+        earlier = journal.entries(cluster.lab)
+        try:
+            code = await _inject(cluster, name, target, options)
+            if code == 0:
+                click.echo(f"healing in {hold_s or HOLD_S:g} s, or at Ctrl-C", err=True)
+                await asyncio.sleep(hold_s or HOLD_S)
+        finally:
+            for entry in journal.entries(cluster.lab):
+                if entry not in earlier and entry.injection.fault == name:
+                    await journal.heal(fault(name), cluster, entry.injection)
+                    entry.remove()
+    return code
+
+
+async def _inject(cluster: Cluster, name: str, target: str, options: InjectOptions) -> int:
+    kind = adapted(fault(name), cluster)
+    params = with_defaults(kind, dict(_setting(text) for text in options.sets))
+    check_injection(kind, target, params, cluster)
+    rng = random.Random(options.seed)
+    targets = await resolve(target, cluster, rng)
+    params = dict(aimed_params(target, params, cluster))
+    entry = await journal.inject(kind, cluster, targets, params, rng)
+    evidence = "its effect could not be seen"
+    bit: bool | None = None
+
+    async def unseen() -> str:
+        nonlocal evidence, bit
+        effect = await kind.effective(cluster, entry.injection)
+        evidence, bit = effect.words, effect.bit
+        return "" if bit else evidence
+
+    try:
+        await wait_for(unseen, SHOW_TIMEOUT_S, f"{name} to show")
+    except Exception as error:  # noqa: BLE001 - the fault is in; that its effect can't be seen is an answer, too
+        evidence = evidence if bit is False else f"{error}"
+    skips = await skip_detection(cluster, kind, targets) if bit and options.fast_forward else []
+    evidence = "; ".join([evidence, *map(str, skips)])
+    is_skipped = any(skip.skipped for skip in skips)
+    if options.as_json:
+        hit: list[JSON] = list(entry.injection.targets)
+        print_json({"lab": cluster.lab.name, "fault": name, "targets": hit, "params": params,
+                    "fast_forward": is_skipped, "effective": bit, "evidence": evidence,
+                    "means": list(means(entry.injection.details))})  # fmt: skip
+    else:
+        verb = {True: "took effect", False: "did not take effect", None: "may have taken effect"}[bit]
+        say(f"{name} on {', '.join(entry.injection.targets)} {verb}: {evidence}")
+    return 0 if bit and is_skipped == options.fast_forward else EXIT_CODES[Verdict.INVALID]
+
+
+@click.command()
+@lab_option
+@click.option(
+    "--wait",
+    type=Duration(),
+    default="60s",
+    show_default=True,
+    help="How long to wait for a healthy cluster.",
+)
+@json_option
+@asynchronous
+async def heal(lab: str | None, wait: float, as_json: bool) -> int:
+    """Heal all faults in a lab and wait until the cluster is healthy.
+
+    Any stopped server on a powered host is started again, whatever stopped it.
+    """
+    cluster = lookup.attach(lab, lookup.LOOK)
+    healed, failed = await (_recover if lookup.is_attached(cluster.lab.name) else journal.heal_all)(cluster)
+    for failure in failed:
+        from outlast.cli.console import ERR
+
+        ERR.print(f"NOT HEALED: {failure}", style="bold red", markup=False)
+    for member in () if failed else cluster.spec.members():
+        host = cluster.lab.hosts.get(member.name)
+        if host is not None and host.is_on:
+            await start_member(cluster, member.name)
+    whole_s = None if failed else round(await wait_until_ready(cluster, wait), 3)
+    if as_json:
+        done: list[JSON] = [
+            {"fault": injection.fault, "targets": list(injection.targets)} for injection in healed
+        ]
+        left: list[JSON] = list(failed)
+        print_json({"lab": cluster.lab.name, "healed": done, "failed": left, "whole_s": whole_s})
+    else:
+        for injection in healed:
+            say(f"healed {injection.fault} on {', '.join(injection.targets)}")
+        say(
+            f"{len(healed)} healed, {len(failed)} not"
+            + ("" if whole_s is None else f"; whole after {whole_s} s")
+        )
+    return HostError.exit_code if failed else 0
+
+
+async def _recover(cluster: Cluster) -> tuple[list[Injection], list[str]]:
+    """Have new agents undo what killed ones left on an attached cluster; returns what ``journal.heal_all`` does."""
+    from outlast.plugins.attached.cluster import AttachedCluster
+    from outlast.plugins.attached.session import in_use
+
+    assert isinstance(cluster, AttachedCluster)
+    noted = [entry.injection for entry in journal.entries(cluster.lab)]
+    async with in_use(cluster):
+        problems = list(cluster.machines.problems.values())
+    return [] if problems else noted, problems
+
+
+def _setting(text: str) -> tuple[str, JSON]:
+    name, sign, value = text.partition("=")
+    if not sign:
+        raise ConfigError(f"{text!r} is not PARAM=VALUE", key="--set")
+    return name, parse_value(value, place=f"--set {text}")
+
+
+COMMANDS: Final = (inject, heal)

@@ -1,0 +1,137 @@
+"""``outlast suite``: a suite of drills and checks, with one verdict."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+import click
+
+from outlast.cli.console import ERR, OUT, Reporter
+from outlast.cli.options import (
+    RunOptions,
+    as_it_is,
+    bin_option,
+    collect,
+    duration_option,
+    fast_forward_option,
+    given,
+    image_option,
+    json_option,
+    junit_option,
+    keep_option,
+    lab_option,
+    profile_option,
+    runtime_option,
+    seed_option,
+    set_option,
+)
+from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast.config import split_overrides
+from outlast.experiments.suites.suite import load_suite, run_suite
+from outlast.history.store import load_run
+from outlast.plugins.postgres.workloads.drivers.kit import KIT
+from outlast.report.html.write import check_page_file, write_page, write_scorecard_page
+from outlast.report.junit import junit
+from outlast.report.literal import literal_text
+from outlast.report.run_report import RunReport
+from outlast.report.scorecard import print_scorecard, scorecard
+from outlast.report.suite_report import MemberReport, SuiteReport
+from outlast.report.terminal import print_brief
+
+
+@dataclass(frozen=True, slots=True)
+class SuiteOptions(RunOptions):
+    """RunOptions, and those of a suite alone. duration: of the load of each drill, as it was written."""
+
+    duration: str | None = None
+    html_file: str | None = None
+    only: str | None = None
+
+
+@click.command()
+@click.argument("name", metavar="NAME")
+@collect(
+    SuiteOptions,
+    click.option("--system", metavar="S", help="Preset or cluster file; the suite's own by default."),
+    click.option("--only", metavar="NAME,...", help="Run just these drills, checks and cases."),
+    profile_option,
+    runtime_option,
+    image_option,
+    bin_option,
+    seed_option(),
+    duration_option,
+    fast_forward_option,
+    click.option(
+        "--html",
+        "html_file",
+        metavar="FILE",
+        help="Write a page that compares the runs; for drivers, the scorecard.",
+    ),
+    junit_option,
+    keep_option,
+    lab_option,
+    set_option,
+    json_option,
+)
+@asynchronous
+async def suite(name: str, options: SuiteOptions) -> int:
+    """Run a suite: its drills and checks one after another; ``outlast ls suites`` names them.
+
+    --keep leaves the last lab up, and each on which a member did not pass. --fast-forward applies to the
+    drills that power a node off; the others run in real time.
+    """
+    loaded = load_suite(name) if options.only is None else load_suite(name).only(options.only.split(","))
+    if options.html_file is not None:
+        check_page_file(Path(options.html_file))
+    overrides = options.overrides(duration=options.duration)
+    as_it_is(options.lab, options.system is not None, split_overrides(overrides)[0])
+    replay = [
+        "outlast",
+        "suite",
+        name,
+        *given(("--duration", options.duration), ("--only", options.only)),
+        *options.words(),
+    ]
+
+    def shown(member: MemberReport) -> None:
+        if not options.as_json:
+            print_brief(OUT, member)
+
+    with Reporter(f"suite {name}") as progress:
+        report = await run_suite(loaded, options.request(replay, progress, overrides), shown)
+    if options.junit_file is not None:
+        write_file(options.junit_file, junit(report.members))
+    card = scorecard(report.members)
+    if options.as_json:
+        print_json(report.to_document() | ({"scorecard": card.to_document()} if card.rows else {}))
+    else:
+        if card.rows:
+            print_scorecard(OUT, card)
+        say(
+            f"{report.verdict.upper()}  suite {name} on {report.system}: {report.ran} ran, "
+            f"{report.skipped} skipped, {report.duration_s} s" + (f"; {report.ended}" if report.ended else "")
+        )
+        for line in report.version_lines:
+            say(f"      {line}")
+        say(f"  repeat {report.replay}")
+    if card.rows or options.html_file is not None:
+        ERR.print(literal_text(_write_html(report, options.html_file, is_scorecard=bool(card.rows))))
+    return EXIT_CODES[report.verdict]
+
+
+def _write_html(report: SuiteReport, file: str | None, *, is_scorecard: bool) -> str:
+    """Write a suite's page and return what to tell the user. Without a file it goes into the last run's folder."""
+    stores = [Path(member.store) for member in report.members if isinstance(member, RunReport)]
+    if not stores:
+        return f"not written: {file}, because no drill ran"
+    path = Path(file) if file is not None else stores[-1] / "scorecard.html"
+    if is_scorecard:
+        write_scorecard_page(path, report, {driver.name: driver.snippets() for driver in KIT})
+    else:
+        write_page(path, [(load_run(store), store) for store in stores])
+    return f"written: {path}"
+
+
+COMMANDS: Final = (suite,)

@@ -1,0 +1,224 @@
+"""``outlast tune``: which timing to take, from what each forgives and costs on this machine."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+import click
+
+from outlast.cli.console import Reporter
+from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
+from outlast.cli.options import Duration, OutputFile, collect, json_option, seed_option, set_option
+from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast.clusters import system_registry
+from outlast.config import ClusterSpec, load_cluster, preset_names, to_document
+from outlast.config.document import did_you_mean
+from outlast.config.writing import written, yaml_text
+from outlast.errors import ConfigError
+from outlast.experiments.campaigns.executor import together
+from outlast.experiments.campaigns.grid import grid
+from outlast.experiments.campaigns.timings import Timing, knob_of, timings_within
+from outlast.experiments.campaigns.tune import (
+    DISTURBANCES,
+    Tolerance,
+    Tuner,
+    disturbed,
+    pareto_front,
+    recommended,
+)
+from outlast.history.history import JSON
+from outlast.hosts.state import new_run_folder
+from outlast.units import parse_duration_s
+
+BAR_CHARS: Final = 24
+
+
+@dataclass(frozen=True, slots=True)
+class TuneOptions:
+    """The options of ``tune``. Times in seconds. tolerate: as it was written."""
+
+    seed: int
+    rto: float
+    tolerate: str = ""
+    sets: Sequence[str] = ()
+    within: float = 1.0
+    executor: str = LOCAL
+    jobs: int | None = None
+    out: str | None = None
+    as_json: bool = False
+
+
+@click.command()
+@click.argument("system", metavar="SYSTEM|FILE")
+@collect(
+    TuneOptions,
+    click.option(
+        "--rto", type=Duration(), required=True, metavar="D", help="The longest outage that is acceptable."
+    ),
+    click.option(
+        "--tolerate",
+        default="",
+        metavar="KIND=AMOUNT,…",
+        help="What must not cause a failover: stall=8s, partition=5s, dcs=15s, loss=10%, latency=200ms.",
+    ),
+    set_option,
+    click.option(
+        "--within",
+        type=Duration(),
+        default="1",
+        show_default=True,
+        help="How exactly a boundary in time is wanted.",
+    ),
+    executor_option,
+    jobs_option,
+    click.option("--out", "-o", type=OutputFile(), metavar="FILE", help="Write the recommended settings."),
+    seed_option(top=2**62),
+    json_option,
+)
+@asynchronous
+async def tune(system: str, options: TuneOptions) -> int:
+    """Measure what a manager's timing forgives and how long a real failover takes with it, and recommend one.
+
+    It compares the least patient timing with the most patient that --rto allows, or else the values that --set lists
+    (patroni.ttl=20,30). Each boundary takes about five runs of under a minute.
+    """
+    wanted = objectives(options.tolerate)
+    clusters = _clusters(system, options)
+    for spec in clusters.values():
+        for name, amount in wanted.items():
+            disturbed(name, amount, spec)  # refused before anything runs
+    async with executors(options.executor, options.jobs) as executor_for:
+        folder = new_run_folder("tune")
+        try:
+            with Reporter(f"tune {system}") as progress:
+                tuner = Tuner(executor_for(folder), folder, options.seed, options.within, progress)
+                measured = await together(tuner.measure(*candidate, wanted) for candidate in clusters.items())
+        finally:
+            shutil.rmtree(folder, ignore_errors=True)
+    best, front = recommended(measured, options.rto, wanted), pareto_front(measured)
+    if options.out is not None and best is not None:
+        write_file(options.out, _file(best.timing, clusters[best.timing]))
+    if options.as_json:
+        documents: dict[Timing, JSON] = {
+            tolerance.timing: _document(tolerance, clusters[tolerance.timing])
+            | {"pareto": tolerance in front, "misses": list(tolerance.shortfalls(options.rto, wanted))}
+            for tolerance in measured
+        }
+        chosen, file = (None, None) if best is None else (documents[best.timing], options.out)
+        print_json(
+            {"system": system, "settings": list(documents.values()), "recommended": chosen, "file": file}
+        )
+    else:
+        _print(measured, options.rto, wanted)
+        if best is None:
+            say("no timing that was measured meets all objectives")
+        else:
+            say("recommended:")
+            for name, value in _values(best.timing, clusters[best.timing]).items():
+                say(f"  {name} = {value}")
+    return EXIT_CODES["pass" if best else "fail"]
+
+
+def objectives(text: str) -> dict[str, float]:
+    """Return the amounts of --tolerate by disturbance, each in its unit. Raises ConfigError."""
+    wanted = {}
+    for name, _, amount in (entry.strip().partition("=") for entry in text.split(",") if entry):
+        if name not in DISTURBANCES:
+            raise ConfigError(
+                f"there is no disturbance {name}", key="--tolerate", hint=did_you_mean(name, DISTURBANCES)
+            )
+        kind = DISTURBANCES[name]
+        try:
+            if kind.unit == "percent":
+                wanted[name] = float(amount.removesuffix("%"))
+            else:
+                wanted[name] = parse_duration_s(amount) * (1000 if kind.unit == "ms" else 1)
+        except ValueError:
+            wanted[name] = 0.0
+        if not 0 < wanted[name] <= kind.most:
+            raise ConfigError(
+                f"{name} must be above 0 and at most {kind.most:g} {kind.unit}, got {amount!r}",
+                key="--tolerate",
+            )
+    return wanted
+
+
+def _clusters(system: str, options: TuneOptions) -> dict[Timing, ClusterSpec]:
+    """Return the timings to measure, each with its cluster. A preset checks often; a file keeps its own settings."""
+    fixed, cells = grid(options.sets)
+    base = ["profile=fast", "dataset=null"] if system in preset_names() else []
+
+    def cluster(timing: Sequence[str]) -> ClusterSpec:
+        return load_cluster(system, [*base, "ports={}", *fixed, *timing])
+
+    if len(cells) == 1:
+        cells = tuple(timings_within(options.rto, cluster, fixed))
+    clusters = {timing: cluster(timing) for timing in cells}
+    for spec in clusters.values():
+        knob_of(spec)
+        if reason := system_registry.system(spec.system).illegal(spec):
+            raise ConfigError(reason, key="--set")
+    return clusters
+
+
+def _values(timing: Timing, spec: ClusterSpec) -> dict[str, Any]:
+    """Return a timing's settings, and all time-outs that were in force beside them, by the manager's own names."""
+    values: dict[str, Any] = dict(knob_of(spec).in_force(spec))
+    for key in (text.partition("=")[0] for text in timing):
+        value: Any = to_document(spec)
+        for part in key.split("."):
+            value = value[int(part)] if isinstance(value, list) else value.get(part)
+        values[key.removeprefix(f"{spec.system}.")] = value
+    return values
+
+
+def _file(timing: Timing, spec: ClusterSpec) -> str:
+    """Return all time-outs that were in force, by the manager's names; a cluster file where more than those varied."""
+    if any(not text.startswith(f"{spec.system}.") for text in timing):
+        return written(spec)
+    return yaml_text({**knob_of(spec).in_force(spec), **getattr(spec, spec.system)})
+
+
+def _document(tolerance: Tolerance, spec: ClusterSpec) -> dict[str, JSON]:
+    limits = {f"{name}_{DISTURBANCES[name].unit}": limit for name, limit in tolerance.forgives.items()}
+    return {
+        "values": _values(tolerance.timing, spec),
+        "forgives": {
+            **{key: limit.forgiven for key, limit in limits.items()},
+            "not_s": limits["stall_s"].too_much,
+            "rule_s": list(tolerance.rule_s),
+        },
+        "too_much": {key: limit.too_much for key, limit in limits.items()},
+        "outage_s": tolerance.outage_s,
+        "runs": tolerance.runs,
+    }
+
+
+def _print(measured: Sequence[Tolerance], rto_s: float, wanted: Mapping[str, float]) -> None:
+    front = pareto_front(measured)
+    longest_s = max(tolerance.outage_s or 0.0 for tolerance in measured)
+    for tolerance in measured:
+        notes = [
+            f"{tolerance.runs} runs",
+            *(f"misses {name}" for name in tolerance.shortfalls(rto_s, wanted)),
+        ]
+        say(f"{' '.join(tolerance.timing)} ({', '.join(notes + ['Pareto-optimal'] * (tolerance in front))})")
+        outage = "writes did not come back" if tolerance.outage_s is None else f"{tolerance.outage_s:.1f} s"
+        say(_bar("outage", tolerance.outage_s or 0.0, longest_s) + outage)
+        for name, limit in tolerance.forgives.items():
+            line = _bar(name, limit.forgiven, max(other.forgives[name].forgiven for other in measured))
+            line += f"forgives {round(limit.forgiven, 1):g} {DISTURBANCES[name].unit}, "
+            line += (
+                "the most that was tried" if limit.too_much is None else f"not {round(limit.too_much, 1):g}"
+            )
+            say(line + ("; its rule: {:g}–{:g}".format(*tolerance.rule_s) if name == "stall" else ""))
+
+
+def _bar(name: str, value: float, greatest: float) -> str:
+    return f"  {name:<10}{'#' * round(BAR_CHARS * value / (greatest or 1)):<{BAR_CHARS}} "
+
+
+COMMANDS: Final = (tune,)

@@ -1,0 +1,148 @@
+"""``outlast attach`` and ``detach``: a cluster that is not ours, found, written down, and forgotten."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from outlast.cli.experiments.by_dsn import allow_option
+from outlast.cli.lab.node_lines import headline, print_nodes
+from outlast.cli.options import OutputFile, json_option, lab_option
+from outlast.cli.output import asynchronous, print_json, say
+from outlast.clusters import lookup
+from outlast.errors import ClusterError, ConfigError
+from outlast.plugins.attached.attachment import amended, over_ssh, read_file, write_file
+from outlast.plugins.attached.attachment import attach as write_down
+from outlast.plugins.attached.attachment import detach as forget
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.compose import discover_project
+from outlast.plugins.attached.compose_lab import attach_project
+from outlast.plugins.attached.discovery import URL, discover
+from outlast.plugins.attached.spec import AttachedSpec, parse_grants
+
+if TYPE_CHECKING:
+    from outlast.history.history import JSON
+
+SUFFIXES: Final = (".yaml", ".yml", ".json", ".toml")
+
+
+@click.command()
+@click.argument("sources", nargs=-1, metavar="DSN|URL|FILE|LAB…")
+@allow_option
+@click.option("--compose", metavar="PROJECT", help="Find the cluster in a running Docker Compose project.")
+@click.option(
+    "--ssh", metavar="USER", help="Reach each node's machine over SSH, with sudo unless USER is root."
+)
+@click.option("--name", metavar="L", help="The lab's name; the cluster's own by default.")
+@click.option(
+    "--out",
+    "--output",
+    "-o",
+    "output",
+    metavar="F",
+    type=OutputFile(),
+    help="Where to write what was found; NAME.yaml.",
+)
+@json_option
+@asynchronous
+async def attach(
+    sources: Sequence[str],
+    allow: Sequence[str],
+    name: str | None,
+    compose: str | None,
+    ssh: str | None,
+    output: str | None,
+    as_json: bool,
+) -> int:
+    """Attach a cluster that Outlast did not make, only looking: from then on --lab knows it.
+
+    A DSN is libpq's, without a password; a URL is that of Patroni's REST API. Both may be given of one cluster. What
+    is found is written to a file, which can be mended and attached again.
+    """
+    allow = parse_grants(allow)
+    if bool(sources) == bool(compose):
+        raise click.UsageError("name the cluster by a DSN, URL, file or lab, or else by --compose")
+    known = None if compose else _known(sources)
+    file = None
+    if known is None:
+        known = await (discover_project(compose, name) if compose else discover(sources, name))
+        known = known if ssh is None else over_ssh(known, ssh)
+        file = Path(output or f"{known.name}.yaml")
+        amended(known, allow=allow)  # refused before a file is written
+        write_file(file, known)
+        say(f"written: {file}") if not as_json else None
+    elif name is not None or output is not None or ssh is not None:
+        raise ConfigError(
+            "goes with a DSN or URL: a file says it itself",
+            key="--name" if name else "--ssh" if ssh else "--out",
+        )
+    try:
+        cluster = await (attach_project if known.compose else write_down)(known, allow)
+    except ClusterError as error:
+        if file is None:
+            raise
+        raise ClusterError(error.message, hint=f"mend {file}, then: outlast attach {file}") from error
+    view = await cluster.view()
+    if as_json:
+        nodes: list[JSON] = [node.name for node in view.nodes]
+        allowed: list[JSON] = list(cluster.attached.allow)
+        print_json(
+            {
+                "lab": cluster.lab.name,
+                "file": None if file is None else str(file),
+                "manager": cluster.attached.manager,
+                "primary": view.primary,
+                "nodes": nodes,
+                "allow": allowed,
+            }
+        )
+        return 0
+    say(headline(view, cluster))
+    print_nodes(view.nodes)
+    say(
+        f"manager: {cluster.attached.manager}; allowed: looking"
+        + "".join(f", {act}" for act in cluster.attached.allow)
+    )
+    return 0
+
+
+def _known(sources: Sequence[str]) -> AttachedSpec | None:
+    """Return what a file or an attached lab says, None where the sources are to be asked."""
+    (first, *more) = sources
+    is_file = not first.startswith(URL) and (
+        first.endswith(SUFFIXES) or ("/" in first and Path(first).is_file())
+    )
+    is_lab = first in lookup.labs() and lookup.is_attached(first)
+    if not is_file and not is_lab:
+        return None
+    if more:
+        raise ConfigError(f"{first} says all there is to attach", hint="name it alone")
+    return read_file(Path(first)) if is_file else lookup.attached(lookup.open_lab(first, lookup.LOOK))
+
+
+@click.command()
+@lab_option
+@click.option("--force", is_flag=True, help="Forget the cluster even if it cannot be cleaned up.")
+@json_option
+@asynchronous
+async def detach(lab: str | None, force: bool, as_json: bool) -> int:
+    """Remove whatever a run left on an attached cluster, and forget the cluster. Its file stays."""
+    name = lookup.the_lab(lab)
+    if not lookup.is_attached(name):
+        raise ConfigError(f"{name} is a lab of Outlast's own", hint=f"outlast down --lab {name} removes it")
+    cluster = lookup.attach(name, lookup.LOOK)
+    assert isinstance(cluster, AttachedCluster)
+    removed, unchecked = await forget(cluster, force=force)
+    if as_json:
+        print_json({"lab": name, "removed": list(removed), "unchecked": list(unchecked)})
+    else:
+        say(f"{name}: detached" + (f"; removed {', '.join(removed)}" if removed else ""))
+        for line in unchecked:
+            say(f"not checked: {line}")
+    return 0
+
+
+COMMANDS: Final = (attach, detach)

@@ -1,0 +1,153 @@
+"""``outlast psql``: psql on a node of a lab."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import subprocess
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import click
+
+from outlast.cli.options import ProgramCommand, json_option, lab_option
+from outlast.cli.output import asynchronous, print_json
+from outlast.clusters import lookup
+from outlast.errors import ClusterError, ConfigError
+from outlast.hosts import certificates
+from outlast.hosts.base import Lab
+from outlast.hosts.runtimes import ATTACHED, OwnLab
+from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
+from outlast.plugins.postgres.builds.install import newest_psql
+from outlast.plugins.postgres.servers.dsn import SSL_REQUEST
+from outlast.systems import credentials
+
+ELSEWHERE: Final = ("PGHOSTADDR", "PGSERVICE", "PGPASSWORD", "PGTARGETSESSIONATTRS")
+"""What a person's own environment may say that leads past the node. Source: libpq's environment variables."""
+
+WITHOUT_SERVERS: Final = ("etcd", "raftlog")
+"""Systems that know no SQL."""
+
+
+ANSWER_TIMEOUT_S: Final = 2.0
+
+NO_SESSION: Final = 2
+"""psql's exit code when it got no connection, or lost it."""
+
+
+class PsqlCommand(ProgramCommand):
+    """psql would take ``--`` for the end of its options."""
+
+    program_knows_dashes = False
+
+
+@click.command(cls=PsqlCommand)
+@lab_option
+@click.option("--node", metavar="N", help="The node; the primary by default.")
+@click.option("--database", metavar="D", help="The database; the cluster's own by default.")
+@click.option("--superuser", is_flag=True, help="Connect as postgres instead of the application's user.")
+@click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
+@json_option
+@asynchronous
+async def psql(
+    lab: str | None,
+    node: str | None,
+    database: str | None,
+    superuser: bool,
+    arguments: tuple[str, ...],
+    as_json: bool,
+) -> int:
+    """Open psql on a node or the monitor, through its published port.
+
+    ARGUMENTS after -- are passed to psql unchanged.
+    """
+    opened = lookup.open_lab(lab, lookup.LOOK)
+    if as_json and node is None:  # the document names it
+        node = (await lookup.attach(opened.name, lookup.LOOK).view()).primary
+        if node is None:
+            raise ClusterError("no node accepts writes now", hint="outlast status; or name one with --node")
+    if opened.runtime == ATTACHED:
+        from outlast.plugins.attached.environment import (
+            environment,
+        )  # here: a lab's psql waits for no driver
+
+        told = environment(lookup.attached(opened), node)
+    else:
+        told = await _way_into_lab(opened, node, superuser=superuser)
+    own = {} if database is None else {"PGDATABASE": database}
+    tls = opened.runtime == ATTACHED or certificates.has_tls(opened.folder)
+    return await _run(told | own, node, arguments, as_json=as_json, tls=tls)
+
+
+async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) -> dict[str, str]:
+    """Return libpq's environment for a lab of ours."""
+    spec = lookup.read_document(opened)
+    if spec["system"] in WITHOUT_SERVERS:
+        raise ConfigError(f"{spec['system']} has no PostgreSQL servers")
+    nodes = [member["name"] for member in spec["nodes"]]
+    monitors = [member["name"] for member in spec["services"] if member["kind"] == "monitor"]
+    if node is not None and (
+        node not in opened.published or not (node in (*nodes, *monitors) or lookup.is_restored(opened, node))
+    ):
+        raise ConfigError(f"there is no node {node}", hint=f"nodes: {', '.join(nodes)}")
+    targets = await _answering(opened, nodes) if node is None else [node]
+    if not targets:
+        raise ClusterError(f"no server of {opened.name} answers", hint="outlast status")
+    is_monitor = node in monitors
+    user = "postgres" if superuser or is_monitor else spec["user"]  # the application has no role there
+    usual = MONITOR_DATABASE if is_monitor else spec["database"]
+    return {name: value for name, value in os.environ.items() if name not in ELSEWHERE} | {
+        "PGHOST": ",".join("127.0.0.1" for _ in targets),
+        "PGPORT": ",".join(str(opened.published[name].port) for name in targets),
+        # libpq finds the primary by itself, sooner than we could ask all nodes.
+        "PGTARGETSESSIONATTRS": "read-write" if node is None else "any",
+        "PGUSER": user,
+        "PGDATABASE": usual,
+        "PGCONNECT_TIMEOUT": "5",
+        "PGPASSFILE": str(credentials.load(opened.folder).passfile),
+        **certificates.libpq_environment(opened.folder),
+    }
+
+
+async def _run(
+    env: Mapping[str, str], node: str | None, arguments: Sequence[str], *, as_json: bool, tls: bool
+) -> int:
+    argv = [str(newest_psql(tls=tls)), *arguments]
+    # psql talks to the person's own terminal; this process waits and passes its status on.
+    done = await asyncio.to_thread(
+        lambda: subprocess.run(
+            argv, env=env, capture_output=as_json, text=True, errors="replace", check=False
+        )
+    )
+    if as_json:
+        print_json({"node": node, "code": done.returncode, "stdout": done.stdout, "stderr": done.stderr})
+    elif done.returncode == NO_SESSION and node is None:
+        click.echo("hint: outlast status says who accepts writes; --node reads from any", err=True)
+    return done.returncode if done.returncode >= 0 else 128 - done.returncode
+
+
+async def _answering(lab: Lab, nodes: Sequence[str]) -> list[str]:
+    """Return the nodes whose server answers at its published port, all asked at once.
+
+    libpq itself goes on to the next host only when it gets no connection, and a published port always gives one.
+    """
+
+    async def answers(name: str) -> bool:
+        port = lab.published.get(name)
+        if port is None:
+            return False
+        try:
+            async with asyncio.timeout(ANSWER_TIMEOUT_S):
+                reader, writer = await asyncio.open_connection("127.0.0.1", port.port)
+                writer.write(SSL_REQUEST)
+                said = await reader.read(1)
+                writer.close()
+        except (OSError, TimeoutError):
+            return False
+        return said != b""
+
+    answered = await asyncio.gather(*map(answers, nodes))
+    return [name for name, is_there in zip(nodes, answered, strict=True) if is_there]
+
+
+COMMANDS: Final = (psql,)

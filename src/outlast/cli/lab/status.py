@@ -1,0 +1,132 @@
+"""``outlast status``: the nodes of a lab, their roles and lags."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from dataclasses import asdict
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from outlast.cli.lab.connection_line import connection_lines
+from outlast.cli.lab.node_lines import headline, print_nodes
+from outlast.cli.options import Duration, json_option, lab_option
+from outlast.cli.output import asynchronous, print_json, say
+from outlast.clock import deadline_ns
+from outlast.clusters import lookup
+from outlast.clusters.service_registry import balancer_views, watcher_addresses, with_services
+from outlast.errors import ConfigError
+from outlast.systems.base import Cluster, ClusterView, NodeView, Role
+from outlast.units import format_lsn
+
+if TYPE_CHECKING:
+    from outlast.history.history import JSON
+
+SERVERS: Final = {Role.PRIMARY: "primary", Role.STANDBY: "secondary", Role.READ_ONLY: "secondary"}
+"""What pg_auto_failover calls a server of each role."""
+
+
+@click.command()
+@lab_option
+@click.option(
+    "--dsn", metavar="DSN", help="libpq connection string of an external cluster, without a password."
+)
+@click.option("--watch", is_flag=True, help="Refresh every second, until Ctrl-C.")
+@click.option(
+    "--for", "for_s", type=Duration(none=True), metavar="SECONDS", help="Stop watching after this long."
+)
+@json_option
+@asynchronous
+async def status(lab: str | None, dsn: str | None, watch: bool, for_s: float | None, as_json: bool) -> int:
+    """Show each node's role and lag. With --dsn, inspect any PostgreSQL cluster without changing it."""
+    if dsn is not None:
+        if lab is not None or watch:
+            raise ConfigError("does not go together with --lab and --watch", key="--dsn")
+        from outlast.cli.lab.foreign import status_of
+
+        return await status_of(dsn, as_json=as_json)
+    cluster = lookup.attach(lab, lookup.LOOK)
+    if watch:
+        if as_json:
+            raise ConfigError("--watch and --json do not go together")
+        end_ns = deadline_ns(for_s) if for_s is not None else None
+        from outlast.cli.console import Watcher  # here, with the next: a single look does without Rich
+        from outlast.cli.lab.live_view import watch as watch_lab
+
+        with contextlib.suppress(asyncio.CancelledError), Watcher() as show:
+            await watch_lab(cluster, end_ns, show)
+        return 0
+    view = await with_services(cluster)
+    if as_json:
+        from outlast.routes.registry import routes
+
+        print_json(
+            {
+                "lab": cluster.lab.name,
+                "system": cluster.spec.system,
+                "runtime": cluster.lab.runtime,
+                "profile": cluster.spec.profile,
+                "ready": view.ready,
+                "primary": view.primary,
+                "paused": view.paused,
+                "nodes": node_documents(view, cluster),
+                "balancers": [asdict(balancer) for balancer in balancer_views(cluster, view)],
+                "routes": [asdict(route) for route in routes(cluster)],
+            }
+        )
+    else:
+        say(headline(view, cluster))
+        print_nodes([*view.nodes, *(host for host in other_hosts(view, cluster) if host.port)])
+        for line in (*watcher_addresses(cluster), *connection_lines(cluster, view)):
+            say(line)
+    return 0
+
+
+def node_documents(view: ClusterView, cluster: Cluster) -> list[JSON]:
+    """Return the nodes as status prints them, the lab's other hosts last."""
+    return [node_document(node) for node in (*view.nodes, *other_hosts(view, cluster))]
+
+
+def other_hosts(view: ClusterView, cluster: Cluster) -> list[NodeView]:
+    """Return the lab's hosts that are no nodes of the cluster: clients, and what was restored, which has a port."""
+    known = {node.name for node in view.nodes}
+    others = []
+    for name, host in cluster.lab.hosts.items():
+        if name in known:
+            continue
+        port = cluster.lab.published.get(name) if lookup.is_restored(cluster.lab, name) else None
+        state = "restored" if port else "on"
+        others.append(
+            NodeView(
+                name,
+                Role.CLIENT,
+                host.address,
+                port.target_port if port else 0,
+                port.port if port else None,
+                state if host.is_on else "off",
+                host.is_on,
+            )
+        )
+    return others
+
+
+def node_document(node: NodeView) -> dict[str, JSON]:
+    """Return one node as status prints it; a server also under the names that pg_auto_failover's state has for it.
+
+    So that what was written for its JSON (``.nodes[] | select(.reportedstate == "primary")``) works on any system.
+    """
+    document: dict[str, JSON] = asdict(node)
+    if node.role not in SERVERS:
+        return document
+    reported = node.state if node.assigned_state is not None else SERVERS[node.role]
+    return document | {
+        "nodename": node.name,
+        "reportedstate": reported,
+        "assignedstate": node.assigned_state or reported,
+        "health": int(node.healthy),
+        "reportedlsn": format_lsn(node.lsn or 0),
+    }
+
+
+COMMANDS: Final = (status,)

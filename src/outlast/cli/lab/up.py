@@ -1,0 +1,178 @@
+"""``outlast up``: bring up a cluster on a lab of its own."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from outlast.cli.console import OUT, Reporter
+from outlast.cli.lab import live_view
+from outlast.cli.lab.connection_line import connection_lines
+from outlast.cli.lab.status import node_documents
+from outlast.cli.options import (
+    bin_option,
+    collect,
+    image_option,
+    json_option,
+    profile_option,
+    runtime_option,
+    set_option,
+    settings,
+    with_option,
+)
+from outlast.cli.output import print_json, run_async, say
+from outlast.clusters import lifecycle
+from outlast.clusters.removal import take_down
+from outlast.clusters.service_registry import watcher_addresses, with_services
+from outlast.config import ClusterSpec, load_clusters, load_env_file
+from outlast.errors import ConfigError
+from outlast.plugins.monitoring.services import with_monitoring
+from outlast.plugins.postgres.servers.seed import SUPERUSER
+from outlast.systems.base import ClusterView
+
+if TYPE_CHECKING:
+    from outlast.history.history import JSON
+
+
+@dataclass(frozen=True, slots=True)
+class UpOptions:
+    """What a person said of a cluster that is to come up. extras: what to start beside it."""
+
+    config: str | None
+    compose: Path | None
+    name: str | None
+    profile: str | None
+    runtime: str | None
+    image: str | None
+    extras: tuple[str, ...]
+    env_file: str | None
+    interactive: bool
+    sets: tuple[str, ...]
+    as_json: bool
+
+
+@click.command()
+@click.argument("what", default="patroni", metavar="[PRESET|FILE]")
+@collect(
+    UpOptions,
+    click.option("--config", metavar="FILE", help="The same as FILE."),
+    click.option(
+        "--compose",
+        type=click.Path(dir_okay=False, path_type=Path),
+        help="Start this Docker Compose file instead, and attach the cluster in it.",
+    ),
+    click.option("--name", metavar="L", help="Name of the lab; the preset's name by default."),
+    profile_option,
+    runtime_option,
+    image_option,
+    bin_option,
+    with_option,
+    click.option("--env-file", metavar="F", help="Settings and passwords from a file of KEY=value lines."),
+    click.option("-i", "interactive", is_flag=True, help="Choose the settings interactively."),
+    set_option,
+    json_option,
+)
+def up(what: str, options: UpOptions) -> None:
+    """Start a cluster in a new lab: a private network of hosts on this machine."""
+    source = options.config or what
+    overrides = [
+        *options.sets,
+        *settings(profile=options.profile, runtime=options.runtime, image=options.image),
+    ]
+    if options.compose is not None:
+        if source != "patroni" or overrides or options.extras or options.env_file or options.interactive:
+            raise click.UsageError("--compose takes the project as it is: only --name and --json go with it")
+        run_async(_up_project(options.compose, options.name, options.as_json))
+        return
+    if options.interactive:
+        from outlast.cli.lab.questions import ask  # here: whoever is not asked need not wait for it
+
+        answers = ask(source, overrides, options.name, options.extras)
+        if answers.up:
+            run_async(_up_all((answers.spec,), answers.name, (), options.env_file, options.as_json))
+        return
+    specs = load_clusters(source, overrides)
+    if options.name is not None and len(specs) > 1:
+        raise ConfigError(
+            f"--name names one lab, and {source} describes {len(specs)} clusters",
+            hint="without it each lab is named after its cluster",
+        )
+    run_async(_up_all(specs, options.name, options.extras, options.env_file, options.as_json))
+
+
+async def _up_all(
+    specs: Sequence[ClusterSpec],
+    name: str | None,
+    extras: Sequence[str],
+    env_file: str | None,
+    as_json: bool,
+) -> None:
+    made: list[tuple[lifecycle.BringUp, ClusterView]] = []
+    try:
+        for spec in specs:
+            made.append(await _up(spec, name, extras, env_file))
+    except BaseException:  # all of a file, or nothing of it
+        for brought_up, _view in reversed(made):
+            await asyncio.shield(take_down(brought_up.cluster.lab.name))
+        raise
+    _show(made, as_json)
+
+
+async def _up_project(file: Path, name: str | None, as_json: bool) -> None:
+    from outlast.plugins.attached.compose_lab import bring_up_project
+
+    with Reporter(f"up {file}") as progress:
+        brought_up = await bring_up_project(file, name, progress)
+    _show([(brought_up, await brought_up.cluster.view())], as_json)
+    if not as_json:
+        say(f"to do more than look: outlast attach {brought_up.cluster.lab.name} --allow WHAT")
+
+
+def _show(made: Sequence[tuple[lifecycle.BringUp, ClusterView]], as_json: bool) -> None:
+    if as_json:
+        documents: list[JSON] = [_up_document(*pair) for pair in made]
+        print_json(documents[0] if len(documents) == 1 else {"labs": documents})
+        return
+    for brought_up, view in made:
+        cluster = brought_up.cluster
+        say(
+            f"{cluster.lab.name}: {cluster.spec.system}, writable after {brought_up.writable_s:.1f} s, "
+            f"whole after {brought_up.ready_s:.1f} s"
+        )
+        OUT.print(live_view.node_table(view))
+        for line in (*watcher_addresses(cluster), *connection_lines(cluster, view)):
+            say(line)
+
+
+async def _up(
+    spec: ClusterSpec, name: str | None, extras: Sequence[str], env_file: str | None
+) -> tuple[lifecycle.BringUp, ClusterView]:
+    passwords: dict[str, str] = {}
+    if env_file is not None:
+        env = load_env_file(env_file)
+        spec = env.applied_to(spec)
+        passwords = env.passwords(spec.user, SUPERUSER)
+    if "monitoring" in extras:
+        spec = with_monitoring(spec)
+    lab = lifecycle.free_name(spec.name) if name is None else name
+    with Reporter(f"up {lab}") as progress:
+        brought_up = await lifecycle.bring_up(spec, lab, progress, keep=True, passwords=passwords)
+        return brought_up, await with_services(brought_up.cluster)
+
+
+def _up_document(brought_up: lifecycle.BringUp, view: ClusterView) -> JSON:
+    return {
+        "lab": brought_up.cluster.lab.name,
+        "system": brought_up.cluster.spec.system,
+        "writable_s": round(brought_up.writable_s, 3),
+        "ready_s": round(brought_up.ready_s, 3),
+        "nodes": node_documents(view, brought_up.cluster),
+    }
+
+
+COMMANDS: Final = (up,)

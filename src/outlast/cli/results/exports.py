@@ -1,0 +1,196 @@
+"""``outlast export``: a history for another checker, a cluster for its own programs."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from outlast.cli.console import ERR
+from outlast.cli.options import OutputFile, json_option, set_option, with_option
+from outlast.cli.output import print_json, write_file
+from outlast.cli.results.histories import max_size_option, size_limit, stored
+from outlast.errors import ConfigError, HistoryError
+from outlast.files import atomic_path
+from outlast.history.exports import EXPORTS, write_history
+from outlast.history.formats import FORMATS, read_history
+from outlast.report.literal import literal_text
+
+if TYPE_CHECKING:
+    from outlast.config.cluster import ClusterSpec
+
+
+class ExportGroup(click.Group):
+    """What to write is a word; without one it is a run: ``export RUN --format F``."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Put ``run`` before words that begin with none of the commands."""
+        if args and args[0] not in (*self.commands, *ctx.help_option_names):
+            args = ["run", *args]
+        return super().parse_args(ctx, args)
+
+
+@click.group(cls=ExportGroup)
+def export() -> None:
+    """Write a history for another checker, or a cluster's configuration for its own programs.
+
+    Without a word before it, RUN is a run: outlast export RUN --format jepsen-edn.
+    """
+
+
+@export.command("run", short_help="Write a history for another checker")
+@click.argument("source", metavar="RUN|FILE")
+@click.option("--format", "format_", type=click.Choice(EXPORTS), required=True, help="Output format.")
+@click.option("--from", "read_as", metavar="F", help="Input format; detected by default.")
+@click.option(
+    "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write here instead of to stdout."
+)
+@max_size_option
+def export_run(
+    source: str, format_: str, read_as: str | None, out_file: str | None, max_size: str | None = None
+) -> int:
+    """Write the history of a stored run, or of any file, for another tool."""
+    if read_as is not None and read_as not in FORMATS:
+        raise ConfigError(
+            f"there is no format {read_as}", key="--from", hint=f"formats: {', '.join(FORMATS)}"
+        )
+    ours = stored(source, read_as)
+    place = Path(source) if ours is None else ours
+    # Porcupine's logs hold keys and their values, and no requests of etcd.
+    history = read_history(
+        place,
+        read_as if ours is None else "outlast",
+        model="kv" if format_ == "porcupine" else None,
+        max_bytes=size_limit(max_size, ours),
+    )
+    try:
+        if out_file is None:
+            notes = write_history(history, format_, sys.stdout)
+        else:
+            Path(out_file).parent.mkdir(parents=True, exist_ok=True)
+            with atomic_path(Path(out_file)) as new, new.open("w", encoding="utf-8") as stream:
+                notes = write_history(history, format_, stream)
+    except HistoryError as error:
+        raise HistoryError(error.message, file=source, hint=error.hint) from None
+    for note in notes:
+        ERR.print(literal_text(f"note: {note}"))
+    if out_file is not None:
+        ERR.print(literal_text(f"written: {out_file}"))
+    return 0
+
+
+@export.command("config", short_help="Write a cluster as patroni.yml, haproxy.cfg, …")
+@click.argument("source", metavar="[FILE|PRESET]", required=False)
+@click.option("--lab", metavar="L", help="Export this running lab.")
+@click.option(
+    "--out",
+    "-o",
+    "folder",
+    type=click.Path(file_okay=False),
+    metavar="FOLDER",
+    help="Write here instead of to stdout.",
+)
+@set_option
+@json_option
+def export_config(
+    source: str | None, lab: str | None, folder: str | None, sets: Sequence[str], *, as_json: bool
+) -> None:
+    """Write a patroni.yml of each node, haproxy.cfg, pgbouncer.ini or pgpool.conf of a cluster, without passwords."""
+    from outlast.clusters.exports import configurations  # a history needs no cluster
+
+    spec = _cluster_of(source, lab, sets)
+    files = configurations(spec)
+    for name, text in files.items() if folder is not None else ():
+        write_file(str(Path(str(folder)) / name), text)
+        ERR.print(literal_text(f"written: {Path(str(folder)) / name}"))
+    if as_json:
+        print_json({"name": spec.name, "system": spec.system, "folder": folder, "files": dict(files)})
+    elif folder is None:
+        for name, text in files.items():
+            sys.stdout.write(f"# file: {name}\n{text}\n")
+
+
+@export.command("schema", short_help="Write the JSON schema of cluster or drill files")
+@click.argument("kind", type=click.Choice(["cluster", "drill"]))
+@click.option(
+    "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write here instead of to stdout."
+)
+def export_schema(kind: str, out_file: str | None) -> None:
+    """Write the JSON schema that editors use to complete and check cluster or drill files."""
+    from outlast.cli.tools.schemas import schema  # here: no other export needs it
+
+    text = json.dumps(schema(kind), indent=1) + "\n"
+    if out_file is None:
+        sys.stdout.write(text)
+    else:
+        write_file(out_file, text)
+        ERR.print(literal_text(f"written: {out_file}"))
+
+
+@export.command("compose", short_help="Write a cluster as a Docker Compose project")
+@click.argument("source", metavar="[FILE|PRESET]", required=False)
+@click.option("--lab", metavar="L", help="Export this running lab.")
+@click.option(
+    "--out",
+    "-o",
+    "folder",
+    type=click.Path(file_okay=False),
+    required=True,
+    metavar="FOLDER",
+    help="Folder for the project.",
+)
+@with_option
+@set_option
+@json_option
+def export_compose(
+    source: str | None,
+    lab: str | None,
+    folder: str,
+    extras: Sequence[str],
+    sets: Sequence[str],
+    *,
+    as_json: bool,
+) -> None:
+    """Write a project that `docker compose up` brings up without Outlast: Compose file, Dockerfile, configurations.
+
+    With monitoring, Grafana has our dashboards. Passwords are new ones, in FOLDER/.env; a project that is there
+    keeps its own.
+    """
+    # Here, as with the next: a history needs no cluster.
+    from outlast.plugins.compose.export.project import SECRET_FILE, compose_project, kept_passwords
+    from outlast.plugins.monitoring.services import with_monitoring
+
+    spec = _cluster_of(source, lab, sets)
+    files = compose_project(with_monitoring(spec, "grafana") if "monitoring" in extras else spec)
+    if (secrets := Path(folder) / SECRET_FILE).exists():
+        files[SECRET_FILE] = kept_passwords(secrets.read_text(), files[SECRET_FILE])
+    for name, text in files.items():
+        write_file(str(Path(folder) / name), text, private=name == SECRET_FILE)
+    if as_json:
+        print_json({"name": spec.name, "system": spec.system, "folder": folder, "files": [*sorted(files)]})
+    else:
+        ERR.print(
+            literal_text(
+                f"written: {folder}; up with: cd {shlex.quote(folder)} && docker compose up --detach"
+            )
+        )
+
+
+def _cluster_of(source: str | None, lab: str | None, sets: Sequence[str]) -> ClusterSpec:
+    """Return the cluster of a file, a preset or a lab. Raises ConfigError."""
+    from outlast.clusters.lookup import attach  # with the next: a history needs no cluster
+    from outlast.config import load_cluster
+
+    if (source is None) == (lab is None):
+        raise ConfigError("give a FILE, a PRESET or --lab L", key="export")
+    if lab is not None and sets:
+        raise ConfigError("a lab is exported as it runs", key="--set", hint="outlast set changes it")
+    return attach(lab).spec if source is None else load_cluster(source, sets)
+
+
+COMMANDS: Final = (export,)

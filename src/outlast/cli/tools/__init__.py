@@ -1,0 +1,1 @@
+"""Commands that list, validate, import, install and benchmark."""

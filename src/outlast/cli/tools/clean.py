@@ -1,0 +1,124 @@
+"""``outlast clean``: what stays on this machine after labs are gone, and its removal."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+import click
+
+from outlast.cli.options import Duration, json_option
+from outlast.cli.output import print_json, say
+from outlast.clusters import lookup
+from outlast.history.store import is_stored
+from outlast.hosts.state import cache_folder, runs_folder
+from outlast.plugins.postgres.builds.install import fetched_folder
+
+MIB: Final = 1024 * 1024
+
+
+@dataclass(frozen=True, slots=True)
+class Kept:
+    """One kind of what stays. option: what removes it."""
+
+    what: str
+    folder: Path
+    option: str
+    entries: tuple[Path, ...]
+
+    @property
+    def size_bytes(self) -> int:
+        """What its files take on disk; one that goes meanwhile counts nothing."""
+        return sum(_size_bytes(entry) for entry in self.entries)
+
+
+@click.command()
+@click.option("--runs", is_flag=True, help="Remove stored runs, their reports included.")
+@click.option("--cache", is_flag=True, help="Remove the cache; also fetched PostgreSQL, if no lab is up.")
+@click.option(
+    "--older-than", type=Duration(), metavar="D", help="Remove only items older than this: 12h, 30d."
+)
+@json_option
+def clean(runs: bool, cache: bool, older_than: float | None, as_json: bool) -> None:
+    """Show the disk space that stored runs and the cache use, and optionally free it.
+
+    Labs that are up are left alone: outlast down removes them.
+    """
+    kept = (
+        Kept(
+            "stored runs",
+            runs_folder(),
+            "--runs",
+            tuple(filter(_finished, _entries(runs_folder(), older_than))),
+        ),
+        Kept(
+            "cache", cache_folder(), "--cache", tuple(filter(_is_idle, _entries(cache_folder(), older_than)))
+        ),
+    )
+    chosen = {"--runs": runs, "--cache": cache}
+    sizes = {store.what: store.size_bytes for store in kept}
+    for store in kept:
+        if chosen[store.option]:
+            for entry in store.entries:
+                shutil.rmtree(entry) if entry.is_dir() and not entry.is_symlink() else entry.unlink()
+    if as_json:
+        print_json(
+            {
+                "kept": [
+                    {
+                        "what": store.what,
+                        "folder": str(store.folder),
+                        "entries": len(store.entries),
+                        "bytes": sizes[store.what],
+                        "removed": chosen[store.option],
+                    }
+                    for store in kept
+                ],
+                "labs": list(lookup.labs()),
+            }
+        )
+        return
+    for store in kept:
+        end = "removed" if chosen[store.option] else f"outlast clean {store.option} removes them"
+        size = f"{sizes[store.what] / MIB:.0f} MiB"
+        say(
+            f"{store.what}: {len(store.entries)}, {size} in {store.folder}"
+            + (f"; {end}" if store.entries else "")
+        )
+    if labs := lookup.labs():
+        say(f"labs: {', '.join(labs)}; outlast down removes them")
+
+
+def _entries(folder: Path, older_than_s: float | None) -> tuple[Path, ...]:
+    before = time.time() - (older_than_s or 0)
+    return tuple(entry for entry in sorted(folder.iterdir()) if entry.lstat().st_mtime <= before)
+
+
+def _finished(run: Path) -> bool:
+    """Return whether nothing writes to a run any more: it has its document, or its lab is gone."""
+    return is_stored(run) or not lookup.labs()
+
+
+def _is_idle(entry: Path) -> bool:
+    """Return whether no lab can be running a program from this entry of the cache."""
+    return entry != fetched_folder() or not lookup.labs()
+
+
+def _size_bytes(entry: Path) -> int:
+    if entry.is_file():
+        return entry.stat().st_size
+    total = 0
+    for folder, _folders, files in os.walk(entry):
+        for name in files:
+            try:
+                total += Path(folder, name).lstat().st_size
+            except FileNotFoundError:
+                continue
+    return total
+
+
+COMMANDS: Final = (clean,)

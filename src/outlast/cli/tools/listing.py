@@ -1,0 +1,223 @@
+"""``outlast ls``: what there is to choose from. Each kind imports the room it lists, so that no list waits for all."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import asdict
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from outlast.cli.console import OUT, table
+from outlast.cli.options import json_option
+from outlast.cli.output import print_json, run_async
+from outlast.errors import HistoryError, UnavailableError
+from outlast.history.campaigns import FILE as CAMPAIGN_FILE
+from outlast.history.campaigns import CampaignStore
+from outlast.history.envelope import RUN_VERSION, read_envelope
+from outlast.history.live import read_live
+from outlast.history.matrices import FILE as MATRIX_FILE
+from outlast.history.matrices import load_matrix
+from outlast.hosts.state import labs_folder, run_folders
+from outlast.report.literal import literal_text
+
+if TYPE_CHECKING:
+    from outlast.faults.base import Fault
+    from outlast.history.history import JSON
+
+
+def _presets() -> list[dict[str, JSON]]:
+    from outlast.config import preset_names
+
+    return [{"name": name} for name in preset_names()]
+
+
+def _systems() -> list[dict[str, JSON]]:
+    from outlast.clusters.system_registry import system_names
+
+    return [{"name": name} for name in system_names()]
+
+
+def _drills() -> list[dict[str, JSON]]:
+    from outlast.config import drill_suites
+
+    drills: list[dict[str, JSON]] = [
+        {"name": name, "suite": suite} for suite, names in drill_suites().items() for name in names
+    ]
+    return [*drills, {"name": "alerts", "suite": None}]
+
+
+def _suites() -> list[dict[str, JSON]]:
+    from outlast.experiments.suites.suite import load_suite, suite_names
+
+    suites = [load_suite(name) for name in suite_names()]
+    return [
+        {
+            "name": suite.name,
+            "title": suite.title,
+            "members": [
+                *(check.name for check in suite.checks),
+                *suite.drills,
+                *(case.name for case in suite.cases),
+            ],
+        }
+        for suite in suites
+    ]
+
+
+def _faults() -> list[dict[str, JSON]]:
+    """Ask each fault whether it could be injected into the default cluster, by this user, on this kernel."""
+    from outlast.clusters import lifecycle
+    from outlast.config import load_cluster
+    from outlast.faults.registry import faults
+
+    async def ask() -> list[dict[str, JSON]]:
+        try:
+            async with lifecycle.dry_lab(load_cluster("patroni", ["disks=on"])) as cluster:
+                return [_fault(fault, fault.available(cluster)) for fault in faults()]
+        except UnavailableError as error:
+            return [_fault(fault, error.message) for fault in faults()]
+
+    return run_async(ask())
+
+
+def _fault(fault: Fault, reason: str | None) -> dict[str, JSON]:
+    return {
+        "name": fault.name,
+        "available": reason or True,
+        "about": fault.about,
+        "params": [asdict(param) for param in fault.params],
+    }
+
+
+def _workloads() -> list[dict[str, JSON]]:
+    """Say of each workload what it does and needs, as its own file begins."""
+    import inspect
+
+    from outlast.workloads import WORKLOADS
+
+    return [
+        {
+            "name": name,
+            "about": " ".join((inspect.getdoc(inspect.getmodule(workload)) or "").split("\n\n")[0].split()),
+            "params": dict(workload.params),
+            "checkers": list(workload.checkers),
+        }
+        for name, workload in WORKLOADS.items()
+    ]
+
+
+def _settings() -> list[dict[str, JSON]]:
+    from outlast.config.settings import settings
+
+    return [asdict(setting) for setting in settings()]
+
+
+def _checks() -> list[dict[str, JSON]]:
+    from outlast.config.limits import LIMITS
+    from outlast.run.checks import CHECKS
+
+    return [
+        {
+            "name": limit.name,
+            "kind": limit.kind.value,
+            "default": limit.default,
+            "about": limit.about,
+            "checkers": [check.name for check in CHECKS if check.limit == limit.name],
+        }
+        for limit in LIMITS.values()
+    ]
+
+
+def _dashboards() -> list[dict[str, JSON]]:
+    from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
+
+    return [
+        {"name": board.file, "title": board.title, "uid": board.uid, "about": board.about}
+        for board in DASHBOARDS
+    ]
+
+
+def _alerts() -> list[dict[str, JSON]]:
+    from outlast.plugins.monitoring.prometheus import alerts
+
+    return [asdict(alert) for alert in alerts()]
+
+
+def _folders(parent: Path) -> list[dict[str, JSON]]:
+    return [{"name": folder.name} for folder in sorted(parent.iterdir()) if folder.is_dir()]
+
+
+def _runs() -> list[dict[str, JSON]]:
+    return [_run(folder) for folder in run_folders()]
+
+
+def _run(folder: Path) -> dict[str, JSON]:
+    """Return a run's row. One that cannot be opened has the reason, and does not hide the others."""
+    try:
+        return _readable_run(folder)
+    except (HistoryError, OSError) as error:
+        reason = error.message if isinstance(error, HistoryError) else str(error)
+        return {
+            "name": folder.name,
+            "system": None,
+            "verdict": None,
+            "error": reason.replace(f"{folder}/", ""),
+        }
+
+
+def _readable_run(folder: Path) -> dict[str, JSON]:
+    if (folder / MATRIX_FILE).exists():
+        load_matrix(folder)
+    if (folder / "run.json").exists():
+        read_envelope(folder / "run.json", "run", RUN_VERSION)
+    if (folder / CAMPAIGN_FILE).exists():
+        from outlast.report.campaign_report import campaign_verdict
+
+        store = CampaignStore.load(folder)
+        return {"name": folder.name, "system": None, "verdict": campaign_verdict(store.runs).value}
+    live = read_live(folder)
+    if live is None:
+        return {"name": folder.name, "system": None, "verdict": None}
+    without = "runs" if live.is_running else "unfinished"
+    verdict = live.verdict if (folder / "run.json").exists() else without
+    return {"name": folder.name, "system": live.system, "verdict": verdict}
+
+
+KINDS: Final[Mapping[str, Callable[[], list[dict[str, JSON]]]]] = {
+    "presets": _presets,
+    "systems": _systems,
+    "drills": _drills,
+    "suites": _suites,
+    "faults": _faults,
+    "settings": _settings,
+    "workloads": _workloads,
+    "checks": _checks,
+    "dashboards": _dashboards,
+    "alerts": _alerts,
+    "labs": lambda: _folders(labs_folder()),
+    "runs": _runs,
+}
+
+
+@click.command(name="ls")
+@click.argument("kind", type=click.Choice(sorted(KINDS)), metavar="KIND")
+@json_option
+def ls(kind: str, as_json: bool) -> None:
+    """List the available drills, faults, presets and more.
+
+    KIND: alerts, checks, dashboards, drills, faults, labs, presets, runs, settings, suites, systems or workloads.
+    """
+    items = KINDS[kind]()
+    if as_json:
+        print_json({kind: list(items)})
+        return
+    columns = list(dict.fromkeys(key for item in items for key in item if not isinstance(item[key], list)))
+    shown = table(*columns)
+    for item in items:
+        shown.add_row(*(literal_text("" if item.get(key) is None else str(item[key])) for key in columns))
+    OUT.print(shown)
+
+
+COMMANDS: Final = (ls,)

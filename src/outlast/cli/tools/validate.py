@@ -1,0 +1,87 @@
+"""``outlast validate``: whether a cluster or drill file makes sense, and what it describes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from outlast.cli.options import (
+    RunOptions,
+    bin_option,
+    collect,
+    duration_option,
+    image_option,
+    json_option,
+    profile_option,
+    route_option,
+    runtime_option,
+    set_option,
+)
+from outlast.cli.output import print_json, say
+from outlast.clusters.spec_refusal import spec_refusal
+from outlast.config import DrillSpec, load_any
+from outlast.errors import ConfigError
+from outlast.plugins.postgres.datasets.load import check_dataset
+
+if TYPE_CHECKING:
+    from outlast.history.history import JSON
+
+
+@dataclass(frozen=True, slots=True)
+class ValidateOptions(RunOptions):
+    """The options of ``drill`` that change the answer. No choice is drawn, so the seed does not matter."""
+
+    seed: int = 0
+    duration: str | None = None
+
+
+@click.command()
+@click.argument("file")
+@collect(
+    ValidateOptions,
+    click.option(
+        "--system", metavar="S", help="For a drill: the preset or cluster file that it is to run on."
+    ),
+    profile_option,
+    runtime_option,
+    image_option,
+    bin_option,
+    route_option,
+    duration_option,
+    set_option,
+    json_option,
+)
+def validate(file: str, options: ValidateOptions) -> None:
+    """Check a cluster or drill file, and summarise it. Nothing is started.
+
+    A drill is refused for everything that outlast drill, with the same options, refuses before it starts a lab.
+    """
+    overrides = options.overrides(route=options.route, duration=options.duration)
+    loaded = load_any(file, overrides)
+    if isinstance(loaded, DrillSpec):
+        from outlast.cli.experiments.drills import plan  # here: operating a cluster needs none of it
+
+        plan(file, options, overrides)
+        described: dict[str, JSON] = {"kind": "drill", "name": loaded.name, "duration_s": loaded.duration_s}
+        summary = f"drill {loaded.name}: {len(loaded.timeline)} entries in {loaded.duration_s:g} s"
+    else:
+        if options.system is not None:
+            raise ConfigError("is for drills, and this describes a cluster", file=file, key="--system")
+        for spec in loaded:
+            check_dataset(spec)
+            if illegal := spec_refusal(spec):
+                raise ConfigError(illegal, file=file)
+        described = {
+            "kind": "cluster",
+            "clusters": [{"name": spec.name, "system": spec.system} for spec in loaded],
+        }
+        summary = "; ".join(f"cluster {spec.name}: {spec.system}, {len(spec.nodes)} nodes" for spec in loaded)
+    if options.as_json:
+        print_json({"file": file, "valid": True, **described})
+    else:
+        say(f"{file}: {summary}")
+
+
+COMMANDS: Final = (validate,)

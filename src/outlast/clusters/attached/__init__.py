@@ -1,1 +1,0 @@
-"""Clusters that are not ours: found by asking, written down, watched, and touched only as far as a person allows."""

@@ -1,0 +1,1 @@
+"""Experiments made of many runs: suites, chaos, campaigns and searches."""

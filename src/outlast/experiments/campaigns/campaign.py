@@ -1,0 +1,180 @@
+"""A campaign: the same drill again and again, several at once, until it is known how often it fails.
+
+Runs are begun in rounds, one of each cell a round, so that whatever changes on the machine meanwhile changes it for
+all. A run of the same number has the same seed in every cell. What has ended is on the disk before anything follows
+from it: a campaign that was killed goes on where it was, with no verdict twice and none lost.
+
+A run that the machine was too busy for is begun again, with one place fewer from then on, TRIES_MAX times at most.
+
+A failure on a reused lab counts like any other, and is then repeated on a fresh lab. The repeat has a row of its own.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from itertools import product
+from typing import Final
+
+from outlast.clock import deadline_ns, now_ns
+from outlast.experiments.campaigns.executor import TRIES_MAX, Executor, ReusesLabs
+from outlast.experiments.campaigns.outcome import RunEnd, row
+from outlast.history.campaigns import DRILL, SYSTEM, CampaignRun, CampaignStore
+from outlast.report.statistics import wilson
+from outlast.report.suite_report import SKIPPED
+
+REUSE_ROUND: Final = 20
+"""Runs of each cell in a round where labs are reused: a lab serves only the cell that it was made for."""
+
+
+@dataclass(frozen=True, slots=True)
+class Until:
+    """When a campaign ends.
+
+    runs: of each cell. failure: after the first. within: once the rate of each cell is known to so much on either side.
+    time_s: no run begins later.
+    """
+
+    runs: int
+    failure: bool = False
+    within: float | None = None
+    time_s: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class _Run:
+    """A run of the plan. tries: the one under way is counted."""
+
+    cell: tuple[str, ...]
+    number: int
+    tries: int = 1
+    is_repeat: bool = False
+
+    @property
+    def settings(self) -> str:
+        return " ".join(self.cell)
+
+
+class Campaign:
+    """Runs what a stored plan still lacks. say: is told of each run that has ended, and of what is begun again."""
+
+    def __init__(
+        self, store: CampaignStore, executor: Executor, until: Until, say: Callable[[str], None]
+    ) -> None:
+        self._store = store
+        self._executor = executor
+        self._until = until
+        self._say = say
+        self._places_max = sys.maxsize
+        self._again: list[_Run] = []
+        self._repeats = [self._repeat_of(run) for run in store.runs if self._needs_repeat(run)]
+        self._verdicts = Counter((run.settings, run.verdict) for run in store.runs)
+        self._left = self._missing()
+        self._wanted = until.runs * len(store.plan.cells)
+
+    @property
+    def _places(self) -> int:
+        return min(self._executor.places, self._places_max)
+
+    async def run(self) -> None:
+        """Run to the end. When cancelled, runs under way are ended and leave nothing. Raises HistoryError."""
+        last_ns = None if self._until.time_s is None else deadline_ns(self._until.time_s)
+        running: dict[asyncio.Task[RunEnd], tuple[_Run, int]] = {}
+        try:
+            while True:
+                while len(running) < self._places and (run := self._next(last_ns)) is not None:
+                    running[asyncio.create_task(self._make(run))] = run, self._places
+                if not running:
+                    return
+                ended, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
+                for task in ended:
+                    self._take(*running.pop(task), task.result())
+        finally:
+            for task in running:
+                task.cancel()
+            await asyncio.gather(*running, return_exceptions=True)
+            self._store.close()
+
+    async def _make(self, run: _Run) -> RunEnd:
+        if self._store.plan.reuse_labs and not run.is_repeat and isinstance(self._executor, ReusesLabs):
+            return await self._executor.run_reusing_lab(self._words(run))
+        return await self._executor.run(self._words(run))
+
+    def _needs_repeat(self, run: CampaignRun) -> bool:
+        is_repeated = (run.settings, run.number) in self._store.repeats
+        return run.on_reused_lab and run.verdict == "fail" and not is_repeated
+
+    def _repeat_of(self, run: CampaignRun) -> _Run:
+        cell = next(cell for cell in self._store.plan.cells if " ".join(cell) == run.settings)
+        return _Run(cell, run.number, is_repeat=True)
+
+    def _missing(self) -> Iterator[_Run]:
+        """Yield the runs that have no row yet, in rounds."""
+        done = {(run.settings, run.number) for run in self._store.runs}
+        plan, runs = self._store.plan, self._until.runs
+        step = REUSE_ROUND if plan.reuse_labs else 1
+        for first in range(0, runs, step):
+            for cell, number in product(plan.cells, range(first, min(first + step, runs))):
+                run = _Run(cell, number)
+                if (run.settings, number) not in done:
+                    yield run
+
+    def _next(self, last_ns: int | None) -> _Run | None:
+        """Return the run to begin next; None when no more is wanted."""
+        if self._repeats:  # also after the end: the failure that ended the campaign needs its repeat
+            return self._repeats.pop()
+        failed = any(verdict == "fail" for _settings, verdict in self._verdicts)
+        if (last_ns is not None and now_ns() >= last_ns) or (self._until.failure and failed):
+            return None
+        if self._again:
+            return self._again.pop()
+        return next((run for run in self._left if not self._is_known(run.settings)), None)
+
+    def _is_known(self, settings: str) -> bool:
+        """Whether a cell needs no more runs: it cannot be run here, or its rate is known as well as was asked."""
+        if self._verdicts[settings, SKIPPED]:
+            return True
+        failed = self._verdicts[settings, "fail"]
+        low, high = wilson(failed, failed + self._verdicts[settings, "pass"])
+        return self._until.within is not None and (high - low) / 2 <= self._until.within
+
+    def _words(self, run: _Run) -> list[str]:
+        plan = self._store.plan
+        words = list(plan.command)
+        for text in run.cell:
+            key, _equals, value = text.partition("=")
+            words += {DRILL: [value], SYSTEM: ["--system", value]}.get(key, ["--set", text])
+        return [*words, "--seed", str(plan.seed + run.number)]
+
+    def _take(self, run: _Run, places: int, end: RunEnd) -> None:
+        """Store what came of a run, or have it begun again. places: when it began; runs starved together cost one."""
+        why = end.disturbed
+        again = why and run.tries < TRIES_MAX
+        if again or end.document.get("verdict") == "pass":
+            self._store.discard(str(end.document.get("store") or ""))
+        if again:
+            self._places_max = max(1, min(self._places_max, places - 1))
+            self._say(f"begun again, {self._places} at once from now on: {why}")
+            (self._repeats if run.is_repeat else self._again).append(replace(run, tries=run.tries + 1))
+            return
+        done = row(run.settings, run.number, self._store.plan.seed + run.number, run.tries, end)
+        if run.is_repeat:
+            self._store.add(replace(done, is_repeat=True))
+            self._say(f"seed {done.seed} failed on a reused lab; on a fresh lab: {done.verdict}")
+            return
+        if done.verdict == SKIPPED and self._verdicts[run.settings, SKIPPED]:
+            return  # it was under way when another of its cell was refused
+        self._store.add(done)
+        self._verdicts[run.settings, done.verdict] += 1
+        self._say(self._progress(done))
+        if self._needs_repeat(done):
+            self._repeats.append(self._repeat_of(done))
+
+    def _progress(self, run: CampaignRun) -> str:
+        settings = f" {run.settings}" if run.settings else ""
+        why = f": {run.reason}" if run.reason else ""
+        failed = sum(count for (_cell, verdict), count in self._verdicts.items() if verdict == "fail")
+        return f"{len(self._store.runs)} of {self._wanted}, {failed} failed; {run.verdict}{settings}{why}"

@@ -1,0 +1,161 @@
+"""Runs of a campaign on the workers of a Dask cluster.
+
+A worker runs the same command that the local executor would. The files that the command names travel with it and the
+store of a run that did not pass travels back, so no file system need be shared. Dask starts a lost worker's runs again
+elsewhere, and gives one result for each.
+
+Source: Dask.distributed documentation, "Worker Resources", "Resilience" and "Worker State Machine".
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import io
+import json
+import secrets
+import shlex
+import shutil
+import zipfile
+from collections.abc import AsyncIterator, Mapping, Sequence
+from concurrent.futures import CancelledError
+from dataclasses import replace
+from importlib.metadata import version
+from pathlib import Path
+from typing import Final
+
+from distributed import Client, get_worker
+
+import outlast
+from outlast.clock import now_ns
+from outlast.errors import HarnessError, UnavailableError
+from outlast.experiments.campaigns.executor import LocalExecutor
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.pace import scaled, scaled_deadline_ns
+
+RESOURCE: Final = "labs"
+"""The resource by which a worker says how many labs it carries at once."""
+CONNECT_TIMEOUT_S: Final = 10.0
+NO_WORKER_TIMEOUT_S: Final = 120.0
+LOOK_S: Final = 1.0
+_RESUME: Final = "what has ended is stored: the same command with --resume goes on"
+
+
+class DaskExecutor:
+    """Runs on Dask workers. stores: the folder into which the stores of runs are brought."""
+
+    def __init__(self, client: Client, places: int, stores: Path) -> None:
+        self.places = places
+        self._client = client
+        self._stores = stores
+
+    async def run(self, words: Sequence[str]) -> RunEnd:
+        """See Executor. Raises UnavailableError when the scheduler is lost, or has had no worker for two minutes."""
+        key = f"outlast-{secrets.token_hex(8)}"
+        files = {word: Path(word).read_bytes() for word in words if word.startswith("/")}
+        try:
+            end, packed = await self._result(key, words, files)
+        except UnavailableError:
+            raise
+        except Exception as error:  # whatever a worker raised comes back as it is
+            if self._client.status != "running" or isinstance(error, CancelledError):
+                raise UnavailableError("the Dask scheduler was lost", hint=_RESUME) from error
+            return RunEnd(HarnessError.exit_code, {"error": {"message": f"its worker failed: {error}"}})
+        if not packed:
+            return end
+        store = self._stores / key / Path(end.document["store"]).name
+        zipfile.ZipFile(io.BytesIO(packed)).extractall(store)
+        return replace(end, document={**end.document, "store": str(store)})
+
+    async def _result(
+        self, key: str, words: Sequence[str], files: Mapping[str, bytes]
+    ) -> tuple[RunEnd, bytes]:
+        # As JSON: Dask would take an argument that equals a task's key for that task's result.
+        request = json.dumps([key, list(words)])
+        future = self._client.submit(_run_on_worker, request, files, key=key, resources={RESOURCE: 1})
+        try:
+            deadline = scaled_deadline_ns(NO_WORKER_TIMEOUT_S)
+            while now_ns() < deadline:
+                with contextlib.suppress(TimeoutError):
+                    result: tuple[RunEnd, bytes] = await future.result(timeout=CONNECT_TIMEOUT_S)
+                    return result
+                if await _places(self._client):
+                    deadline = scaled_deadline_ns(NO_WORKER_TIMEOUT_S)
+            raise UnavailableError("the Dask cluster has no worker left", hint=_RESUME)
+        finally:
+            future.release()
+
+
+@contextlib.asynccontextmanager
+async def connected(address: str) -> AsyncIterator[tuple[Client, int]]:
+    """Yield a client of the scheduler at ``tcp://…`` or ``tls://…``, and how many labs its workers carry together.
+
+    Raises UnavailableError when it does not answer, no worker offers labs, or one has another version of Outlast.
+    """
+    async with contextlib.AsyncExitStack() as stack:
+        try:
+            client = Client(address, asynchronous=True, timeout=scaled(CONNECT_TIMEOUT_S))
+            stack.push_async_callback(client.close)
+            await client
+        except (OSError, ValueError, TypeError) as error:
+            raise UnavailableError(f"no Dask scheduler answers at {address}: {error}") from error
+        places = await _places(client)
+        if not places:
+            raise UnavailableError(
+                f"no worker of {address} offers {RESOURCE}",
+                hint=f"on each machine: dask worker {address} --resources {RESOURCE}=2",
+            )
+        versions = await client.run(version, "outlast", workers=list(places), on_error="return")
+        for worker, theirs in versions.items():
+            if theirs != outlast.__version__:
+                has = f"Outlast {theirs}" if isinstance(theirs, str) else "no Outlast"
+                raise UnavailableError(
+                    f"the worker {worker} has {has}", hint=f"install {outlast.__version__} there"
+                )
+        yield client, sum(places.values())
+
+
+async def _places(client: Client) -> dict[str, int]:
+    """Return how many labs each worker carries, by its address; those that carry none are left out."""
+    try:
+        if client.scheduler is None:
+            raise ConnectionError
+        async with asyncio.timeout(scaled(CONNECT_TIMEOUT_S)):
+            workers = (await client.scheduler.identity(n_workers=-1))["workers"]
+    except OSError as error:
+        raise UnavailableError("the Dask scheduler does not answer", hint=_RESUME) from error
+    return {
+        address: min(labs, worker["nthreads"])
+        for address, worker in workers.items()
+        if (labs := int(worker["resources"].get(RESOURCE, 0)))
+    }
+
+
+async def _run_on_worker(request: str, files: Mapping[str, bytes]) -> tuple[RunEnd, bytes]:
+    """Run a command on this worker; return how it ended and, unless it passed, its store as a zip archive.
+
+    Dask lets a task that nobody wants any more run to its end, so this one looks for itself and ends its run.
+    """
+    key, words = json.loads(request)
+    worker = get_worker()
+    folder = Path(worker.local_directory, key)  # Dask removes it after a worker that was killed
+    copies = {word: folder / str(number) / Path(word).name for number, word in enumerate(files)}
+    for word, copy in copies.items():
+        copy.parent.mkdir(parents=True)
+        copy.write_bytes(files[word])
+    run = asyncio.create_task(LocalExecutor(1, folder).run([str(copies.get(word, word)) for word in words]))
+    try:
+        while not run.done():
+            if worker.state.tasks[key].state == "cancelled":
+                return RunEnd(HarnessError.exit_code, {"error": {"message": "it was cancelled"}}), b""
+            await asyncio.wait([run], timeout=LOOK_S)
+        end = run.result()
+        end = replace(end, document={**end.document, "replay": shlex.join(["outlast", *words])})
+        if end.document.get("verdict") == "pass" or not (store := end.document.get("store")):
+            return end, b""
+        archive = await asyncio.to_thread(shutil.make_archive, str(folder / "store"), "zip", store)
+        return end, Path(archive).read_bytes()
+    finally:
+        run.cancel()
+        await asyncio.wait([run])
+        shutil.rmtree(folder, ignore_errors=True)

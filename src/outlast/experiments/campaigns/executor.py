@@ -1,0 +1,205 @@
+"""Where the runs of a campaign are made: on this machine, each a process of its own.
+
+A run is the command that a person would give, so whatever can start a program can be an executor. The kernel tells each
+of the end of its campaign: when that is killed, its runs end as on Ctrl-C and remove their labs.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import secrets
+import signal
+import sys
+from collections.abc import Coroutine, Iterable, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import IO, Any, Final, Protocol, TypeVar, runtime_checkable
+
+from outlast.checkers.too_busy import WANTED_SHARE_MAX
+from outlast.clock import now_ns, seconds_until
+from outlast.clusters.removal import sweep
+from outlast.errors import UnavailableError
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.hosts.agent.syscalls import die_with_parent
+from outlast.hosts.state import RUNS
+from outlast.pace import scaled
+from outlast.units import NS_PER_S
+
+T = TypeVar("T")
+
+END_TIMEOUT_S: Final = 60.0
+LAB_BYTES: Final = 1 << 30
+"""Memory that is left to each lab: three nodes with their load, and what judges them, take less than half of it."""
+ROOMY_SHARE: Final = 0.7 * WANTED_SHARE_MAX
+"""Where programs waited for a core in less of the time, there is room for more labs."""
+START_GAP_S: Final = 12.0
+"""Between two starts on one core, once labs outnumber cores: in step, all would work at once and then all wait."""
+REPORT_BYTES_MAX: Final = 1 << 28
+LAST_CHARS: Final = 300
+TRIES_MAX: Final = 3
+"""How often a run is begun at most, while this machine is too busy for it."""
+
+
+class Executor(Protocol):
+    """What makes runs. places: how many it can make at once."""
+
+    @property
+    def places(self) -> int:
+        """How many runs at once."""
+        ...
+
+    async def run(self, words: Sequence[str]) -> RunEnd:
+        """Run ``outlast WORDS --json`` to its end and return how it ended; when cancelled, leave nothing of it."""
+        ...
+
+
+@runtime_checkable
+class ReusesLabs(Protocol):
+    """An executor that can keep labs between runs."""
+
+    async def run_reusing_lab(self, words: Sequence[str]) -> RunEnd:
+        """Like ``Executor.run``, on the lab of an earlier run that passed if there is one."""
+        ...
+
+
+class LocalExecutor:
+    """Runs on this machine. stores: the folder below which each run has one of its own for its store.
+
+    places: None to find out. It then begins with per_core a core, and goes by how long the programs of each run had to
+    wait for a core, as far as free memory allows.
+    """
+
+    def __init__(self, places: int | None, stores: Path, per_core: int = 1) -> None:
+        self._least, self._most = (places, places) if places else (1, _places_by_memory())
+        self.places = places or min(per_core * len(os.sched_getaffinity(0)), self._most)
+        self._stores = stores
+        self._running = 0
+        self._start_ns = 0
+
+    async def run(self, words: Sequence[str]) -> RunEnd:
+        """See Executor."""
+        return await self._adapting(self._run_process(words))
+
+    async def _adapting(self, run: Coroutine[Any, Any, RunEnd]) -> RunEnd:
+        """Await a run, and adapt the number of places to how long its programs waited for a core."""
+        places = self.places
+        self._running += 1
+        try:
+            end = await run
+        finally:
+            self._running -= 1
+        if lateness := end.document.get("lateness"):
+            step = max(1, places // 4)
+            if lateness["wanted"] > WANTED_SHARE_MAX:
+                self.places = max(self._least, min(self.places, places - step))
+            elif lateness["wanted"] < ROOMY_SHARE and self._running + 1 >= places == self.places:
+                self.places = min(self._most, places + step)
+        return end
+
+    async def _run_process(self, words: Sequence[str]) -> RunEnd:
+        await self._wait_for_turn()
+        folder = self._stores / secrets.token_hex(4)
+        arguments = ["outlast.cli.main", "-q", *words, "--json"]
+        process = await start_outlast(arguments, folder, asyncio.subprocess.DEVNULL, asyncio.subprocess.PIPE)
+        ended = asyncio.ensure_future(process.communicate())
+        try:
+            out, said = await asyncio.shield(ended)
+        except asyncio.CancelledError:
+            with contextlib.suppress(ProcessLookupError):
+                process.terminate()
+                await asyncio.wait([ended], timeout=scaled(END_TIMEOUT_S))
+                process.kill()
+            raise
+        code = process.returncode or 0
+        if code < 0:
+            await sweep()  # killed, it could not remove its lab's folder
+        return run_end(code, out, said, folder)
+
+    async def _wait_for_turn(self) -> None:
+        """Keep bring-ups apart, and with them the failovers that follow."""
+        cores = len(os.sched_getaffinity(0))
+        gap_ns = int(START_GAP_S * NS_PER_S / cores) if self.places > cores and self._running > 1 else 0
+        self._start_ns = max(now_ns(), self._start_ns + gap_ns)
+        await asyncio.sleep(seconds_until(self._start_ns))
+
+
+async def start_outlast(
+    arguments: Sequence[str], folder: Path, stdin: int, stderr: int | IO[bytes]
+) -> asyncio.subprocess.Process:
+    """Start ``python -m ARGUMENTS``, which stores its runs in folder and gets SIGTERM when this process ends."""
+    return await asyncio.create_subprocess_exec(
+        *(sys.executable, "-m", *arguments),
+        stdin=stdin,
+        stdout=asyncio.subprocess.PIPE,
+        stderr=stderr,
+        limit=REPORT_BYTES_MAX,
+        env={**os.environ, RUNS: str(folder), "OUTLAST_CHAOS_LOG_DIR": str(folder)},
+        start_new_session=True,  # a Ctrl-C meant for us must not reach it before we have asked it to end
+        preexec_fn=partial(die_with_parent, signal.SIGTERM),
+    )
+
+
+def run_end(code: int, out: bytes, errors: bytes, folder: Path) -> RunEnd:
+    """Return how a run ended, from its exit code, stdout and stderr. folder: holds its store."""
+    return RunEnd(code, _document(out, folder) or _crash(code, errors))
+
+
+async def judged(executor: Executor, words: Sequence[str]) -> Mapping[str, Any] | None:
+    """Return the report of a run, begun again while the machine is too busy; None when it proves nothing to the end.
+
+    Raises UnavailableError for what cannot be run.
+    """
+    for _try in range(TRIES_MAX):
+        end = await executor.run(words)
+        if not end.disturbed:
+            if "error" in end.document:
+                error = end.document["error"]
+                raise UnavailableError(error["message"], hint=error.get("hint"))
+            return end.document
+    return None
+
+
+async def together(works: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
+    """Return what several coroutines return; the first error ends all of them, and is raised once they have ended."""
+    try:
+        async with asyncio.TaskGroup() as group:
+            tasks = [group.create_task(work) for work in works]
+    except BaseExceptionGroup as errors:
+        raise errors.exceptions[0] from None
+    return [task.result() for task in tasks]
+
+
+def _places_by_memory() -> int:
+    """Return how many labs fit into this machine's free memory; at least one. Source: proc_meminfo(5)."""
+    with contextlib.suppress(OSError, StopIteration):
+        lines = Path("/proc/meminfo").read_text().splitlines()
+        free = next(int(line.split()[1]) * 1024 for line in lines if line.startswith("MemAvailable:"))
+        return max(1, free // LAB_BYTES)
+    return 1
+
+
+def _document(out: bytes, folder: Path) -> dict[str, Any] | None:
+    """Return a run's report: as it was printed; where an error ended it after its first fault, as it is stored."""
+    try:
+        printed: dict[str, Any] = json.loads(out)
+    except ValueError:
+        return None
+    if "error" in printed:
+        from outlast.history.store import is_stored, load_run  # here: few runs end so
+        from outlast.report.run_report import run_report
+
+        for store in filter(is_stored, folder.glob("*/")):
+            report = run_report(*load_run(store), store)
+            if report.faults:
+                return report.to_document()
+    drill: dict[str, Any] = printed["drills"][0] if "drills" in printed else printed  # chaos has it in a list
+    return drill
+
+
+def _crash(code: int, said: bytes) -> dict[str, Any]:
+    how = f"was ended by {signal.Signals(-code).name}" if code < 0 else f"exited with {code}"
+    last = said.decode(errors="replace").strip()[-LAST_CHARS:]
+    return {"error": {"message": f"its process {how}{': ' if last else ''}{last}"}}

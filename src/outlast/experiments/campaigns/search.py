@@ -1,0 +1,215 @@
+"""Looks for a schedule of faults under which a cluster loses a write, has two writers, or does not recover.
+
+Each fault of the primary is first tried alone, for longer than a failover takes. From then on a schedule that showed a
+transition never seen before gets one more fault, at the moment of that transition: managers go wrong between states.
+
+Source: Meng, Pîrlea, Roychoudhury and Sergey, Greybox Fuzzing of Distributed Systems, CCS 2023.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
+from outlast.config.writing import written_drill
+from outlast.experiments.campaigns.chaos import Choice, fits
+from outlast.experiments.campaigns.executor import Executor, judged, together
+from outlast.experiments.campaigns.outcome import signature
+from outlast.faults.registry import fault
+from outlast.run.stated_limits import judgeable
+from outlast.systems.base import Cluster, HasServers
+
+Schedule = tuple[TimelineEntry, ...]
+
+FIRST_S: Final = 3.0
+TAIL_S: Final = 8.0
+FAULTS_MAX: Final = 3
+EXPLORE: Final = 0.2
+"""The share of a guided search's runs that are drawn at random all the same."""
+
+_MANAGED: Final = ("patroni", "pg_auto_failover", "repmgr")
+_ON_NODES: Final = (
+    Choice("net_partition", ""),
+    Choice("process_kill", "", params={"process": "manager"}),
+    Choice("host_frozen", ""),
+    Choice("host_power_off", ""),
+    Choice("process_pause", "", params={"process": "manager"}),
+    *(
+        Choice("net_partition", "", params={"kind": kind})
+        for kind in ("replication-only", "dcs-only", "one-way-in")
+    ),
+    Choice("process_pause", "", params={"process": "server"}),
+    Choice("process_kill", "", params={"process": "server"}),
+)
+"""Those that leave a primary running, and so have the longest track record, come first."""
+
+
+@dataclass(frozen=True, slots=True)
+class FaultSpace:
+    """What schedules are made of. faults: each on its target, for as long as a failover may take."""
+
+    spec: ClusterSpec
+    workload: WorkloadSpec
+    faults: Schedule
+    failover_s: float
+    recovery_s: float = 120.0
+
+    @classmethod
+    def of(cls, cluster: Cluster) -> FaultSpace:
+        """Return all that can be done to a cluster here; it need not be up."""
+        spec, failover_s = cluster.spec, float(round(cluster.model.outage_s) + FIRST_S)
+        choices = [
+            replace(choice, on=target)
+            for target in ("primary", "one-standby")
+            for choice in _ON_NODES
+            if (spec.system in _MANAGED or choice.params.get("process") != "manager")
+            and (isinstance(cluster, HasServers) or choice.params.get("kind") != "replication-only")
+        ]
+        choices += [Choice("dcs_pause", "dcs-majority"), Choice("dcs_kill", "dcs-all")]
+        choices += [
+            Choice("host_power_off", "monitor") for service in spec.services if service.kind == "monitor"
+        ]
+        faults = tuple(
+            TimelineEntry(
+                at_s=FIRST_S, fault=choice.fault, on=choice.on, heal=failover_s, params=dict(choice.params)
+            )
+            for choice in choices
+            if fits(choice, spec) and fault(choice.fault).available(cluster) is None
+        )
+        name = "append" if isinstance(cluster, HasServers) else "log"
+        workload = WorkloadSpec(name=name, clients=ClientsSpec(follow=4, pinned=True), rate_per_s=100.0)
+        return cls(spec, workload, faults, failover_s)
+
+    def draw(self, rng: random.Random, at_s: float) -> TimelineEntry:
+        """Return any fault, for any time up to that of a failover."""
+        lasts_s = round(rng.uniform(2.0, self.failover_s), 1)
+        return replace(rng.choice(self.faults), at_s=round(at_s, 1), heal=lasts_s)
+
+    def drill(self, schedule: Schedule) -> DrillSpec:
+        """Return the drill of a schedule. How long the cluster is out is up to the faults, as long as it comes back."""
+        duration_s = round(max(entry.at_s + float(entry.heal or 0) for entry in schedule) + TAIL_S, 1)
+        outage_s = duration_s + 2 * self.failover_s
+        limits = {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": True, "outage_s": outage_s}
+        return DrillSpec(
+            name="search",
+            title=describe(schedule)[:200],
+            workload={self.workload.name: self.workload},
+            timeline=schedule,
+            duration_s=duration_s,
+            recovery_s=self.recovery_s,
+            checks=judgeable(limits, self.workload.name),
+        )
+
+
+def describe(schedule: Schedule) -> str:
+    """Return a schedule in one line."""
+    return "; ".join(
+        " ".join(map(str, [entry.fault or entry.action, *entry.params.values()]))
+        + (f" on {entry.on}" if entry.on else "")
+        + f" at {entry.at_s:g} s"
+        for entry in schedule
+    )
+
+
+class Explorer:
+    """Proposes schedules. guided: False draws each at random, for comparison. coverage: the transitions seen so far."""
+
+    def __init__(self, space: FaultSpace, rng: random.Random, *, guided: bool) -> None:
+        self.space = space
+        self.coverage: set[tuple[object, ...]] = set()
+        self._rng, self._guided = rng, guided
+        self._singles = [(entry,) for entry in space.faults if guided and entry.on != "one-standby"]
+        self._leads: list[tuple[Schedule, float]] = []
+
+    def propose(self) -> Schedule:
+        """Return the next schedule to run."""
+        rng, space = self._rng, self.space
+        if self._singles:
+            return self._singles.pop(0)
+        if self._leads and rng.random() >= EXPLORE:
+            schedule, at_s = rng.choice(self._leads)
+            return (*schedule, space.draw(rng, at_s))
+        later = sorted(rng.uniform(0, space.failover_s) for _ in range(rng.randrange(FAULTS_MAX)))
+        return tuple(space.draw(rng, FIRST_S + after_s) for after_s in (0.0, *later))
+
+    def learn(self, schedule: Schedule, report: Mapping[str, Any]) -> None:
+        """Note what a run showed. One that failed leads nowhere: more faults on top would fail in the same way."""
+        is_open = self._guided and report["verdict"] == "pass" and len(schedule) < FAULTS_MAX
+        for at_s, edge in _edges(report["transitions"]):
+            if is_open and edge not in self.coverage and at_s > schedule[-1].at_s:
+                self._leads.append((schedule, at_s))
+            self.coverage.add(edge)
+
+
+def _edges(transitions: Sequence[Mapping[str, Any]]) -> Iterator[tuple[float, tuple[object, ...]]]:
+    """Yield each transition without its node's name, together with the roles that all nodes had then."""
+    states: dict[tuple[str, str], tuple[str, str]] = {}
+    for change in transitions:
+        key, state = (change["node"], change["source"]), (change["role"], change["state"])
+        roles = sorted(role for (_node, source), (role, _state) in states.items() if source == "node")
+        if key in states:
+            yield change["at_s"], (change["source"], states[key], state, *roles)
+        states[key] = state
+
+
+@dataclass(slots=True)
+class Counterexample:
+    """One kind of failure. run: the number of the first that showed it, whose schedule and store these are."""
+
+    signature: str
+    run: int
+    schedule: str
+    reason: str
+    store: str
+    times: int = 0
+
+
+@dataclass(slots=True)
+class ScheduleSearch:
+    """Runs what an explorer proposes. folder: for drill files. runs: that ended. passed: of these."""
+
+    explorer: Explorer
+    executor: Executor
+    folder: Path
+    say: Callable[[str], None]
+    runs: int = 0
+    passed: int = 0
+    failures: dict[str, Counterexample] = field(default_factory=dict)
+
+    @property
+    def failed(self) -> int:
+        """How many runs failed."""
+        return sum(failure.times for failure in self.failures.values())
+
+    async def run(self, seed: int, runs: int, *, keep_going: bool) -> None:
+        """Make so many runs, or stop after the first failure. Raises UnavailableError for what cannot be run."""
+        numbers = iter(range(1, runs + 1))
+
+        async def work() -> None:
+            while (keep_going or not self.failures) and (number := next(numbers, 0)):
+                await self.step(number, seed + number)
+
+        await together(work() for _ in range(self.executor.places))
+
+    async def step(self, number: int, seed: int) -> None:
+        """Run the next schedule, as the run of that number. Raises UnavailableError."""
+        schedule = self.explorer.propose()
+        space, file = self.explorer.space, self.folder / f"{number}.yaml"
+        file.write_text(written_drill(space.drill(schedule), space.spec))
+        report = await judged(self.executor, ["drill", str(file), "--seed", str(seed)])
+        self.runs += 1
+        self.say(f"run {number}: {report['verdict'] if report else 'invalid'}: {describe(schedule)}")
+        if report is None:
+            return
+        self.explorer.learn(schedule, report)
+        self.passed += report["verdict"] == "pass"
+        if report["verdict"] == "fail":
+            blamed = [check for check in report["checks"] if check["verdict"] == "fail"]
+            first = Counterexample(
+                signature(blamed), number, describe(schedule), blamed[0]["summary"], report["store"]
+            )
+            self.failures.setdefault(first.signature, first).times += 1

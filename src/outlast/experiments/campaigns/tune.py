@@ -1,0 +1,228 @@
+"""What a manager's timing forgives without a needless failover, and what it costs in a real one, by real runs.
+
+A more patient timing forgives more and makes every outage longer. For each kind of disturbance the boundary is found by
+bisection, a run a step; the outage is that of a run in which the primary loses power.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
+from outlast.config.writing import written_drill
+from outlast.errors import ClusterError, UnavailableError
+from outlast.experiments.campaigns.executor import Executor, judged, together
+from outlast.experiments.campaigns.timings import Timing, knob_of
+
+FAULT_AT_S: Final = 3.0
+AFTER_S: Final = 10.0
+"""A manager that had given the primary up when a disturbance ended has promoted another by then."""
+RECOVERY_S: Final = 5.0
+"""Whether the old primary comes back is not asked here."""
+UNNOTICED_S: Final = 1.5
+"""Writes do not go through the DCS: a longer gap means that the primary stepped down."""
+SILENCES: Final = ("stall", "partition")
+"""The disturbances that a manager's rule is about."""
+REACH: Final = 4
+"""A boundary is looked for up to this multiple of what is wanted or expected."""
+
+
+@dataclass(frozen=True, slots=True)
+class Disturbance:
+    """Something that a cluster should ride out.
+
+    unit: of its amount. parameter: of the fault, which takes the amount; without one the amount is how long it lasts.
+    """
+
+    fault: str
+    unit: str = "s"
+    parameter: str = ""
+    most: float = 3600.0
+
+
+DISTURBANCES: Final[Mapping[str, Disturbance]] = {
+    "stall": Disturbance("host_frozen"),
+    "partition": Disturbance("net_partition"),
+    "dcs": Disturbance("host_frozen"),
+    "loss": Disturbance("net_loss", "percent", "loss_percent", 90.0),
+    "latency": Disturbance("net_delay", "ms", "delay_ms", 10_000.0),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Boundary:
+    """The greatest amount that was forgiven, and the least that was not: None when all that were tried were."""
+
+    forgiven: float
+    too_much: float | None
+
+
+@dataclass(frozen=True, slots=True)
+class Tolerance:
+    """What one timing does.
+
+    forgives: by disturbance. rule_s: see Knob. outage_s: None when writes did not come back. runs: that it took.
+    """
+
+    timing: Timing
+    forgives: Mapping[str, Boundary]
+    rule_s: tuple[float, float]
+    outage_s: float | None
+    runs: int
+
+    def reliably(self, name: str) -> float:
+        """Return the amount of a disturbance that is forgiven wherever in the manager's loop it begins.
+
+        One run may have been lucky, by as much as the two ends of the manager's rule are apart.
+        """
+        forgiven, (surely_s, at_most_s) = self.forgives[name].forgiven, self.rule_s
+        return (
+            max(min(forgiven, surely_s), forgiven - (at_most_s - surely_s)) if name in SILENCES else forgiven
+        )
+
+    def shortfalls(self, rto_s: float, wanted: Mapping[str, float]) -> list[str]:
+        """Return the names of the objectives that it misses."""
+        late = self.outage_s is None or self.outage_s > rto_s
+        return ["rto"] * late + [name for name, amount in wanted.items() if self.reliably(name) < amount]
+
+
+async def boundary(
+    guesses: Sequence[float], within: float, most: float, fails: Callable[[float], Awaitable[bool]]
+) -> Boundary:
+    """Return an amount that does not fail and one that does, no more than within apart.
+
+    guesses: tried first, each unless an earlier answer settles it; then the amount is doubled, up to most.
+    """
+    low, high = 0.0, None
+    while low < most if high is None else high - low > within or any(low < guess < high for guess in guesses):
+        onward = min(most, 2 * low) if high is None else (low + high) / 2
+        amount = next((guess for guess in guesses if low < guess and (high is None or guess < high)), onward)
+        if await fails(amount):
+            high = amount
+        else:
+            low = amount
+    return Boundary(low, high)
+
+
+def disturbed(name: str, amount: float, spec: ClusterSpec) -> TimelineEntry:
+    """Return the fault of a disturbance. Raises UnavailableError where there is nothing for it to hit."""
+    kind, target = DISTURBANCES[name], "primary"
+    if name == "dcs":
+        if not spec.dcs and not any(service.kind == "monitor" for service in spec.services):
+            raise UnavailableError(f"{spec.system} has neither a DCS nor a monitor", hint="leave dcs out")
+        target = "dcs-all" if spec.dcs else "monitor"
+    if not kind.parameter:
+        return TimelineEntry(at_s=FAULT_AT_S, fault=kind.fault, on=target, heal=float(amount))
+    # Twice as long as the manager takes to give a primary up.
+    lasts_s = 2.0 * knob_of(spec).rule_s(spec)[1]
+    return TimelineEntry(
+        at_s=FAULT_AT_S, fault=kind.fault, on=target, heal=lasts_s, params={kind.parameter: amount}
+    )
+
+
+class Tuner:
+    """Measures timings. folder: for drill files. within_s: how exactly a boundary in time is wanted."""
+
+    def __init__(
+        self, executor: Executor, folder: Path, seed: int, within_s: float, say: Callable[[str], None]
+    ) -> None:
+        self._executor = executor
+        self._free = asyncio.Semaphore(executor.places)
+        self._folder = folder
+        self._seeds = itertools.count(seed)
+        self._within_s = within_s
+        self._say = say
+
+    async def measure(self, timing: Timing, spec: ClusterSpec, wanted: Mapping[str, float]) -> Tolerance:
+        """Return what a cluster with a timing forgives of stalls and of all that is wanted.
+
+        wanted: amounts by disturbance. Raises ClusterError when a run proves nothing. About five runs a disturbance.
+        """
+        rule_s, runs = knob_of(spec).rule_s(spec), itertools.count(1)
+
+        async def bisect(name: str) -> Boundary:
+            kind = DISTURBANCES[name]
+
+            async def fails(amount: float) -> bool:
+                next(runs)
+                entry = disturbed(name, amount, spec)
+                assert isinstance(entry.heal, float)
+                changes, outage_s = await self._run(spec, entry, entry.heal + AFTER_S, changes=0)
+                failed = changes > 0 or outage_s is None or (name == "dcs" and outage_s > UNNOTICED_S)
+                self._say(
+                    f"{' '.join(timing)}: {name} of {amount:g} {kind.unit} is {'not ' * failed}forgiven"
+                )
+                return failed
+
+            expected = (rule_s[0], rule_s[1] + self._within_s) if name in SILENCES else ()
+            guesses = [*expected, *([wanted[name]] if name in wanted else [])]
+            within = self._within_s if kind.unit == "s" else wanted[name] / 2
+            return await boundary(guesses, within, min(kind.most, REACH * max(guesses)), fails)
+
+        power_off = TimelineEntry(at_s=FAULT_AT_S, fault="host_power_off", on="primary", heal="end")
+        after_s = knob_of(spec).model(spec).outage_s + AFTER_S
+        changes, outage_s = await self._run(spec, power_off, after_s, changes=1)
+        names = list(dict.fromkeys(("stall", *wanted)))
+        forgives = dict(zip(names, await together(map(bisect, names)), strict=True))
+        return Tolerance(timing, forgives, rule_s, outage_s if changes else None, next(runs))
+
+    async def _run(
+        self, spec: ClusterSpec, entry: TimelineEntry, after_s: float, *, changes: int
+    ) -> tuple[int, float | None]:
+        """Run a fault. Returns how often the leader changed, and the outage: None when it did not end.
+
+        changes: of leader, as they are wanted. A run that misses that while the machine is too busy is begun again.
+        """
+        duration_s = FAULT_AT_S + after_s
+        drill = DrillSpec(
+            name="tune",
+            workload={"append": WorkloadSpec(name="append", clients=ClientsSpec(follow=4), rate_per_s=50.0)},
+            timeline=(entry,),
+            duration_s=duration_s,
+            recovery_s=RECOVERY_S,
+            checks={"leader_changes": changes, "outage_s": 2 * duration_s, "replicas_equal": False},
+        )
+        seed = next(self._seeds)
+        file = self._folder / f"{seed}.yaml"
+        file.write_text(written_drill(drill, spec))
+        async with self._free:
+            report = await judged(self._executor, ["drill", str(file), "--seed", str(seed)])
+        if report is None:
+            raise ClusterError("this machine was too busy to measure a timing", hint="--jobs 1")
+        checks: dict[str, Any] = {check["name"]: check for check in report["checks"]}
+        for name, verdicts in (("fault_effects", ("pass",)), ("leader_changes", ("pass", "fail"))):
+            if name not in checks or checks[name]["verdict"] not in verdicts:
+                said = "; ".join(
+                    check["summary"] for check in checks.values() if check["verdict"] not in ("pass", "fail")
+                )
+                raise ClusterError(f"a run with {entry.fault} proves nothing: {said}")
+        return checks["leader_changes"]["value"], report["outage_s"] if checks["outage"][
+            "verdict"
+        ] == "pass" else None
+
+
+def pareto_front(measured: Sequence[Tolerance]) -> list[Tolerance]:
+    """Return the timings that no other beats, by being as good in every respect and better in one."""
+    merits = [
+        (tolerance, (-tolerance.outage_s, *(limit.forgiven for limit in tolerance.forgives.values())))
+        for tolerance in measured
+        if tolerance.outage_s is not None
+    ]
+    return [
+        tolerance
+        for tolerance, own in merits
+        if not any(
+            other != own and all(a >= b for a, b in zip(other, own, strict=True)) for _, other in merits
+        )
+    ]
+
+
+def recommended(measured: Sequence[Tolerance], rto_s: float, wanted: Mapping[str, float]) -> Tolerance | None:
+    """Return the timing that forgives the longest stalls among those that meet all objectives; None when none does."""
+    fitting = [tolerance for tolerance in pareto_front(measured) if not tolerance.shortfalls(rto_s, wanted)]
+    return max(fitting, key=lambda tolerance: tolerance.forgives["stall"].forgiven, default=None)

@@ -1,0 +1,39 @@
+"""Which drills of a suite are fast-forwarded. The others run in real time, so that the suite loses no member."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from outlast.config import ClusterSpec, DrillSpec, stored_drill
+from outlast.errors import UnsuitableError
+from outlast.experiments.suites.expected import Expected
+from outlast.history.fast_forward import FAST_FORWARD
+from outlast.run.prepare import PlannedDrill, check_fast_forward, plan_drill
+
+
+def without_fast_forward(overrides: Sequence[str]) -> tuple[str, ...]:
+    """Return the overrides that are not about fast-forward."""
+    return tuple(text for text in overrides if not text.startswith(f"{FAST_FORWARD}="))
+
+
+def asks_for_fast_forward(overrides: Sequence[str]) -> bool:
+    """Whether these overrides turn fast-forward on."""
+    others = without_fast_forward(overrides)
+    return stored_drill({}, "--set", [text for text in overrides if text not in others]).fast_forward
+
+
+def refusal(drill: DrillSpec, spec: ClusterSpec, expected: Expected | None) -> str | None:
+    """Return why a member cannot be fast-forwarded, or None."""
+    try:
+        check_fast_forward(drill, spec)
+    except UnsuitableError as error:
+        return error.reason
+    return (
+        None if expected is None else "fast-forward could hide the weakness that a drill is expected to find"
+    )
+
+
+def in_real_time(planned: PlannedDrill) -> PlannedDrill:
+    """Return a drill without fast-forward."""
+    return plan_drill(replace(planned.drill, fast_forward=False), None)

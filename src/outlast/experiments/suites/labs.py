@@ -1,0 +1,68 @@
+"""The lab that the members of a suite share."""
+
+from __future__ import annotations
+
+import json
+from contextlib import AsyncExitStack
+from dataclasses import replace
+
+from outlast.clusters import lookup
+from outlast.clusters.removal import take_down
+from outlast.config import ClusterSpec, to_document
+from outlast.errors import HostError, OutlastError
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.run.request import RunRequest
+from outlast.systems.base import Cluster
+
+
+class SuiteLabs:
+    """Keeps one lab up while those who come want the same cluster and those before have left it whole.
+
+    trouble: what went wrong when labs were removed: whatever that is, the verdicts that there are stand.
+    """
+
+    def __init__(self, name: str, request: RunRequest) -> None:
+        self._name = name
+        self._request = replace(request, keep=request.keep and request.lab is None)  # --lab is never removed
+        self._held: tuple[str, Cluster, AsyncExitStack] | None = None
+        self.trouble: list[str] = []
+
+    @property
+    def up(self) -> Cluster | None:
+        """The cluster that is up, None while there is none."""
+        if self._request.lab is not None:
+            return lookup.attach(self._request.lab, "load")
+        return self._held[1] if self._held is not None else None
+
+    async def cluster(self, spec: ClusterSpec) -> Cluster:
+        """Return a whole cluster of spec. Raises UnavailableError, ClusterError, HostError."""
+        wanted = json.dumps(to_document(spec), sort_keys=True)
+        if self._held is not None and self._held[0] == wanted and self._request.lab is None:
+            return self._held[1]
+        await self.drop(replaced=True)
+        inner = AsyncExitStack()
+        cluster = await inner.enter_async_context(self._request.cluster(spec, f"suite-{self._name}"[:37]))
+        self._held = (wanted, cluster, inner)
+        if isinstance(cluster, AttachedCluster) and cluster.machines.problems:
+            # Were its drills skipped, a suite with an expired SSH key would pass without a single fault.
+            raise HostError("; ".join(cluster.machines.problems.values()))
+        return cluster
+
+    def retire(self) -> None:
+        """Give the lab that is up to no further member."""
+        if self._held is not None:
+            self._held = ("", *self._held[1:])
+
+    async def drop(self, *, replaced: bool = False) -> None:
+        """Give the lab up. With --keep it stays, unless it is only replaced by one of another cluster."""
+        if self._held is not None:
+            _spec, cluster, inner = self._held
+            self._held = None
+            try:
+                await inner.aclose()
+                if self._request.keep and not replaced:
+                    self._request.say(f"lab {cluster.lab.name} stays up")
+                elif self._request.keep:
+                    self.trouble += (await take_down(cluster.lab.name)).residue
+            except OutlastError as error:
+                self.trouble.append(error.message)

@@ -1,0 +1,447 @@
+"""A suite: drills and checks that belong together, run one after another, with one verdict.
+
+    drills/<suite>/*.yaml          its drills, one a file, in order of name
+    suites/catalog/<suite>.py          optional (see run/suites): its system, drills of other suites, checks in code,
+                                   cases, settings; what checks share is in experiments/suites/toolkit.py
+
+A new suite is a folder of drills; no line of Python need be written. A check in code is for what a drill's timeline
+cannot say, such as "no write was accepted without a majority, asked of each member": an async function that is given a
+healthy cluster (``Stage``), does what it must, and returns findings, made most easily with ``expect``. Whatever a
+member does, the suite goes on, and one that did not pass has a store.
+
+Checks come first, then drills, then cases. What a drill finds that is a known weakness of the system
+(experiments/suites/expected.py) is the outcome that was expected: the member passes, and says what was found.
+
+Drills and checks that want the same cluster share one lab, for as long as each leaves it whole and passes; any other
+begins on a fresh one. With a lab of the person's own all run there. What needs a capability, a fault or a privilege
+that is not to be had is skipped with that reason. The verdict is the worst of those that ran; when nothing ran it
+is ``invalid``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.checkers.base import Finding, Verdict, worst
+from outlast.checkers.too_busy import excused, figures
+from outlast.clock import now_ns, seconds_between, timestamp
+from outlast.clusters import lifecycle, lookup
+from outlast.config import (
+    ClusterSpec,
+    DrillSpec,
+    drill_suites,
+    load_cluster,
+    split_overrides,
+)
+from outlast.config.cluster import ATTACHED
+from outlast.config.document import did_you_mean
+from outlast.config.loader import load_drill_to_run
+from outlast.errors import ConfigError, UnavailableError
+from outlast.experiments.suites.expected import Case, Expected, expected_of, judged
+from outlast.experiments.suites.fast_forward import (
+    asks_for_fast_forward,
+    in_real_time,
+    refusal,
+    without_fast_forward,
+)
+from outlast.experiments.suites.labs import SuiteLabs
+from outlast.extras import MissingExtraError
+from outlast.history.history import JSON
+from outlast.history.lateness import Lateness
+from outlast.history.store import is_stored, load_run
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.session import prepare_load
+from outlast.plugins.monitoring.services import with_monitoring
+from outlast.registry import Registry
+from outlast.report.run_report import RunReport, run_report
+from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport, SuiteReport
+from outlast.routes.registry import with_route
+from outlast.run.checks import missing_checker_extra
+from outlast.run.drill import run_drill
+from outlast.run.operator import operator
+from outlast.run.own_watch import OwnWatch
+from outlast.run.preflight import preflight
+from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
+from outlast.run.request import RunRequest
+from outlast.run.unjudged import Unjudged, code_report, error_finding
+from outlast.systems.base import CAPABILITIES, Cluster
+from outlast.systems.wait import wait_until_ready
+
+SUITES: Final[Registry[object]] = Registry("suites")
+DEFAULT_SYSTEM: Final = "patroni"
+WHOLE_TIMEOUT_S: Final = 120.0
+_WEAKNESS_OF: Final = "it is a weakness of "
+_OWN_CLUSTER: Final = "it needs a cluster with settings of its own, not a lab that is up"
+
+
+@dataclass(frozen=True, slots=True)
+class Stage:
+    """What a check in code works with: a cluster that is whole, the suite's seed, a way to tell of progress."""
+
+    cluster: Cluster
+    seed: int
+    say: Callable[[str], None]
+
+
+@dataclass(frozen=True, slots=True)
+class SuiteCheck:
+    """A check that is code. needs: capabilities without which it is skipped, as in a drill.
+
+    run: does it and returns findings; a ClusterError that it raises is a failure, told in the error's words. What it
+    has broken it mends itself. confined: it touches only tables of its own, so it may run on an attached cluster.
+    settings: ``key=value``; with any it gets a cluster of its own, and need not mend it.
+    """
+
+    name: str
+    title: str
+    run: Callable[[Stage], Awaitable[Sequence[Finding]]]
+    needs: tuple[str, ...] = ()
+    confined: bool = False
+    settings: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Suite:
+    """A suite as it was found. system: a preset, None for the default. drills: names. settings: ``key=value`` of its
+    clusters, which a person's outrank. watched: whether they have monitoring beside them. own_systems: each drill is
+    about the system that it names, and is skipped when a person asks for another.
+    """
+
+    name: str
+    title: str
+    system: str | None
+    drills: tuple[str, ...]
+    checks: tuple[SuiteCheck, ...]
+    cases: tuple[Case, ...] = ()
+    settings: tuple[str, ...] = ()
+    watched: bool = False
+    own_systems: bool = False
+
+    def only(self, names: Sequence[str]) -> Suite:
+        """Return it with just these members. Raises ConfigError for one that it lacks."""
+        known = [*self.drills, *(check.name for check in self.checks), *(case.name for case in self.cases)]
+        for name in names:
+            if name not in known:
+                raise ConfigError(f"the suite {self.name} has no {name!r}", hint=did_you_mean(name, known))
+        return replace(
+            self,
+            drills=tuple(name for name in self.drills if name in names),
+            checks=tuple(check for check in self.checks if check.name in names),
+            cases=tuple(case for case in self.cases if case.name in names),
+        )
+
+
+def expect(name: str, holds: bool, summary: str, value: JSON = None, limit: JSON = None) -> Finding:
+    """Return the finding on something that must hold."""
+    return Finding(name, Verdict.PASS if holds else Verdict.FAIL, summary, value=value, limit=limit)
+
+
+def suite_names() -> tuple[str, ...]:
+    """Return the names of all suites, sorted."""
+    return tuple(sorted({*drill_suites(), *SUITES}))
+
+
+def load_suite(name: str) -> Suite:
+    """Return a suite by name. Raises ConfigError naming those there are."""
+    if name not in suite_names():
+        raise ConfigError(f"there is no suite {name}", hint=did_you_mean(name, suite_names()))
+    module: Any = SUITES.get(name)
+    own = drill_suites().get(name, ())
+    return Suite(
+        name,
+        getattr(module, "TITLE", ""),
+        getattr(module, "SYSTEM", None),
+        (*own, *(drill for drill in getattr(module, "DRILLS", ()) if drill not in own)),
+        getattr(module, "CHECKS", ()),
+        getattr(module, "CASES", ()),
+        getattr(module, "SETTINGS", ()),
+        getattr(module, "WATCHED", False),
+        getattr(module, "OWN_SYSTEMS", False),
+    )
+
+
+async def run_suite(
+    suite: Suite, request: RunRequest, shown: Callable[[MemberReport], None] = lambda _member: None
+) -> SuiteReport:
+    """Run a suite and return what came of it.
+
+    Raises ConfigError, and MissingExtraError when nothing of it can run without an extra, before anything is made.
+    shown: is given each member's report as soon as it is there. A suite that is cancelled ends early: it returns what
+    there is, with the verdict ``fail``, and its labs are removed.
+    """
+    began, started = now_ns(), timestamp()
+    of_drill = _on_own_system if suite.own_systems else _member
+    members = [of_drill(name, suite, request) for name in suite.drills] + [
+        _of_case(case, request) for case in suite.cases
+    ]
+    members = _with_fast_forward(members, suite, request)
+    spec = members[0].spec if members and not suite.checks else _cluster(request, suite, None)
+    specs = {
+        check: _cluster(request, replace(suite, settings=(*suite.settings, *check.settings)), None)
+        if check.settings
+        else spec
+        for check in suite.checks
+    }
+    _refuse_without_extras(list(specs.values()), members, request)
+    reports: list[MemberReport] = []
+    ended = ""
+    labs = SuiteLabs(suite.name, request)
+
+    async def of_member(member: _Member) -> MemberReport:
+        return judged(await _drill(member, labs, request), member.expected)
+
+    turns = [
+        _Turn(check.name, check.title, partial(_check, check, own, labs, request))
+        for check, own in specs.items()
+    ]
+    turns += [_Turn(member.name, member.title, partial(of_member, member)) for member in members]
+    try:
+        for turn in turns:
+            begun = now_ns()
+            try:
+                report = await turn.run() if not ended else _NOT_BEGUN(turn.name, turn.title)
+            except asyncio.CancelledError:
+                task = asyncio.current_task()
+                assert task is not None
+                task.uncancel()
+                ended = f"ended early: interrupted in {turn.name}"
+                finding = expect("ended_early", False, "interrupted before its end")
+                report = await _code_report(turn.name, turn.title, spec, [finding], begun, labs, request)
+            reports.append(report)
+            shown(report)
+    finally:
+        await labs.drop()
+    if labs.trouble:
+        findings = [expect("removed", False, trouble) for trouble in labs.trouble]
+        reports.append(
+            await _code_report("labs", "Every lab is removed whole", spec, findings, now_ns(), labs, request)
+        )
+        shown(reports[-1])
+    ran = [report for report in reports if not isinstance(report, SkippedReport)]
+    return SuiteReport(
+        suite=suite.name,
+        title=suite.title,
+        system=", ".join(dict.fromkeys(report.system for report in ran)) or spec.system,
+        verdict=worst(report.verdict for report in ran) if ran else Verdict.INVALID,
+        ended=ended or None,
+        seed=request.seed,
+        replay=request.replay,
+        started=started,
+        duration_s=round(seconds_between(began, now_ns()), 3),
+        members=tuple(reports),
+    )
+
+
+def _refuse_without_extras(
+    check_specs: Sequence[ClusterSpec], members: Sequence[_Member], request: RunRequest
+) -> None:
+    """Raise MissingExtraError when every member would be skipped for an optional part that is not installed."""
+    of_lab = lifecycle.missing_extra if request.lab is None else lambda _spec: None
+    errors = [of_lab(spec) for spec in check_specs]
+    errors += [of_lab(member.spec) or missing_checker_extra(member.planned.drill) for member in members]
+    if errors and errors[0] is not None and all(errors):
+        raise errors[0]
+
+
+@dataclass(frozen=True, slots=True)
+class _Turn:
+    """A member of a suite, in its turn. run: does it and returns its report."""
+
+    name: str
+    title: str
+    run: Callable[[], Awaitable[MemberReport]]
+
+
+_NOT_BEGUN: Final = partial(SkippedReport, reason="the suite ended before its turn")
+
+
+@dataclass(frozen=True, slots=True)
+class _Member:
+    """A drill of a suite, ready to run. sets: of cluster and drill. elsewhere: why it can't run here, or ""."""
+
+    name: str
+    title: str
+    planned: PlannedDrill
+    spec: ClusterSpec
+    source: str
+    sets: tuple[str, ...]
+    expected: Expected | None
+    elsewhere: str = ""
+
+
+def _member(name: str, suite: Suite, request: RunRequest) -> _Member:
+    drill = load_drill_to_run(name, request.drill_overrides)
+    spec, elsewhere = _cluster(request, suite, drill), ""
+    if request.lab is None:
+        spec, elsewhere = _routed(spec, drill)
+    elif spec.system == ATTACHED and "nodes" in drill.cluster.settings:
+        elsewhere = "it needs a cluster with nodes of its own choosing"
+    planned = plan_drill(drill, None)
+    sets = (*suite.settings, *request.cluster_overrides, *request.drill_overrides)
+    source = request.system or suite.system or drill.cluster.preset or spec.system
+    return _Member(name, drill.title, planned, spec, source, sets, expected_of(name, spec), elsewhere)
+
+
+def _with_fast_forward(members: list[_Member], suite: Suite, request: RunRequest) -> list[_Member]:
+    """Return the members with fast-forward only where it can take effect. Raises ConfigError if that is nowhere."""
+    if not asks_for_fast_forward(request.drill_overrides):
+        return members
+    reasons = [refusal(member.planned.drill, member.spec, member.expected) for member in members]
+    if all(reasons):
+        raise ConfigError(next(filter(None, reasons), "it has no drills"), file=f"suite {suite.name}")
+    return [
+        member
+        if reason is None
+        else replace(member, planned=in_real_time(member.planned), sets=without_fast_forward(member.sets))
+        for member, reason in zip(members, reasons, strict=True)
+    ]
+
+
+def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:
+    """Return a drill that is about one system; where a person names just that system, it keeps its own preset."""
+    plain = _member(name, suite, RunRequest(seed=request.seed))
+    own = plain.spec.system
+    if (request.system or request.lab) and _cluster(request, suite, None).system not in (own, ATTACHED):
+        return replace(plain, elsewhere=_WEAKNESS_OF + own)
+    return _member(name, suite, replace(request, system=None) if request.system == own else request)
+
+
+def _routed(spec: ClusterSpec, drill: DrillSpec) -> tuple[ClusterSpec, str]:
+    """Return the cluster with what the drill's route leads through, and why that can't be had here, or ""."""
+    try:
+        return with_route(spec, drill.route), ""
+    except UnavailableError as error:
+        return spec, error.message
+
+
+def _of_case(case: Case, request: RunRequest) -> _Member:
+    for_cluster, for_drill = split_overrides(case.sets)
+    drill = load_drill_to_run(case.drill, [*for_drill, *request.drill_overrides])
+    spec = load_cluster(case.system, [*for_cluster, *request.cluster_overrides], needs=drill.cluster)
+    spec, elsewhere = _routed(spec, drill)
+    planned = plan_drill(drill, None)
+    sets = (*case.sets, *request.cluster_overrides, *request.drill_overrides)
+    if request.lab is not None:
+        elsewhere = _OWN_CLUSTER
+    elif request.system not in (None, case.system, spec.system):
+        elsewhere = _WEAKNESS_OF + spec.system
+    return _Member(case.name, case.title, planned, spec, case.system, sets, case.expected, elsewhere)
+
+
+def _cluster(request: RunRequest, suite: Suite, drill: DrillSpec | None) -> ClusterSpec:
+    """Return the cluster for a drill, or for checks: what the person says outranks the drill and the suite."""
+    if request.lab is not None:
+        return lookup.attach(request.lab, "load").spec
+    needs = drill.cluster if drill is not None else None
+    source = request.system or suite.system or (needs.preset if needs else None) or DEFAULT_SYSTEM
+    spec = load_cluster(source, [*suite.settings, *request.cluster_overrides], needs=needs)
+    return with_monitoring(spec) if suite.watched else spec
+
+
+async def _drill(member: _Member, labs: SuiteLabs, request: RunRequest) -> MemberReport:
+    begun = now_ns()
+    name = member.name
+    sets = [word for text in member.sets for word in ("--set", text)]
+    drill = member.planned.drill.name
+    where = ("--lab", request.lab) if request.lab else ("--system", member.source)
+    replay = ["outlast", "drill", drill, *where, *sets, "--seed", str(request.seed)]
+    folders: list[Path] = []
+
+    def new_folder(_drill: str) -> Path:
+        folders.append(request.new_folder(name))
+        return folders[-1]
+
+    own = replace(
+        request,
+        replay=shlex.join(replay),
+        say=lambda text: request.say(f"{name}: {text}"),
+        new_folder=new_folder,
+    )
+    watch = OwnWatch()
+    try:
+        if member.elsewhere:
+            raise UnavailableError(member.elsewhere)
+        preflight(member.planned, member.spec, is_up=request.lab is not None)
+        async with watch.running():
+            cluster = await labs.cluster(member.spec)
+            before = cluster.spec
+            result = await run_drill(cluster, prepare_drill(member.planned, cluster), own)
+        if cluster.spec != before:  # upgraded, say
+            labs.retire()
+        report: RunReport | CodeCheckReport = result.report()
+    except UnavailableError as error:
+        return skipped_report(name, member.title, error)
+    except Exception as error:  # noqa: BLE001 - whatever a member does, the others' verdicts stand
+        if folders and is_stored(folders[-1]):
+            report = run_report(*load_run(folders[-1]), folders[-1])
+        else:
+            findings = _excused([error_finding(error)], watch.lateness(), begun)
+            report = await _code_report(name, member.title, member.spec, findings, begun, labs, own)
+            report = replace(report, lateness=figures(watch.lateness()))
+    if report.verdict is not Verdict.PASS:
+        await labs.drop()
+    return replace(report, drill=name, title=member.title)
+
+
+async def _check(check: SuiteCheck, spec: ClusterSpec, labs: SuiteLabs, request: RunRequest) -> MemberReport:
+    begun = now_ns()
+    watch = OwnWatch()
+    try:
+        if check.settings and request.lab is not None:
+            raise UnavailableError(_OWN_CLUSTER)
+        async with watch.running():
+            cluster = await labs.cluster(spec)
+            for need in check.needs:
+                if not isinstance(cluster, CAPABILITIES[need]):
+                    raise UnavailableError(f"it needs {need}, which {cluster.spec.system} lacks")
+            await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
+            if isinstance(cluster, AttachedCluster):
+                if not check.confined:
+                    raise UnavailableError("it is not offered on attached clusters")
+                await prepare_load(cluster)
+        begun, watch = now_ns(), OwnWatch()  # what a lab takes to come up is not the check's
+        request.say(f"{check.name}: {check.title}")
+        async with watch.running(), operator(cluster, request.say):
+            findings = list(await check.run(Stage(cluster, request.seed, request.say)))
+    except UnavailableError as error:
+        return skipped_report(check.name, check.title, error)
+    except Exception as error:  # noqa: BLE001 - whatever a member does, the others' verdicts stand
+        findings = [error_finding(error)]
+    findings = _excused(findings, watch.lateness(), begun)
+    report = await _code_report(check.name, check.title, spec, findings, begun, labs, request)
+    report = replace(report, lateness=figures(watch.lateness()))
+    if report.verdict is not Verdict.PASS:
+        await labs.drop()
+    elif check.settings:
+        labs.retire()
+    return report
+
+
+def skipped_report(name: str, title: str, error: UnavailableError) -> SkippedReport:
+    """Return the report of a member that cannot run here; where an extra is missing it names the command for it."""
+    reason = error.reason if isinstance(error, MissingExtraError) else error.message
+    return SkippedReport(name, title, reason)
+
+
+def _excused(findings: Sequence[Finding], lateness: Lateness, begun: int) -> list[Finding]:
+    """Return the findings, those invalid that our own slowness may have made. begun: monotonic ns."""
+    return [excused(finding, lateness, (), begun) for finding in findings]
+
+
+async def _code_report(
+    name: str,
+    title: str,
+    spec: ClusterSpec,
+    findings: Sequence[Finding],
+    begun: int,
+    labs: SuiteLabs,
+    request: RunRequest,
+) -> CodeCheckReport:
+    what = Unjudged(name, title, spec, request.seed, request.replay, begun, timestamp(), labs.up)
+    return await code_report(what, findings, request)

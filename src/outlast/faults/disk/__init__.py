@@ -1,0 +1,1 @@
+"""Faults of disks: full, slow, read-only or without power."""

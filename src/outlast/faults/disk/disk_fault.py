@@ -1,0 +1,73 @@
+"""Faults of the disks of nodes: what they all need, and how a disk is mounted again."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from outlast.errors import HostError
+from outlast.faults.base import Fault, Injection, Mechanism
+from outlast.faults.host.host_state import power_back
+from outlast.faults.scope import Scope
+from outlast.files import exclusive_lock
+from outlast.history.history import JSON
+from outlast.hosts.base import Ability, Disk
+from outlast.plugins.postgres.servers.wal_disk import volume_name
+from outlast.systems.base import Cluster
+
+LOCK: Final = "disks.lock"
+MOUNT_S: Final = 30.0
+
+
+class DiskFault(Fault):
+    """A fault of its targets' disks. Only nodes have disks, and only with ``disks=on``."""
+
+    mechanism = Mechanism.DISK
+    scope = Scope.NODES
+
+    def available(self, cluster: Cluster) -> str | None:
+        """Needs disks."""
+        if reason := cluster.lab.lacks(Ability.DISK):
+            return reason
+        if cluster.spec.disks:
+            return None
+        return "the nodes have no disks of their own; bring the lab up with --set disks=on"
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Only nodes have disks."""
+        for target in targets:
+            disk_of(cluster, target)
+        return Injection(self.name, targets, params)
+
+
+async def mount_again(cluster: Cluster, targets: Sequence[str]) -> None:
+    """Switch off the hosts whose disks are stopped, mount those, and have all targets boot and start.
+
+    One healing at a time: two faults of one disk may end at the same moment.
+    """
+    async with exclusive_lock(
+        cluster.lab.folder / LOCK, MOUNT_S, "another process still mounts disks of this lab"
+    ):
+        for target in targets:
+            if stopped := [disk for disk in disks_of(cluster, target) if disk.is_stopped]:
+                await cluster.lab.hosts[target].power_off()
+                for disk in stopped:
+                    await disk.start()
+    await power_back(cluster, targets)
+
+
+def disk_of(cluster: Cluster, target: str) -> Disk:
+    """Return a host's disk. Raises HostError for one that has none."""
+    disk = cluster.lab.hosts[target].disk
+    if disk is None:
+        raise HostError(f"{target} has no disk of its own")
+    return disk
+
+
+def disks_of(cluster: Cluster, target: str) -> list[Disk]:
+    """Return a host's disk and, with ``wal_disks``, the one for its WAL. Raises HostError for a host without any."""
+    disk = disk_of(cluster, target)
+    return [disk, disk.volume(volume_name(target))] if cluster.spec.wal_disks else [disk]

@@ -1,0 +1,1 @@
+"""Faults of a host: powered off, restarted, frozen or out of memory."""

@@ -1,0 +1,1 @@
+"""Faults of the network: partitions, delay, loss and broken connections."""

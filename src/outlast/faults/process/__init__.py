@@ -1,0 +1,1 @@
+"""Faults of processes: killed, paused, starved or stopped."""

@@ -1,0 +1,184 @@
+"""Faults that are one signal to a process and all that belong to it: kill, stop, pause.
+
+One mechanism, three meanings: SIGKILL is a crash, SIGTERM an orderly end that nobody asked for, SIGSTOP a process that
+hangs while its host, and so its TCP connections, live on.
+"""
+
+from __future__ import annotations
+
+import random
+import signal
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.clusters.service_registry import process_ids, process_names
+from outlast.errors import ConfigError
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, pids_of
+from outlast.faults.host.host_state import bring_back, end_in_order
+from outlast.faults.probes import pause_ended
+from outlast.history.history import JSON, Ending
+from outlast.systems.base import Cluster, Killable
+
+MANAGER: Final = "manager"
+"""A word for whatever manages the server on a node: patroni, pg_autoctl."""
+
+SERVER: Final = "server"
+"""A word for whatever serves a node: postgres, raftlog, etcd."""
+
+POSTMASTER: Final = "postmaster"
+"""PostgreSQL's parent process alone: it accepts connections, and open sessions do not depend on it."""
+
+POSTGRES: Final = "postgres"
+PGPOOL: Final = "pgpool"
+END_TIMEOUT_S: Final = 20.0
+
+_WHICH = Param(
+    "process",
+    "postgres",
+    "",
+    "which: postgres with its backends, postmaster alone, manager (patroni, pg_autoctl), etcd, "
+    "or server: what serves the node",
+)
+
+
+class ProcessSignal(Fault):
+    """Send number to a process; it bit when the processes that were there are gone, or stopped."""
+
+    mechanism = Mechanism.SIGNAL
+    params: tuple[Param, ...] = (_WHICH,)
+
+    def __init__(self, name: str, about: str, number: signal.Signals) -> None:
+        self.name = name
+        self.about = about
+        self.number = number
+        self.lasts = number is signal.SIGSTOP
+
+    def available(self, cluster: Cluster) -> str | None:
+        """Needs a system that can tell its processes apart."""
+        return None if isinstance(cluster, Killable) else f"{cluster.spec.system} has no process to name"
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Refuse a process that a target does not have."""
+        process = str(params.get("process", SERVER))
+        if self.number is signal.SIGTERM and process == POSTMASTER:
+            raise ConfigError(
+                "SIGTERM to the postmaster alone waits for every client to leave, so it would not stop",
+                hint="use process: postgres, or process_kill or process_pause",
+            )
+        for target in targets:
+            # Stopping the manager is the clean way to stop a node; without a manager, that is stopping its server.
+            is_clean_stop = self.number is signal.SIGTERM and len(process_names(cluster, target)) == 1
+            check_process(cluster, target, SERVER if is_clean_stop and process == MANAGER else process)
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Find the process on each target."""
+        pids: dict[str, JSON] = {}
+        for target in targets:
+            pids[target] = list(await find(cluster, target, str(params["process"])))
+        return Injection(self.name, targets, params, {"pids": pids})
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Signal the process on each target."""
+        for target in injection.targets:
+            await cluster.lab.hosts[target].signal(self.number, pids=pids_of(injection, "pids", target))
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Look at the state of the processes that were there."""
+        count = 0
+        for target in injection.targets:
+            pids = pids_of(injection, "pids", target)
+            if not pids:
+                return Effect(False, f"{injection.params['process']} did not run on {target}")
+            states = {process.pid: process.state for process in await cluster.lab.hosts[target].processes()}
+            spared = sorted(pid for pid in pids if not self._shows(states.get(pid)))
+            if spared:
+                return Effect(False, f"{target}: pids {spared} still run")
+            count += len(pids)
+        ended = "stopped" if self.number is signal.SIGSTOP else "gone"
+        if injection.params["process"] == POSTMASTER:
+            return Effect(True, f"the postmaster is {ended}; its child processes got no signal")
+        return Effect(True, f"{count} processes of {injection.params['process']} are {ended}")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """A paused process runs again or is gone; a killed one has been started again."""
+        (target,) = injection.targets
+        process, before = str(injection.params["process"]), pids_of(injection, "pids", target)
+        host = cluster.lab.hosts[target]
+        if self.number is signal.SIGSTOP:
+            return await pause_ended(host, before, process)
+        if host.is_on and set(await find(cluster, target, process)).difference(before):
+            ending = Ending.LEAKED if self.lasts else Ending.RECOVERED
+            return End(ending, f"{process} on {target} was restarted")
+        return None
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Let stopped processes go on; start what belongs on the nodes and does not run, or is about to end."""
+        if self.number is signal.SIGTERM:
+            pids = {target: pids_of(injection, "pids", target) for target in injection.targets}
+            await end_in_order(cluster, pids, pids, END_TIMEOUT_S)
+        for target in injection.targets:
+            host = cluster.lab.hosts[target]
+            if self.number is signal.SIGSTOP and host.is_on:
+                await host.signal(signal.SIGCONT, pids=pids_of(injection, "pids", target))
+        await bring_back(cluster, injection.targets)
+
+    def _shows(self, state: str | None) -> bool:
+        """Whether a process in this state (None: gone, Z: gone but for its entry) shows the signal's effect."""
+        return state in (None, "Z") or (self.number is signal.SIGSTOP and state in ("T", "t"))
+
+
+async def find(cluster: Cluster, node: str, process: str) -> list[int]:
+    """Return the pids of a named process on a node. Raises ConfigError for a name the system does not know."""
+    name = process_name(cluster, node, process)
+    if name != POSTMASTER:
+        return await process_ids(cluster, node, name)
+    server = await process_ids(cluster, node, POSTGRES)
+    running = await cluster.lab.hosts[node].processes()
+    return [info.pid for info in running if info.pid in server and info.parent not in server]
+
+
+def check_process(cluster: Cluster, node: str, process: str) -> None:
+    """Raise ConfigError for a process that a node does not have, and for a manager where there is none."""
+    process_name(cluster, node, process)
+    if process == MANAGER and not has_manager(cluster, node):
+        raise ConfigError(f"{node} has no manager", hint=f"use process: {SERVER}")
+
+
+def has_manager(cluster: Cluster, node: str) -> bool:
+    """Return whether a manager runs PostgreSQL on a host."""
+    return POSTGRES in process_names(cluster, node)[1:]
+
+
+def process_name(cluster: Cluster, node: str, process: str) -> str:
+    """Return the name that a node knows a process by: manager and server on any system, others by name.
+
+    Raises ConfigError for a name the system does not know.
+    """
+    names = process_names(cluster, node)
+    if process == MANAGER and names:
+        return names[0]
+    if process == SERVER and names:
+        # A manager is named before what it manages, but Pgpool-II before its REST API.
+        return PGPOOL if PGPOOL in names else names[-1]
+    if POSTGRES in names:
+        names = (*names, POSTMASTER)
+    if process not in names:
+        has = f"it has: {', '.join(names)}" if names else None
+        raise ConfigError(f"{node} has no process {process}", hint=has)
+    return process
+
+
+PROCESS_KILL = ProcessSignal(
+    "process_kill", "a process and all that belong to it get SIGKILL, as after a crash", signal.SIGKILL
+)
+PROCESS_STOP = ProcessSignal(
+    "process_stop", "a process and all that belong to it get SIGTERM and may end in order", signal.SIGTERM
+)
+PROCESS_PAUSE = ProcessSignal(
+    "process_pause",
+    "a process and all that belong to it get SIGSTOP: they hang, their host lives",
+    signal.SIGSTOP,
+)
+FAULTS: Final[tuple[Fault, ...]] = (PROCESS_KILL, PROCESS_STOP, PROCESS_PAUSE)

@@ -1,0 +1,20 @@
+"""The plugins that come with Outlast. Each is a package here with a ``PLUGIN``; the core imports none of them."""
+
+from typing import Final
+
+BUILT_IN: Final = (
+    "generic",
+    "postgres",
+    "patroni",
+    "pg_auto_failover",
+    "repmgr",
+    "streaming",
+    "pgpool",
+    "etcd",
+    "raftlog",
+    "kafka",
+    "monitoring",
+    "compose",
+    "attached",
+)
+"""Their names, in the order in which their parts are listed."""

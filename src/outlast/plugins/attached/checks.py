@@ -1,0 +1,101 @@
+"""What is wrong with a cluster that is not ours, as far as looking shows it: ``outlast doctor --lab``."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+from typing import Final
+
+from outlast.clusters.diagnosis import CheckState, Diagnosis
+from outlast.errors import HostError
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.machines import Machines
+from outlast.plugins.postgres.servers.foreign_cluster import HIDDEN, ForeignCluster, describe
+from outlast.systems.base import HasLeaderRecord, NodeView
+
+MAY_LOOK: Final = "GRANT pg_monitor TO the user"
+
+
+async def examine_attached(cluster: AttachedCluster) -> list[Diagnosis]:
+    """Return what was found of servers, leadership, replication and settings. No table is read, nothing is written."""
+    seen = await cluster.look()
+    found = describe(tuple(one.place for one in seen), seen, None)
+    mine = [node for node in found.nodes if node.name in {one.name for one in seen}]
+    silent = [
+        Diagnosis("servers answer", CheckState.BAD, f"{one.name} at {one.place}: {one.error}")
+        for one in seen
+        if one.survey is None
+    ]
+    return [
+        *(silent or [Diagnosis("servers answer", CheckState.OK, f"all {len(seen)} do")]),
+        *_replication(found, mine),
+        await _leader(cluster, found),
+        _failover(found),
+        *_remarks(found.remarks),
+        *await asyncio.gather(*(_machine(cluster, node.name) for node in cluster.attached.nodes if node.via)),
+    ]
+
+
+async def _machine(cluster: AttachedCluster, node: str) -> Diagnosis:
+    """Carry an agent to a node's machine, and say what it finds."""
+    what, machines = f"machine of {node}", Machines(cluster.attached, cluster.lab.folder, cluster)
+    try:
+        facts = await machines.facts(node)
+        offset_s, error_s = await (await machines.agent(node)).clock_offset()
+    except HostError as error:
+        return Diagnosis(what, CheckState.UNSEEN, error.message, "check via, sudo and python in the file")
+    finally:
+        await machines.close()
+    can = "signals and packet filters" if facts.net_admin else "signals only (no CAP_NET_ADMIN)"
+    return Diagnosis(
+        what, CheckState.OK, f"{can}; clock {offset_s * 1000:+.1f} ± {error_s * 1000:.1f} ms from ours"
+    )
+
+
+def _replication(found: ForeignCluster, nodes: Iterable[NodeView]) -> list[Diagnosis]:
+    if found.primary is None:
+        return [Diagnosis("replication", CheckState.UNSEEN, f"could not look: {found.missing}", None)]
+    wrong = [node for node in nodes if not node.healthy and node.state != "unreachable"]
+    return [
+        Diagnosis("replication", CheckState.UNSEEN, f"could not look: {node.name} is {HIDDEN}", MAY_LOOK)
+        if node.state == HIDDEN
+        else Diagnosis("replication", CheckState.BAD, f"{node.name} is {node.state}", None)
+        for node in wrong
+    ] or [Diagnosis("replication", CheckState.OK, "every standby that answers streams")]
+
+
+async def _leader(cluster: AttachedCluster, found: ForeignCluster) -> Diagnosis:
+    """Compare who accepts writes with whom the manager wants to."""
+    what, manager = "leader", cluster.attached.manager
+    if found.primary is None:
+        return Diagnosis(what, CheckState.BAD, "no node accepts writes")
+    if not isinstance(cluster, HasLeaderRecord):
+        return Diagnosis(what, CheckState.NOTE, f"{found.primary} accepts writes; no manager is known")
+    try:
+        leader = await cluster.leader_record()
+    except OSError as error:
+        return Diagnosis(
+            what, CheckState.UNSEEN, f"could not look: {error}", f"mend api or monitor of {manager}"
+        )
+    if leader != found.primary:
+        said = f"{found.primary} accepts writes, and {manager} wants {leader} to"
+        return Diagnosis(what, CheckState.BAD, said)
+    return Diagnosis(what, CheckState.OK, f"{leader} accepts writes, as {manager} wants")
+
+
+def _failover(found: ForeignCluster) -> Diagnosis:
+    loss = found.failover
+    if loss.to is None:
+        return Diagnosis(
+            "failover", CheckState.UNSEEN if found.primary is None else CheckState.NOTE, loss.why
+        )
+    if loss.acked_safe:
+        return Diagnosis("failover", CheckState.OK, f"to {loss.to} loses nothing acknowledged: {loss.why}")
+    return Diagnosis("failover", CheckState.NOTE, f"to {loss.to} may lose acknowledged writes: {loss.why}")
+
+
+def _remarks(remarks: Iterable[str]) -> list[Diagnosis]:
+    told = [remark for remark in remarks if " does not answer: " not in remark]
+    return [Diagnosis("settings", CheckState.NOTE, remark) for remark in told] or [
+        Diagnosis("settings", CheckState.OK, "nothing to remark")
+    ]

@@ -1,0 +1,207 @@
+"""A cluster that is not ours, as all that watches and moves clusters sees it.
+
+Its servers are asked over the network, as the person's own user. What it can be asked to do beyond that is what its
+manager offers and the person has allowed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from dataclasses import replace
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import ClusterError
+from outlast.hosts.base import Lab
+from outlast.plugins.attached.managers import PrimaryManager, manager_of
+from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
+from outlast.plugins.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
+from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
+from outlast.plugins.postgres.servers.sighting import ServerSighting, ask
+from outlast.plugins.postgres.servers.views import Connection, fetch_within
+from outlast.routes.base import ROLES
+from outlast.systems.base import ClusterView, OutageModel, RouteView
+from outlast.systems.credentials import Credentials
+from outlast.systems.wait import wait_for
+
+if TYPE_CHECKING:
+    from outlast.plugins.attached.machines import Machines
+
+MOVE_TIMEOUT_S: Final = 90.0
+IN_SCHEMA: Final = f"-c search_path={LOAD_NAME}"
+
+
+class AttachedCluster:
+    """Servers that replicate, whoever manages them. attached: what a person has written of them.
+
+    Once a session has created the load's schema (has_schema), load_options confine a connection to it, and
+    route_options are those of them that the clients' route passes on.
+    """
+
+    def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
+        self.lab = lab
+        self.spec = spec
+        self.attached = attached
+        self.credentials = Credentials({}, Path(os.devnull))
+        self.model = OutageModel(attached.outage_s, f"outage_s of {attached.name}")
+        self._nodes = {node.name: node for node in attached.nodes}
+        self.has_schema = False
+        self.load_options = IN_SCHEMA
+        self.route_options: str | None = None
+
+    @cached_property
+    def machines(self) -> Machines:
+        """The agents on its machines; a session starts and ends them."""
+        from outlast.plugins.attached.machines import Machines  # here: looking needs none
+
+        return Machines(self.attached, self.lab.folder, self)
+
+    def params(self, node: AttachedNode) -> dict[str, str]:
+        """Return libpq's parameters for a server, without a password."""
+        return {**self._common, "host": node.host, "port": str(node.port)}
+
+    async def look(self) -> tuple[ServerSighting, ...]:
+        """Return what every server shows now, all asked at once; one that does not answer says why."""
+        nodes = self.attached.nodes
+        return tuple(await asyncio.gather(*(ask(self.params(node), node.name) for node in nodes)))
+
+    async def view(self) -> ClusterView:
+        """Return what it shows now."""
+        seen = [one if self._is_ours(one) else replace(one, survey=None) for one in await self.look()]
+        return as_view(describe(tuple(one.place for one in seen), seen, None), self._nodes)
+
+    async def primary(self) -> str | None:
+        """Return the node that accepts writes; of several, the one on the newest timeline."""
+        return (await self.view()).primary
+
+    async def connect(
+        self, node: str, *, database: str = "", user: str = "", timeout_s: float = 2.0
+    ) -> Connection:
+        """Connect to the attached database as the person's user; unqualified names mean tables of our schema.
+
+        user: the spec's user assumes the load's role, any other is ignored. Raises psycopg.Error.
+        """
+        confined = self.load_options if user == LOAD_NAME else IN_SCHEMA
+        connection = await psycopg.AsyncConnection.connect(
+            make_conninfo(
+                "", **{"tcp_user_timeout": str(TCP_USER_TIMEOUT_MS), **self.params(self._nodes[node])}
+            ),
+            connect_timeout=max(2, int(timeout_s)),
+            application_name="outlast",
+            options=f"-c statement_timeout={int(timeout_s * 1000)} -c synchronous_commit=local {confined}",
+            autocommit=True,
+            prepare_threshold=None,
+        )
+        # Workloads begin with DROP TABLE, so a pooler that silently ignores options must not go unnoticed.
+        if user == LOAD_NAME and await fetch_within(connection, "SHOW search_path", timeout_s) != [
+            (LOAD_NAME,)
+        ]:
+            await connection.close()
+            raise psycopg.OperationalError(f"{node} ignores connection options: is it a pooler?")
+        return connection
+
+    def pinned_dsn(self, node: str) -> str:
+        """Return the connection string of a load's client that keeps to one node."""
+        return make_conninfo("", **self.params(self._nodes[node]) | _as_client(self.load_options))
+
+    async def start_node(self, node: str) -> None:
+        """Do nothing: whoever runs it starts it."""
+
+    def routes(self) -> tuple[RouteView, ...]:
+        """Return the ways that clients take: the person's own, else a list of all nodes."""
+        nodes = self.attached.nodes
+        hosts = ",".join(node.host for node in nodes), ",".join(str(node.port) for node in nodes)
+        usual: dict[str, str | int] = {
+            **self._common,
+            **dict(zip(("host", "port"), hosts, strict=True)),
+            "connect_timeout": CONNECT_TIMEOUT_S,
+            "tcp_user_timeout": TCP_USER_TIMEOUT_MS,
+        }
+        if own := self.attached.clients:
+            usual = {key: value for key, value in usual.items() if key not in ("host", "port")}
+            usual |= {key: str(value) for key, value in conninfo_to_dict(own).items()}
+        dsn = make_conninfo(
+            "", **usual | ({} if self.route_options is None else _as_client(self.route_options))
+        )
+        return tuple(
+            RouteView(f"libpq-{role}", "libpq", make_conninfo(dsn, target_session_attrs=wish), None)
+            for role, wish in ROLES.items()
+        )
+
+    def _is_ours(self, seen: ServerSighting) -> bool:
+        """Return whether a server belongs to the cluster that was attached: a forwarded port may lead elsewhere now."""
+        return seen.survey is not None and self.attached.system_id in ("", seen.survey.system_id)
+
+    @property
+    def _common(self) -> dict[str, str]:
+        attached = self.attached
+        user = {"user": attached.user} if attached.user else {}
+        return {**attached.connection, **user, "dbname": attached.database}
+
+
+def _as_client(options: str) -> dict[str, str]:
+    return {"application_name": LOAD_NAME, "options": options}
+
+
+class ManagedCluster(AttachedCluster):
+    """One whose manager answers us."""
+
+    def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec, manager: PrimaryManager) -> None:
+        super().__init__(lab, spec, attached)
+        self._manager = manager
+
+    async def view(self) -> ClusterView:
+        """Return what it shows now, and whether its manager is paused."""
+        shown, led = await asyncio.gather(super().view(), self._manager.leadership(), return_exceptions=True)
+        if isinstance(shown, BaseException):
+            raise shown
+        if isinstance(led, OSError):  # its servers tell more than it does
+            return shown
+        if isinstance(led, BaseException):
+            raise led
+        return replace(shown, paused=led.paused)
+
+    async def leader_record(self) -> str | None:
+        """Return who is to lead, by its manager's word. Raises OSError when it does not answer."""
+        return (await self._manager.leadership()).leader
+
+    async def switchover(self, target: str | None) -> str:
+        """Have the manager move a healthy primary and return the new one. Raises ClusterError when it refuses."""
+        self.attached.require("switchover")
+        old = await self.primary()
+        if old is None:
+            raise ClusterError("there is no primary to switch over from", hint="outlast status")
+        if target == old:
+            raise ClusterError(f"{target} is the primary already")
+        await self._manager.switchover(old, target)
+        new: str | None = None
+
+        async def unmet() -> str:
+            nonlocal new
+            new = await self.primary()
+            return f"the primary is {new}" if new in (None, old) else ""
+
+        await wait_for(unmet, MOVE_TIMEOUT_S, "the new primary")
+        assert new is not None
+        return new
+
+    async def failover(self, target: str | None) -> str:
+        """Raise UnavailableError: a promotion past a healthy primary may lose what others have written."""
+        self.attached.require("failover")
+        raise AssertionError("nobody can allow a failover")
+
+
+def attached_cluster(lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> AttachedCluster:
+    """Return the cluster that was attached, with what its manager can do."""
+    manager = manager_of(attached)
+    return (
+        AttachedCluster(lab, spec, attached)
+        if manager is None
+        else ManagedCluster(lab, spec, attached, manager)
+    )

@@ -1,0 +1,138 @@
+"""The PostgreSQL cluster in a Docker Compose project: its servers, and the logins that its containers were given.
+
+A server is a container in which PostgreSQL runs, whatever its image is called; so a pooler is not taken for one. The
+rest is found by asking the servers, as for any connection string (see discovery.py).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import re
+import socket
+import tempfile
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from psycopg.conninfo import make_conninfo
+
+from outlast.errors import ClusterError
+from outlast.hosts.docker.compose import ProjectContainer, containers
+from outlast.hosts.docker.health import QUESTION
+from outlast.pace import scaled
+from outlast.plugins.attached.discovery import discover
+from outlast.plugins.attached.spec import AttachedSpec, as_name
+from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
+
+SUPERUSERS: Final = {
+    "PATRONI_SUPERUSER_PASSWORD": "PATRONI_SUPERUSER_USERNAME",
+    "PGPASSWORD_SUPERUSER": "PGUSER_SUPERUSER",  # Spilo
+    "POSTGRESQL_POSTGRES_PASSWORD": "",  # Bitnami, with the next
+    "POSTGRESQL_PASSWORD": "POSTGRESQL_USERNAME",
+    "POSTGRES_PASSWORD": "POSTGRES_USER",  # Docker's official image
+}
+"""The variables in which images take a password, each with the one that names its user. The first wins."""
+
+CONNECT_TIMEOUT_S: Final = 1.0
+_SERVER: Final = re.compile(r"postgres: (.*: )?checkpointer")
+_MONITOR: Final = re.compile(r"postgres: .*pg_auto_failover monitor")
+_JOINING: Final = re.compile(r"\b(patroni|pg_autoctl|pg_basebackup|initdb)(:| |$)")
+
+Place = tuple[str, int]
+
+
+async def discover_project(project: str, name: str | None, *, whole: bool = False) -> AttachedSpec:
+    """Return the cluster in a running project. name: of the lab, by default the project's.
+
+    whole: also fail while a container is still setting up its server. Raises ClusterError when there is no server
+    or none lets us in, UnavailableError without a daemon.
+    """
+    running = await asyncio.to_thread(containers, project)
+    monitors = [one for one in running if _runs(one, _MONITOR)]
+    servers = [one for one in running if _runs(one, _SERVER) and one not in monitors]
+    if not servers:
+        what = "runs no PostgreSQL server" if running else "has no running container"
+        raise ClusterError(f"the Compose project {project} {what}", hint="docker compose ls shows what runs")
+    for one in running:
+        if whole and _runs(one, _JOINING) and not _runs(one, _SERVER):
+            raise ClusterError(f"PostgreSQL has not started in {one.name}", hint=f"docker logs {one.name}")
+    places = {await asyncio.to_thread(_place, one): one for one in servers}
+    user = os.environ.get("PGUSER") or next(iter(_logins(servers)), "postgres")
+    sources = [_dsn(list(places), user, os.environ.get("PGDATABASE", "postgres"))]
+    sources += [
+        _dsn([_place(one)], next(iter(_logins([one])), "autoctl_node"), MONITOR_DATABASE) for one in monitors
+    ]
+    with tempfile.NamedTemporaryFile("w") as passfile:
+        own = {"passfile": passfile.name} if passfile.write(passwords(running)) else {}
+        passfile.flush()
+        found = await discover([make_conninfo(source, **own) for source in sources], name or as_name(project))
+    nodes = tuple(
+        replace(
+            node,
+            name=as_name(container.service) if found.manager == "none" else node.name,
+            via=f"docker://{container.name}",
+        )
+        for node in found.nodes
+        if (container := places.get((node.host, node.port)))  # replication may lead out of the project
+    )
+    return replace(
+        found, compose=project, nodes=nodes, connection={}, monitor=sources[-1] if monitors else ""
+    )
+
+
+def passwords(running: Sequence[ProjectContainer]) -> str:
+    """Return a libpq passfile with the superusers' passwords that containers have in their environment.
+
+    "" when the user has named a passfile of their own.
+    """
+    if "PGPASSFILE" in os.environ:
+        return ""
+    lines = [
+        (host, "*", "*", user, password)
+        for one in running
+        for host in (*one.addresses, *(place[0] for place in one.ports.values() if place))
+        for user, password in (
+            _logins([one]) or _logins(running)
+        ).items()  # a standby may have been told none
+    ]
+    return "".join(":".join(re.sub(r"[:\\]", r"\\\g<0>", word) for word in line) + "\n" for line in lines)
+
+
+def _logins(running: Sequence[ProjectContainer]) -> Mapping[str, str]:
+    logins: dict[str, str] = {}
+    for password, user in SUPERUSERS.items():
+        for one in running:
+            if one.environment.get(password):
+                logins.setdefault(one.environment.get(user) or "postgres", one.environment[password])
+    return logins
+
+
+def _runs(container: ProjectContainer, process: re.Pattern[str]) -> bool:
+    return any(map(process.search, container.commands))
+
+
+def _place(server: ProjectContainer) -> Place:
+    """Return where this machine reaches a container's server: at its own address, else at a published port."""
+    settings = "\n".join((*server.commands, f"PGPORT={server.environment.get('PGPORT')}"))
+    told = re.findall(r"(?:postgres .*(?:port=|-p )|PGPORT=)(\d{1,5})\b", settings)
+    for port in dict.fromkeys((*map(int, told), 5432, *server.ports)):
+        for place in filter(
+            None, (*((address, port) for address in server.addresses), server.ports.get(port))
+        ):
+            with (
+                contextlib.suppress(OSError),
+                socket.create_connection(place, scaled(CONNECT_TIMEOUT_S)) as line,
+            ):
+                line.sendall(QUESTION)
+                if line.recv(1) in (b"S", b"N"):
+                    return place
+    raise ClusterError(
+        f"PostgreSQL in {server.name} cannot be reached from this machine", hint="publish its port"
+    )
+
+
+def _dsn(places: Sequence[Place], user: str, database: str) -> str:
+    hosts, ports = (",".join(map(str, column)) for column in zip(*places, strict=True))
+    return make_conninfo(host=hosts, port=ports, user=user, dbname=database)

@@ -1,0 +1,112 @@
+"""A Compose project as a lab: attached as it runs, or started by ``up --compose`` and removed again by ``down``.
+
+The lab's folder records a project before it is started, with the volumes and networks that it had: those stay.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from psycopg.conninfo import make_conninfo
+
+from outlast.clock import now_ns, seconds_between
+from outlast.clusters.lifecycle import BringUp
+from outlast.clusters.lookup import is_attached, lab_folder
+from outlast.clusters.removal import take_down
+from outlast.errors import ClusterError, ConfigError
+from outlast.hosts.attached.lab import AttachedLab
+from outlast.hosts.docker import compose
+from outlast.pace import scaled_deadline_ns
+from outlast.plugins.attached.attachment import attach
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.compose import discover_project, passwords
+from outlast.plugins.attached.spec import AttachedSpec, as_name
+from outlast.systems.base import Progress
+from outlast.systems.credentials import PASSFILE
+
+WHOLE_TIMEOUT_S: Final = 120.0
+SETTLED_S: Final = 5.0
+"""How long the same servers must be whole: nothing tells a standby that waits in a script from any other container."""
+
+
+async def attach_project(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluster:
+    """Attach a project's cluster, with its containers' passwords in a passfile of the lab. Raises as attach does."""
+    folder = lab_folder(attached.name)
+    entries = passwords(await asyncio.to_thread(compose.containers, attached.compose))
+    if (
+        not entries
+        or "passfile" in attached.connection
+        or (folder.exists() and not is_attached(attached.name))
+    ):
+        return await attach(attached, allow)
+    made = None if folder.exists() else AttachedLab.create(folder, ())
+    try:
+        (folder / PASSFILE).touch(0o600)
+        (folder / PASSFILE).write_text(entries)
+        own = {"passfile": str(folder / PASSFILE)}
+        monitor = attached.monitor and make_conninfo(attached.monitor, **own)
+        return await attach(
+            replace(attached, connection={**attached.connection, **own}, monitor=monitor), allow
+        )
+    except BaseException:
+        if made is not None:
+            await made.destroy()
+        raise
+
+
+async def bring_up_project(file: Path, name: str | None, progress: Progress) -> BringUp:
+    """Start a Compose file's project, wait for its cluster and attach it. On any failure the project is removed again.
+
+    Raises ConfigError when Compose refuses, or the project or lab exists; ClusterError when no cluster comes up.
+    """
+    project = compose.project_of(file)
+    before = compose.resources(project)
+    if any(resource.startswith("container ") for resource in before):
+        raise ConfigError(
+            f"the Compose project {project} has containers already",
+            hint=f"outlast attach --compose {project} attaches it as it runs",
+        )
+    folder = lab_folder(name or as_name(project))
+    if folder.exists():
+        raise ConfigError(f"there is a lab {folder.name} already", hint="choose another --name")
+    AttachedLab.create(folder, ())
+    try:
+        compose.record_start(folder, project, before)
+        start = now_ns()
+        progress(f"starting the Compose project {project}")
+        compose.start(file, project)
+        return await _settled(project, folder.name, start, progress)
+    except BaseException:
+        await asyncio.shield(take_down(folder.name))
+        raise
+
+
+async def _settled(project: str, name: str, start: int, progress: Progress) -> BringUp:
+    deadline = scaled_deadline_ns(WHOLE_TIMEOUT_S)
+    writable = whole = settled = 0
+    last: object = None
+    while True:
+        try:
+            cluster = await attach_project(await discover_project(project, name, whole=True), ())
+            view = await cluster.view()
+            writable = writable or (now_ns() if view.primary else 0)
+            if not view.ready:
+                raise ClusterError(view.missing)
+            if last != cluster.attached.nodes:
+                last, whole, settled = cluster.attached.nodes, now_ns(), scaled_deadline_ns(SETTLED_S)
+            if now_ns() > min(settled, deadline):
+                return BringUp(cluster, seconds_between(start, writable), seconds_between(start, whole))
+        except ClusterError as error:
+            if now_ns() > deadline:
+                raise ClusterError(
+                    f"no cluster came up, so the project is removed: {error.message}",
+                    hint=f"start it with docker compose up, then: outlast attach --compose {project}",
+                ) from error
+            if last != error.message:
+                last = error.message
+                progress(f"waiting: {error.message}")
+        await asyncio.sleep(1)

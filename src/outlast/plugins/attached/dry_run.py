@@ -1,0 +1,52 @@
+"""What a drill would do to an attached cluster, and where. Agents are started to look; nothing is changed."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+
+from outlast.errors import ConfigError
+from outlast.faults.registry import fault
+from outlast.faults.targets import resolve
+from outlast.plugins.attached.attachment import amended
+from outlast.plugins.attached.cluster import AttachedCluster, attached_cluster
+from outlast.plugins.attached.faults import adapted
+from outlast.plugins.attached.faults.steps import actions_of
+from outlast.plugins.attached.machines import HERE
+from outlast.plugins.attached.spec import GRANTS
+from outlast.run.plan import PlannedInjection, step_rng
+from outlast.systems.base import Cluster
+
+
+async def dry_run(cluster: Cluster, plan: Sequence[PlannedInjection], seed: int) -> list[str]:
+    """Return a line for each step, with the targets of this moment, and the permissions that are still missing.
+
+    Raises what preparing the faults raises; ConfigError for a lab of ours.
+    """
+    if not isinstance(cluster, AttachedCluster):
+        raise ConfigError("is for attached clusters", key="--dry-run")
+    needed = ["load"] + [step.fault if step.fault in GRANTS else f"faults={step.fault}" for step in plan]
+    missing = [grant for grant in dict.fromkeys(needed) if grant not in cluster.attached.allow]
+    cluster = attached_cluster(cluster.lab, cluster.spec, amended(cluster.attached, allow=needed))
+    lines, machines = [GRANTS["load"]], cluster.machines
+    try:
+        if cluster.attached.faults:
+            await machines.open(recover=False)
+            lines += [
+                f"agent on {name}: {shlex.join(access.command([access.python]))}"
+                for name, access in machines.access.items()
+                if name != HERE
+            ]
+        for place, step in enumerate(plan):
+            kind, rng = adapted(fault(step.fault), cluster), step_rng(seed, place)
+            injection = await kind.prepare(cluster, await resolve(step.on, cluster, rng), step.params, rng)
+            steps = [line for action in actions_of(injection) for line in action.lines()] or [kind.about]
+            lines += [
+                f"at {step.at_s:g} s: {step.fault} on {', '.join(injection.targets)}",
+                *(f"  {line}" for line in steps),
+            ]
+    finally:
+        await machines.close()
+    return lines + [
+        f"not allowed yet: outlast attach {cluster.lab.name} --allow {grant}" for grant in missing
+    ]

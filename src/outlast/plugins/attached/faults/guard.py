@@ -1,0 +1,107 @@
+"""What stands between a fault and an attached cluster: the user's permission, and the quorum guard."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping, Sequence
+
+from outlast.errors import UnavailableError
+from outlast.faults.base import Effect, End, Fault, Injection
+from outlast.history.history import JSON, Ending
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.faults.hooks import ContainerPowerOff, HookFault, is_container_switch
+from outlast.plugins.attached.faults.network import CarriedCut
+from outlast.plugins.attached.faults.processes import CarriedSignal
+from outlast.plugins.attached.faults.steps import SteppedFault
+from outlast.plugins.attached.spec import OFFERED_FAULTS
+from outlast.systems.base import Cluster
+
+
+class GuardedFault(Fault):
+    """A fault on one attached cluster."""
+
+    def __init__(self, kind: Fault, cluster: Cluster) -> None:
+        assert isinstance(cluster, AttachedCluster)
+        self.name, self.about, self.mechanism = kind.name, kind.about, kind.mechanism
+        self.params, self.on, self.lasts = kind.params, kind.on, kind.lasts
+        self.scope, self._kind = kind.scope, kind
+        self._cluster = cluster
+        self._inner = _made_there(kind, cluster)
+        self._breaks = isinstance(self._inner, SteppedFault)
+        self.probe_s = 0.5 if isinstance(self._inner, CarriedSignal) else 2.0
+
+    def available(self, cluster: Cluster) -> str | None:
+        """Return why it is not offered, not allowed or not possible here."""
+        attached = self._cluster.attached
+        if self.name not in ("switchover", *OFFERED_FAULTS, *attached.hooks):
+            return "it is not offered on attached clusters without a hook"
+        if refusal := attached.refusal(self.name if self.name == "switchover" else f"faults={self.name}"):
+            return f"it is not allowed ({refusal.hint})"
+        return self._inner.available(cluster)
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """It takes the values that it takes in a lab."""
+        self._kind.check_params(params)
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Ask the fault that does the work there."""
+        self._inner.check_hosts(cluster, targets, params)
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Decide what to do. Raises UnavailableError when it may not be done."""
+        if reason := self.available(cluster):
+            raise UnavailableError(f"the fault {self.name} cannot be injected here: {reason}")
+        self.check_hosts(cluster, targets, params)
+        if self._breaks:
+            self._hold_quorum(
+                targets, [node.name for node in (await cluster.view()).nodes if not node.healthy]
+            )
+        return await self._inner.prepare(cluster, targets, params, rng)
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Do it."""
+        if self._breaks:
+            self._cluster.machines.broken += injection.targets
+            self._hold_quorum(injection.targets, ())  # another fault may have been prepared at the same time
+        await self._inner.act(cluster, injection)
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Return whether it took effect."""
+        return await self._inner.effective(cluster, injection)
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Return how it has ended. A hook cannot tell a leak from a recovery, so the kind of fault decides."""
+        end = await self._inner.ended(cluster, injection)
+        is_recovery = end is not None and end.ending is Ending.LEAKED and not self.lasts
+        return End(Ending.RECOVERED, end.evidence) if end is not None and is_recovery else end
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Undo it."""
+        await self._inner.heal(cluster, injection)
+        broken = self._cluster.machines.broken
+        for target in injection.targets:
+            if self._breaks and target in broken:
+                broken.remove(target)
+
+    def _hold_quorum(self, targets: Sequence[str], unhealthy: Sequence[str]) -> None:
+        out = sorted({*targets, *unhealthy, *self._cluster.machines.broken})
+        if len(out) > (most := self._cluster.attached.limits.nodes):
+            raise UnavailableError(
+                f"{', '.join(out)} would be broken at the same time, and limits.nodes is {most}",
+                hint="if you mean to risk the quorum, raise it in the cluster's file and attach that again",
+            )
+
+
+def _made_there(kind: Fault, cluster: AttachedCluster) -> Fault:
+    """Return what injects a fault on this cluster: the fault itself only if it needs no machine."""
+    if kind.name in cluster.attached.hooks:
+        return HookFault(kind.name, cluster)
+    if is_container_switch(kind.name, cluster.attached):
+        return ContainerPowerOff(kind.name, cluster)
+    if kind.name.startswith("net_"):
+        return CarriedCut(kind.name, cluster)
+    if kind.name.startswith(("host_", "process_")):
+        return CarriedSignal(kind.name, cluster)
+    return kind

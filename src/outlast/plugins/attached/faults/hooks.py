@@ -1,0 +1,82 @@
+"""Faults that are the user's own commands (IPMI, a cloud API, a hypervisor), and the power switch of containers."""
+
+from __future__ import annotations
+
+from outlast.errors import HostError
+from outlast.faults.base import Effect, Injection
+from outlast.hosts.attached.transport import DOCKER
+from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault
+from outlast.plugins.attached.machines import HERE
+from outlast.plugins.attached.spec import AttachedSpec, FaultHook
+from outlast.systems.base import Cluster
+
+
+def is_container_switch(name: str, attached: AttachedSpec) -> bool:
+    """Return whether a fault is one that Docker itself can do to every node."""
+    return name == "host_power_off" and all(str(node.via).startswith(DOCKER) for node in attached.nodes)
+
+
+class HookFault(SteppedFault):
+    """Runs a hook on this machine. It bit when ``prove`` succeeds, having failed just before."""
+
+    def available(self, cluster: Cluster) -> str | None:
+        """Needs the agent on this machine."""
+        return self.machines.problems.get(HERE)
+
+    async def action(self, target: str, injection: Injection) -> MachineAction:
+        """Make sure that the proof can fail."""
+        if (await self._proof(target)).bit:
+            raise HostError(f"the proof of {self.name} succeeds for {target} before anything is injected")
+        hook = self._hook(target)
+        return MachineAction(HERE, [self.command(hook.inject, target)], [self.command(hook.heal, target)])
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Run the proof for each target."""
+        effects = [await self._proof(target) for target in injection.targets]
+        return Effect(all(effect.bit for effect in effects), "; ".join(effect.words for effect in effects))
+
+    def _hook(self, target: str) -> FaultHook:
+        return self.attached.hooks[self.name]
+
+    def _shows(self, code: int, output: str) -> bool:
+        return code == 0
+
+    async def _proof(self, target: str) -> Effect:
+        argv, timeout_s = (
+            self.command(self._hook(target).prove, target)["run"],
+            self.attached.command_timeout_s,
+        )
+        code, output = await (await self.machines.agent(HERE)).ask(
+            "run", timeout_s, argv=argv, timeout_s=timeout_s
+        )
+        return Effect(
+            self._shows(code, output), f"{target}: {argv[0]} exited with {code}" + (output and f": {output}")
+        )
+
+
+class ContainerPowerOff(HookFault):
+    """``docker kill``, and ``docker start`` to heal. An agent inside would die with the container."""
+
+    def available(self, cluster: Cluster) -> str | None:
+        """Needs the agents inside all the same, to prove that these are the right containers."""
+        return self.machines.lacks(filters=False)
+
+    async def action(self, target: str, injection: Injection) -> MachineAction:
+        """Refuse a container that would not be there to be started again."""
+        await self.machines.facts(target)
+        argv = ["docker", "inspect", "--format={{.HostConfig.AutoRemove}}", self._hook(target).inject[-1]]
+        here = await self.machines.agent(HERE)
+        if await here.ask("run", argv=argv, timeout_s=self.attached.command_timeout_s) != [0, "false"]:
+            raise HostError(f"{target}: Docker would remove its container (--rm)")
+        return await super().action(target, injection)
+
+    def _hook(self, target: str) -> FaultHook:
+        container = str(self.attached.node(target).via).removeprefix(DOCKER)
+        return FaultHook(
+            inject=("docker", "kill", container),
+            prove=("docker", "inspect", "--format={{.State.Status}}", container),
+            heal=("docker", "start", container),
+        )
+
+    def _shows(self, code: int, output: str) -> bool:
+        return output == "exited"

@@ -1,0 +1,130 @@
+"""Partitions and black holes on an attached cluster: one nftables table on each target, and nothing on its peers.
+
+The proof uses only ports that the cluster uses anyway, since firewalls let nothing else through: connections from the
+target to its peers that worked just before must now get no answer.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from dataclasses import replace
+from typing import Any, Final
+
+from outlast.errors import ConfigError, HostError
+from outlast.faults.base import Effect, Injection
+from outlast.faults.network.link_fault import around, far_ends, ports_of
+from outlast.faults.network.net_partition import Hosts, partition
+from outlast.net.base import CUT, Packets, Rule
+from outlast.net.ruleset import cut_table, pairs
+from outlast.pace import scaled
+from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault, actions_of
+from outlast.plugins.postgres.faults.sql_fault import rows
+from outlast.systems.base import Cluster
+
+KNOCK_S: Final = 0.5
+_STANDBYS: Final = "SELECT host(client_addr) FROM pg_stat_replication"
+
+
+class CarriedCut(SteppedFault):
+    """net_partition and net_blackhole, between the nodes and the ``dcs`` of the cluster's file."""
+
+    def available(self, cluster: Cluster) -> str | None:
+        """Needs agents that may filter packets, and the addresses of whoever elects the primary."""
+        if reason := self.machines.lacks(filters=True):
+            return reason
+        if self.name == "net_partition" and self.attached.manager != "none" and not self.attached.dcs:
+            return (
+                "the cluster's file does not say where its etcd or monitor is, as in `dcs: [10.0.0.5:2379]`"
+            )
+        return None
+
+    async def action(self, target: str, injection: Injection) -> MachineAction:
+        """Make the target's table, and try the connections that it will cut."""
+        places = {node.name: await self.machines.place(node.name) for node in self.attached.nodes}
+        await self._check_addresses({address for address, _port in places.values()})
+        places |= {member: (member.split(":")[0], int(member.split(":")[1])) for member in self.attached.dcs}
+        own, action = places[target][0], MachineAction(target)
+        rules, links = [], []
+        for rule in self._rules(injection):
+            if rule.ports and self.name == "net_partition":  # the usual ports stand for those of this cluster
+                rule = replace(
+                    rule, ports=tuple(places[name][1] for name in (*rule.sources, *rule.destinations))
+                )
+                if injection.params["kind"] == "dcs-only":
+                    rule = replace(rule, ports=tuple(places[name][1] for name in self.attached.dcs))
+            for source, destination in (pair for pair in pairs(rule) if target in pair):
+                peer = source if destination == target else destination
+                (address, port), ends = places[peer], (places[source][0], places[destination][0])
+                if address != own:
+                    rules.append(replace(rule, sources=ends[:1], destinations=ends[1:]))
+                    links.append(
+                        " → ".join(ends) + "".join(f" port {one}" for one in sorted(set(rule.ports)))
+                    )
+                    if not rule.ports or port in rule.ports:
+                        action.before[peer] = {
+                            "address": address,
+                            "port": port,
+                            "asks": rule.packets is Packets.DATA,
+                        }
+        what = "" if self.name == "net_partition" else "TCP data of "
+        action.filter(cut_table(action.key, rules, own), what + ", ".join(dict.fromkeys(links)))
+        reached = await self._reached(action, scaled(4 * KNOCK_S))
+        if (
+            self.name == "net_partition"
+            and (dcs := action.before.keys() & set(self.attached.dcs))
+            and not dcs & reached.keys()
+        ):
+            raise HostError(f"{target} cannot connect to {', '.join(sorted(dcs))}: is `dcs` right?")
+        action.before = {peer: action.before[peer] for peer in reached}
+        if not reached:
+            raise HostError(f"{target} reaches none of the peers that it is to be cut off from")
+        return action
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Try the same connections again."""
+        words = []
+        for action in actions_of(injection):
+            if reached := await self._reached(action, scaled(KNOCK_S)):
+                return Effect(False, f"{action.machine} still reaches {', '.join(reached)}")
+            words.append(f"{action.machine} no longer gets an answer from {', '.join(action.before)}")
+        return Effect(True, "; ".join(words))
+
+    def _rules(self, injection: Injection) -> list[Rule]:
+        params, targets = injection.params, injection.targets
+        if self.name == "net_blackhole":
+            peers = far_ends(self.cluster, str(params["peers"]))
+            peers += self.attached.dcs if params["peers"] in ("all", "dcs") else ()
+            return around(
+                targets, peers, str(params["direction"]), CUT, ports_of(params["ports"]), Packets.DATA
+            )
+        if params["peers"] != "all":
+            raise ConfigError("on an attached cluster a partition takes no peers", hint="net_blackhole does")
+        if params["clients"] != "none" or params["kind"] in ("halves", "majority-ring"):
+            raise ConfigError(
+                "on an attached cluster a partition cuts off its targets only, and never the clients"
+            )
+        hosts = Hosts(tuple(self.cluster.lab.hosts), self.attached.dcs, (), ())
+        return partition(hosts, targets, str(params["kind"]), "none", random.Random(0))
+
+    async def _reached(self, action: MachineAction, timeout_s: float) -> dict[str, Any]:
+        """Return those peers of the action that answer its machine."""
+        agent, peers = await self.machines.agent(action.machine), action.before
+        results = await asyncio.gather(
+            *(agent.ask("knock", timeout_s=timeout_s, **way) for way in peers.values())
+        )
+        return {
+            peer: way
+            for (peer, way), result in zip(peers.items(), results, strict=True)
+            if result == ("answered" if way["asks"] else "accepted")
+        }
+
+    async def _check_addresses(self, addresses: set[str]) -> None:
+        """Raise HostError when the nodes replicate over another network than the one that would be cut."""
+        if (primary := await self.cluster.primary()) is None:
+            return
+        streaming = {address for (address,) in await rows(self.cluster, primary, _STANDBYS) if address}
+        if streaming and not streaming & addresses:
+            raise HostError(
+                f"standbys stream from {', '.join(sorted(streaming))}: give each node its `address` there"
+            )

@@ -1,0 +1,118 @@
+"""Faults as steps for carried agents. All is decided beforehand, so a dry run can print it and an agent can undo it."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import secrets
+import shlex
+from abc import abstractmethod
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field
+from typing import Any, cast
+
+from outlast.errors import HostError
+from outlast.faults.base import Fault, Injection
+from outlast.history.history import JSON
+from outlast.hosts.attached.carried import Step
+from outlast.net.netlink import NetlinkMessage, encode_batch
+from outlast.net.ruleset import remove_table
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.systems.base import Cluster
+
+
+@dataclass(slots=True)
+class MachineAction:
+    """What one machine does, and how it undoes that. before: what the proof compares with."""
+
+    machine: str
+    steps: list[Step] = field(default_factory=list)
+    undo: list[Step] = field(default_factory=list)
+    before: dict[str, Any] = field(default_factory=dict)
+    key: str = field(default_factory=lambda: f"outlast-{secrets.token_hex(4)}")
+
+    def filter(self, batch: Sequence[NetlinkMessage], what: str) -> None:
+        """Add the nftables table that is named like the key. what: the packets that it drops, in words."""
+        self.steps.append({"nft": encode_batch(batch).hex(), "says": f"add table {self.key}: drop {what}"})
+        self.undo.append(
+            {
+                "nft": encode_batch(remove_table(batch[0].family, self.key)).hex(),
+                "says": f"delete table {self.key}",
+            }
+        )
+
+    def lines(self) -> list[str]:
+        """Return it for a person to read."""
+        return [
+            *(f"{self.machine}: {_in_words(step)}" for step in self.steps),
+            *(f"{self.machine}, to undo: {_in_words(step)}" for step in self.undo),
+        ]
+
+
+def actions_of(injection: Injection) -> list[MachineAction]:
+    """Return the actions of an injection; none for a fault that needs no agent."""
+    return [MachineAction(**action) for action in cast("Any", injection.details.get("actions", []))]
+
+
+class SteppedFault(Fault):
+    """A fault of the registry, made by agents on an attached cluster."""
+
+    def __init__(self, name: str, cluster: AttachedCluster) -> None:
+        self.name = name
+        self.cluster, self.attached, self.machines = cluster, cluster.attached, cluster.machines
+
+    @abstractmethod
+    async def action(self, target: str, injection: Injection) -> MachineAction:
+        """Return what is to be done for one target. Changes nothing. Raises HostError, ConfigError."""
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Decide on every step."""
+        wanted = Injection(self.name, targets, params)
+        actions = [await self.action(target, wanted) for target in targets]
+        means: list[JSON] = [_in_words(step) for action in actions for step in action.steps]
+        details: dict[str, JSON] = {"actions": [asdict(action) for action in actions], "mechanisms": means}
+        return Injection(self.name, targets, params, details)
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Send each agent its steps together with those that undo them."""
+        for action in actions_of(injection):
+            agent = await self.machines.agent(action.machine)
+            await agent.ask(
+                "do", self.attached.command_timeout_s, key=action.key, steps=action.steps, undo=action.undo
+            )
+            self.machines.in_force.add(action.key)
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Have every agent undo its part. Raises HostError also when one was lost meanwhile: the fault ended early."""
+        for failure in await asyncio.gather(*map(self._undo, actions_of(injection)), return_exceptions=True):
+            if failure is not None:
+                raise failure
+
+    def command(self, argv: Sequence[str], node: str) -> Step:
+        """Return the step that runs a command of the cluster's file for a node."""
+        host = self.attached.node(node).host
+        words = [word.replace("{node}", node).replace("{host}", host) for word in argv]
+        return {"run": words, "timeout_s": self.attached.command_timeout_s}
+
+    async def _undo(self, action: MachineAction) -> None:
+        agent, takes_s = await self.machines.agent(action.machine), self.attached.command_timeout_s
+        if not await agent.ask("undo", takes_s, key=action.key) and action.key in self.machines.in_force:
+            await agent.ask("recover", takes_s)
+            raise HostError(f"{action.machine}: its agent was lost, so the fault ended at an unknown time")
+        self.machines.in_force.discard(action.key)
+
+
+def _in_words(step: Step) -> str:
+    if "signal" in step:
+        return f"{step['signal']} to {_processes(step['to'])}"
+    if "nft" in step:
+        return f"nftables: {step['says']}"
+    return shlex.join(step["run"]) + (
+        f", unless {_processes(step['unless'])} runs" if "unless" in step else ""
+    )
+
+
+def _processes(which: str) -> str:
+    return f"PostgreSQL in {which}" if which.startswith("/") else which

@@ -1,0 +1,91 @@
+"""The schema and the role of a load on an attached cluster: all that Outlast ever creates in its database.
+
+The role cannot log in and owns nothing but the schema. Clients log in as the user does and assume it, so there is no
+new password and pg_hba.conf needs no new line. Both carry a comment by which any Outlast recognises them; anything of
+the same name without that comment is somebody else's. Nothing is dropped with CASCADE.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Any, Final
+
+from psycopg import sql
+
+from outlast.errors import UnavailableError
+from outlast.plugins.attached.spec import LOAD_NAME
+from outlast.plugins.postgres.servers.views import Connection
+
+MARK: Final = "Created by Outlast for a test load; outlast detach removes it."
+
+_EXISTING: Final = f"""
+SELECT 'schema', obj_description(oid, 'pg_namespace') FROM pg_namespace WHERE nspname = '{LOAD_NAME}'
+UNION ALL SELECT 'role', shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname = '{LOAD_NAME}'
+"""
+_RIGHTS: Final = """
+SELECT quote_ident(rolname), quote_ident(current_database()), pg_has_role('pg_monitor', 'USAGE'),
+       has_database_privilege(current_database(), 'CREATE'), rolsuper OR rolcreaterole
+FROM pg_roles WHERE rolname = current_user
+"""
+_CLIENTS: Final = f"SELECT pid FROM pg_stat_activity WHERE application_name = '{LOAD_NAME}'"
+_TABLES: Final = (
+    f"SELECT format('%I.%I', schemaname, tablename) FROM pg_tables WHERE schemaname = '{LOAD_NAME}'"
+)
+SIZE_BYTES: Final = f"SELECT coalesce(sum(pg_total_relation_size(name)), 0)::int8 FROM ({_TABLES}) AS t(name)"
+
+
+async def create(primary: Connection, members: Collection[str]) -> bool:
+    """Create the schema, in place of one that an earlier run left. Returns whether it has a role of its own.
+
+    A user who may not create roles owns the schema instead. members: further users who may assume the role.
+    Raises UnavailableError for a missing privilege or a name that is taken, and psycopg.Error.
+    """
+    ((user, database, monitors, creates, creates_roles),) = await _rows(primary, _RIGHTS)
+    for has, privilege in ((monitors, "pg_monitor"), (creates, f"CREATE ON DATABASE {database}")):
+        if not has:
+            raise UnavailableError(
+                f"a load needs {privilege}, which {user} lacks", hint=f"GRANT {privilege} TO {user}"
+            )
+    for kind, comment in await _rows(primary, _EXISTING):
+        if comment != MARK:
+            raise UnavailableError(
+                f"there is a {kind} {LOAD_NAME} that Outlast did not create, and will not touch",
+                hint=f"rename that {kind}",
+            )
+    await drop(primary)
+    async with primary.transaction():
+        if creates_roles:
+            await primary.execute(f"CREATE ROLE {LOAD_NAME} NOLOGIN")
+            await primary.execute(f"COMMENT ON ROLE {LOAD_NAME} IS '{MARK}'")
+            for member in (sql.SQL("CURRENT_USER"), *map(sql.Identifier, members)):
+                await primary.execute(sql.SQL("GRANT {} TO {}").format(sql.Identifier(LOAD_NAME), member))
+        owner = LOAD_NAME if creates_roles else "CURRENT_USER"
+        await primary.execute(f"CREATE SCHEMA {LOAD_NAME} AUTHORIZATION {owner}")
+        await primary.execute(f"COMMENT ON SCHEMA {LOAD_NAME} IS '{MARK}'")
+    return bool(creates_roles)
+
+
+async def drop(primary: Connection) -> list[str]:
+    """Drop the schema and the role if they are ours, and return what was dropped.
+
+    Raises psycopg.Error and drops nothing when somebody else's object depends on them.
+    """
+    ours = [kind for kind, comment in await _rows(primary, _EXISTING) if comment == MARK]
+    async with primary.transaction():
+        if "role" in ours:
+            await primary.execute(f"DROP OWNED BY {LOAD_NAME} RESTRICT")
+            await primary.execute(f"DROP ROLE {LOAD_NAME}")
+        elif ours:
+            if tables := ", ".join(name for (name,) in await _rows(primary, _TABLES)):
+                await primary.execute(f"DROP TABLE {tables} RESTRICT")
+            await primary.execute(f"DROP SCHEMA {LOAD_NAME} RESTRICT")
+    return [f"{kind} {LOAD_NAME}" for kind in ours]
+
+
+async def active_clients(primary: Connection) -> int:
+    """Return how many clients of a load, from any machine, have worked in the last seconds. Raises psycopg.Error."""
+    return len(await _rows(primary, f"{_CLIENTS} AND state_change > now() - interval '3 s'"))
+
+
+async def _rows(connection: Connection, query: str) -> list[tuple[Any, ...]]:
+    return await (await connection.execute(query.encode())).fetchall()

@@ -1,0 +1,123 @@
+"""Holds a run on an attached cluster to the ``limits`` and ``abort_when`` of its file."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Coroutine
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import urlencode
+
+import psycopg
+
+from outlast.config import DrillSpec
+from outlast.errors import AbortedError, UnavailableError
+from outlast.history.reading import live_counts
+from outlast.pace import scaled
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.load_schema import SIZE_BYTES
+from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
+from outlast.plugins.postgres.servers.views import fetch_within, standby_views, within
+from outlast.systems import http
+from outlast.systems.base import Cluster
+from outlast.workloads import WORKLOADS
+from outlast.workloads.base import NeedsSuperuser, OwnProgram, Paced
+
+EVERY_S: Final = 1.0
+LOOK_TIMEOUT_S: Final = 3.0
+MB: Final = 1024**2
+
+
+def limited(drill: DrillSpec, attached: AttachedSpec) -> DrillSpec:
+    """Return the drill with no workload faster than limits.rate. Raises UnavailableError for one that may not run."""
+    attached.require("load")
+    limits = attached.limits
+    if limits.duration_s is not None and drill.duration_s > limits.duration_s:
+        raise UnavailableError(
+            f"{drill.name} runs for {drill.duration_s:g} s, and limits.duration is {limits.duration_s:g} s",
+            hint="shorten the run, or raise the limit in the cluster's file and attach it again",
+        )
+    workloads = dict(drill.workload)
+    for name, spec in drill.workload.items():
+        workload = WORKLOADS[name]
+        if isinstance(workload, NeedsSuperuser):
+            raise UnavailableError(f"the workload {name} would create an extension outside {LOAD_NAME}")
+        if isinstance(workload, OwnProgram) and set(attached.client_machines) - {LOCAL}:
+            raise UnavailableError(f"the workload {name} is a program, which cannot use client_machines")
+        if limits.rate_per_s is None:
+            continue
+        if isinstance(workload, OwnProgram):
+            raise UnavailableError(f"the workload {name} sets its own pace, so limits.rate cannot hold it")
+        wanted = spec.rate_per_s or (workload.rate_per_s if isinstance(workload, Paced) else None)
+        if wanted is None or wanted > limits.rate_per_s:
+            workloads[name] = replace(spec, rate_per_s=limits.rate_per_s)
+    return replace(drill, workload=workloads)
+
+
+async def within_limits(cluster: Cluster, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
+    """Await work. Once an attached cluster passes a limit, cancel it, let it heal, and raise AbortedError."""
+    if not isinstance(cluster, AttachedCluster):
+        await work
+        return
+    tasks = [asyncio.create_task(work), asyncio.create_task(_watch(cluster, recordings))]
+    try:
+        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+    for task in done:
+        task.result()
+    _check_tunnels(cluster)
+
+
+def _check_tunnels(cluster: AttachedCluster) -> None:
+    for tunnel in cluster.machines.tunnels.values():
+        if tunnel.trouble:
+            raise AbortedError(f"aborted: {tunnel.trouble}, which is not the cluster's fault")
+
+
+async def _watch(cluster: AttachedCluster, recordings: Path) -> None:
+    limits, abort_when = cluster.attached.limits, cluster.attached.abort_when
+    while True:
+        _check_tunnels(cluster)
+        counts = live_counts(recordings) if recordings.exists() else ()
+        _hold("limits.operations", sum(worker.ok for worker in counts), limits.operations)
+        _hold("abort_when.errors", sum(worker.fail + worker.info for worker in counts), abort_when.errors)
+        await check_alerts(abort_when)
+        usage = await asyncio.gather(*(_usage(cluster, node.name) for node in cluster.spec.nodes))
+        _hold("limits.disk_mb", max(size_mb for size_mb, _ in usage), limits.disk_mb)
+        _hold("abort_when.lag", max(lag_s for _, lag_s in usage), abort_when.lag_s)
+        await asyncio.sleep(EVERY_S)
+
+
+def _hold(key: str, value: float, limit: float | None) -> None:
+    if limit is not None and value > limit:
+        raise AbortedError(f"aborted: {key} is {limit:g}, and the run reached {round(value, 3):g}")
+
+
+async def _usage(cluster: AttachedCluster, node: str) -> tuple[float, float]:
+    """Return the size of our schema on a node in MB, and the longest replay lag of its standbys in seconds."""
+    with contextlib.suppress(psycopg.Error, OSError):  # nodes that are down are what drills are about
+        async with await cluster.connect(node) as connection:
+            standbys = await within(connection, standby_views(connection), LOOK_TIMEOUT_S)
+            ((size_bytes,),) = await fetch_within(connection, SIZE_BYTES, LOOK_TIMEOUT_S)
+            return size_bytes / MB, max((standby.replay_lag_s or 0.0 for standby in standbys), default=0.0)
+    return 0.0, 0.0
+
+
+async def check_alerts(abort_when: AbortWhen) -> None:
+    """Raise AbortedError when one of the named alerts is firing, or Prometheus cannot say that none is."""
+    if not abort_when.prometheus:
+        return
+    query = urlencode({"query": 'count by (alertname) (ALERTS{alertstate="firing"})'})
+    try:
+        url = f"{abort_when.prometheus.rstrip('/')}/api/v1/query?{query}"
+        data: Any = (await http.fetch(url, timeout_s=scaled(LOOK_TIMEOUT_S))).field("data")
+        firing = {str(series["metric"]["alertname"]) for series in data["result"]}
+    except (OSError, ValueError, LookupError, TypeError) as error:
+        raise AbortedError(f"aborted: no Prometheus answers at {abort_when.prometheus}") from error
+    if named := sorted(firing & set(abort_when.alerts) if abort_when.alerts else firing):
+        raise AbortedError(f"aborted: Prometheus is firing {', '.join(named)}")

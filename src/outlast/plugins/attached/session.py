@@ -1,0 +1,195 @@
+"""One command's use of an attached cluster: what it sets up there, and removes again however the command ends."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import shutil
+from collections import Counter
+from collections.abc import AsyncIterator
+from typing import Final
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+from outlast.errors import ClusterError, OutlastError, UnavailableError
+from outlast.files import exclusive_lock, write_atomic
+from outlast.pace import scaled
+from outlast.plugins.attached import load_schema
+from outlast.plugins.attached.cluster import IN_SCHEMA, AttachedCluster
+from outlast.plugins.attached.spec import LOAD_NAME
+from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
+from outlast.plugins.postgres.servers.sighting import one_line
+from outlast.plugins.postgres.servers.views import Connection, fetch_within, standby_views, within
+from outlast.systems.base import Cluster
+from outlast.systems.wait import wait_for
+
+LOG: Final = logging.getLogger(__name__)
+
+SQL_TIMEOUT_S: Final = 15.0
+IDLE_TIMEOUT_S: Final = 5.0
+SCHEMA_NOTE: Final = "schema-created"
+"""A file in the lab's folder, there from before the schema is created until after it is dropped."""
+
+
+@contextlib.asynccontextmanager
+async def in_use(cluster: Cluster, *, faults: bool = True) -> AsyncIterator[Cluster]:
+    """Reserve an attached cluster for a with block and clean up afterwards; a lab of ours is passed through.
+
+    faults: whether agents are started, if any fault is allowed; they first undo what a killed run left.
+    Raises UnavailableError while another command uses it. What cannot be removed is a warning: the verdict stands.
+    """
+    if not isinstance(cluster, AttachedCluster):
+        yield cluster
+        return
+    async with reserved(cluster), contextlib.AsyncExitStack() as stack:
+        stack.push_async_callback(lambda: asyncio.shield(_clean_up(cluster)))
+        stack.push_async_callback(cluster.machines.close)
+        if faults and cluster.attached.faults:
+            await cluster.machines.open(recover=True)
+        if (
+            faults and not cluster.machines.problems
+        ):  # whatever faults/journal.py still lists is undone by now
+            shutil.rmtree(cluster.lab.folder / "injections", ignore_errors=True)
+        yield cluster
+
+
+@contextlib.asynccontextmanager
+async def reserved(cluster: AttachedCluster) -> AsyncIterator[None]:
+    """Keep this machine's other commands from acting on the cluster. Raises UnavailableError while one does."""
+    async with contextlib.AsyncExitStack() as stack:
+        try:
+            await stack.enter_async_context(exclusive_lock(cluster.lab.folder / "in-use.lock", 0, ""))
+        except ClusterError:
+            raise UnavailableError(
+                f"another outlast command is using {cluster.lab.name}",
+                hint="wait for it, or interrupt it: it heals and cleans up before it ends",
+            ) from None
+        yield
+
+
+async def prepare_load(cluster: AttachedCluster) -> None:
+    """Create the load's schema unless this session has, and make sure that clients end up in it.
+
+    Raises UnavailableError when a load is not allowed or not possible, ClusterError without a primary.
+    """
+    cluster.attached.require("load")
+    if cluster.has_schema:
+        return
+    user = conninfo_to_dict(cluster.attached.clients).get("user")
+    try:
+        async with await _primary(cluster, 0) as primary:
+            await _wait_until_unused(primary)
+            standbys = await within(primary, standby_views(primary), scaled(SQL_TIMEOUT_S))
+            if (unlisted := len(standbys) + 1 - len(cluster.spec.nodes)) > 0:
+                LOG.warning(
+                    "warning: %d of the primary's standbys are not attached, and will not be compared",
+                    unlisted,
+                )
+            write_atomic(cluster.lab.folder / SCHEMA_NOTE, "", synced=True)
+            creating = load_schema.create(primary, [str(user)] if user else [])
+            has_role = await within(primary, creating, scaled(SQL_TIMEOUT_S))
+    except (psycopg.Error, OSError) as error:
+        raise UnavailableError(f"cannot create the schema {LOAD_NAME}: {one_line(error)}") from error
+    cluster.load_options = IN_SCHEMA + (f" -c role={LOAD_NAME}" if has_role else "")
+    await _check_route(cluster)
+    cluster.has_schema = True
+
+
+async def remove_schema(cluster: AttachedCluster, wait_s: float) -> list[str]:
+    """Drop the schema and role of a load, whichever machine created them, and return what was dropped.
+
+    wait_s: how long to wait for a primary. Raises ClusterError, and UnavailableError while a load is running.
+    """
+    try:
+        async with await _primary(cluster, wait_s) as primary:
+            if not cluster.has_schema:
+                await _wait_until_unused(primary)
+            dropped = await within(primary, load_schema.drop(primary), scaled(SQL_TIMEOUT_S))
+    except (psycopg.Error, OSError) as error:
+        raise ClusterError(one_line(error)) from error
+    cluster.has_schema = False
+    (cluster.lab.folder / SCHEMA_NOTE).unlink(missing_ok=True)
+    return dropped
+
+
+async def node_names(cluster: AttachedCluster) -> dict[str, str]:
+    """Return the nodes' names by host:port, and by SERVER_ADDRESS where that tells them apart (behind a balancer)."""
+    addresses = {}
+    for node in cluster.attached.nodes:
+        with contextlib.suppress(psycopg.Error, OSError):
+            async with await cluster.connect(node.name) as connection:
+                ((addresses[node.name],),) = await fetch_within(
+                    connection, f"SELECT {SERVER_ADDRESS}", SQL_TIMEOUT_S
+                )
+    shared = Counter(addresses.values())
+    names = {address: name for name, address in addresses.items() if shared[address] == 1}
+    return names | {f"{node.host}:{node.port}": node.name for node in cluster.attached.nodes}
+
+
+async def _clean_up(cluster: AttachedCluster) -> None:
+    if not (cluster.lab.folder / SCHEMA_NOTE).exists():
+        return
+    try:
+        await remove_schema(cluster, cluster.model.outage_s)
+    except OutlastError as error:
+        LOG.warning(
+            "warning: the schema %s is left behind: %s\nhint: outlast detach --lab %s removes it",
+            *(LOAD_NAME, error.message, cluster.lab.name),
+        )
+
+
+async def _primary(cluster: AttachedCluster, wait_s: float) -> Connection:
+    """Connect to the primary, with commits as durable as the cluster makes them. Raises ClusterError, psycopg.Error."""
+    name = ""
+
+    async def missing() -> str:
+        nonlocal name
+        view = await cluster.view()
+        name = view.primary or ""
+        return "" if len(view.primaries) == 1 else view.missing
+
+    await wait_for(missing, wait_s, "a primary")
+    connection = await cluster.connect(name, timeout_s=scaled(SQL_TIMEOUT_S))
+    await connection.execute("SET synchronous_commit = on")
+    return connection
+
+
+async def _wait_until_unused(primary: Connection) -> None:
+    async def busy() -> str:
+        return "clients" if await within(primary, load_schema.active_clients(primary), SQL_TIMEOUT_S) else ""
+
+    try:
+        await wait_for(busy, IDLE_TIMEOUT_S, "another load to end")
+    except ClusterError:
+        raise UnavailableError(
+            "another Outlast is running a load on this cluster",
+            hint=f"its clients have the application_name {LOAD_NAME} in pg_stat_activity",
+        ) from None
+
+
+async def _search_path(dsn: str) -> str:
+    async with await psycopg.AsyncConnection.connect(dsn, autocommit=True) as client:
+        ((schemas,),) = await fetch_within(client, "SELECT current_schemas(false)::text[]", SQL_TIMEOUT_S)
+    return ", ".join(schemas)
+
+
+async def _check_route(cluster: AttachedCluster) -> None:
+    """Choose options with which clients see our schema and no other. A pooler may refuse options, or ignore them."""
+    reason = ""
+    for options in (cluster.load_options, "") if cluster.attached.clients else (cluster.load_options,):
+        cluster.route_options = options
+        dsn = make_conninfo(cluster.routes()[0].dsn, connect_timeout=int(scaled(IDLE_TIMEOUT_S)))
+        try:
+            paths = {await _search_path(own) for own in await cluster.machines.client_dsns(dsn)}
+        except (psycopg.Error, OSError) as error:
+            reason = reason or one_line(error)
+            continue
+        if paths == {LOAD_NAME}:
+            return
+        reason = f"their search path is {max(paths - {LOAD_NAME}) or 'empty'}"
+    raise UnavailableError(
+        f"clients cannot be confined to the schema {LOAD_NAME}: {reason}",
+        hint=f"behind a pooler, name a dedicated user in `clients` and ALTER ROLE it SET search_path = {LOAD_NAME}",
+    )

@@ -1,0 +1,7 @@
+"""Docker Compose projects: read as a cluster, or written from one."""
+
+from outlast.registry import Plugin
+
+PLUGIN = Plugin(
+    importers={"compose": ".importer.compose:ComposeImporter"},
+)

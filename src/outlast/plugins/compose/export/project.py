@@ -1,0 +1,122 @@
+"""A cluster as a project for Docker Compose: it comes up by ``docker compose up``, without Outlast.
+
+One image, built from Debian's packages, runs every program; names, addresses, published ports and settings are the
+cluster file's. Passwords are drawn for each project and lie in its ``.env`` alone, which Compose reads by itself.
+Source: Compose file reference (docs.docker.com/reference/compose-file), services and networks.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from outlast.clusters.exports import yaml_text
+from outlast.config.cluster import MONITORING_KINDS, ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.plugins.compose.export.parts import DATA, DCS_DATA, IMAGE, POSTGRES_MAJOR, Parts, lines
+from outlast.plugins.monitoring import compose as monitoring
+from outlast.plugins.patroni import compose as patroni
+from outlast.plugins.pg_auto_failover import compose as pg_auto_failover
+from outlast.plugins.pgpool import compose as pgpool
+
+SYSTEMS: Final[Mapping[str, Callable[[ClusterSpec, Mapping[str, str]], Parts]]] = {
+    "patroni": patroni.parts,
+    "pg_auto_failover": pg_auto_failover.parts,
+    "pgpool": pgpool.parts,
+    "streaming": pgpool.parts,
+}
+SERVICES: Final = {"patroni": "haproxy", "pg_auto_failover": "monitor", "pgpool": "pgpool"}
+"""The kind of service that a system's project has, besides monitoring."""
+
+SECRET_FILE: Final = ".env"
+APP_PASSWORD: Final = "APP_PASSWORD"
+
+_DOCKERFILE: Final = """\
+# Every program of the cluster, from Debian's packages; docker-compose.yml says which one a container runs.
+ARG BASE=debian:bookworm-slim
+FROM $BASE
+RUN apt-get update \\
+ && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \\
+    {packages} \\
+ && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/*
+RUN install --directory --owner postgres --group postgres --mode 0700 {folders}
+ENV PATH=/usr/lib/postgresql/{major}/bin:$PATH
+USER postgres
+"""
+
+
+def compose_project(spec: ClusterSpec) -> dict[str, str]:
+    """Return a project's files by name, new passwords among them. Raises UnavailableError for what it cannot hold."""
+    if (refusal := _refusal(spec)) is not None:
+        raise refusal
+    watched = any(service.kind == "exporter" for service in spec.services)
+    roles = {spec.user: APP_PASSWORD, **(monitoring.PASSWORDS if watched else {})}
+    system = SYSTEMS[spec.system](spec, roles)
+    watchers = monitoring.parts(spec, system.passwords)
+    containers = {**system.containers, **watchers.containers}
+    for node in spec.nodes:
+        own = containers[node.name]["environment"]
+        assert isinstance(own, dict)
+        own |= spec.environment
+    ours = [name for name, container in containers.items() if container["image"] == IMAGE]
+    containers[ours[0]]["build"] = "."  # one builds the image, all run it
+    for name in ours[1:]:
+        containers[name]["depends_on"] = [ours[0]]
+    volumes = [volume for container in containers.values() for volume in _named_volumes(container["volumes"])]
+    project = {
+        "services": containers,
+        "networks": {"default": {"ipam": {"config": [{"subnet": str(spec.subnet)}]}}},
+        "volumes": {name: {} for name in volumes},
+    }
+    passwords = dict.fromkeys((*system.passwords.values(), *watchers.passwords.values()))
+    packages = (f"postgresql-{POSTGRES_MAJOR}", *system.packages, *watchers.packages)
+    return {
+        "docker-compose.yml": f"# The cluster {spec.name}: docker compose up --detach\n{yaml_text(project)}",
+        "Dockerfile": _DOCKERFILE.format(
+            packages=" ".join(packages), folders=f"{DATA} {DCS_DATA}", major=POSTGRES_MAJOR
+        ),
+        SECRET_FILE: lines([f"{name}={secrets.token_urlsafe(18)}" for name in passwords]),
+        **system.files,
+        **watchers.files,
+    }
+
+
+def kept_passwords(old: str, new: str) -> str:
+    """Return the passwords that a project has, and of new ones those that it lacks. Both are texts of its ``.env``."""
+    names = {line.partition("=")[0] for line in old.splitlines()}
+    return old + lines([line for line in new.splitlines() if line.partition("=")[0] not in names])
+
+
+def _named_volumes(mounts: object) -> list[str]:
+    assert isinstance(mounts, list)
+    return [
+        name for name, _, _ in (str(mount).partition(":") for mount in mounts) if not name.startswith(".")
+    ]
+
+
+def _refusal(spec: ClusterSpec) -> UnavailableError | None:
+    if spec.system not in SYSTEMS:
+        return UnavailableError(
+            f"a compose project is written for {', '.join(SYSTEMS)}, not for {spec.system}"
+        )
+    own = SERVICES.get(spec.system)
+    others = [service for service in spec.services if service.kind not in (own, *MONITORING_KINDS)]
+    if others:
+        has = f"{own} and monitoring" if own else "monitoring"
+        return UnavailableError(
+            f"a compose project of {spec.system} can have {has}, not {others[0].kind} ({others[0].name})"
+        )
+    if spec.links:
+        return UnavailableError("a compose project cannot have links between zones", hint="--set links={}")
+    if spec.bin:
+        return UnavailableError("a compose project cannot have builds of this machine", hint="--set bin={}")
+    if spec.version not in (None, POSTGRES_MAJOR):
+        return UnavailableError(
+            f"the project's image has Debian 12's PostgreSQL {POSTGRES_MAJOR}, not {spec.version}",
+            hint=f"--set version={POSTGRES_MAJOR}",
+        )
+    for name in ("watchdog", "disks", "clocks", "backup", "tls"):
+        if getattr(spec, name):
+            return UnavailableError(f"a compose project cannot have {name}=on", hint=f"--set {name}=off")
+    return None

@@ -1,0 +1,1 @@
+"""Reads a Docker Compose project as a cluster."""

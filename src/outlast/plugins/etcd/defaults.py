@@ -1,0 +1,42 @@
+"""etcd's defaults. Source: ``etcd --help`` of 3.5."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.etcd.member import member_options
+from outlast.plugins.etcd.section import ELECTION, HEARTBEAT, OPTIONS, etcd_options
+from outlast.systems.defaults import DefaultsTable, RenderedSettings
+
+ETCD: Final = DefaultsTable(
+    "etcd",
+    {
+        **{
+            name: default for name, (default, _) in OPTIONS.items() if name != "pre-vote"
+        },  # 3.4 and 3.5 disagree
+        "logger": "zap",
+        "unsafe-no-fsync": "false",
+        "GOGC": "100",
+    },
+    (
+        "unsafe-no-fsync",
+        "quota-backend-bytes",
+        ELECTION,
+        HEARTBEAT,
+        "pre-vote",
+        "initial-election-tick-advance",
+    ),
+)
+
+
+def rendered_members(spec: ClusterSpec, members: int, environment: Mapping[str, str]) -> RenderedSettings:
+    """Return the settings of an etcd with that many members."""
+    stated = {*etcd_options(spec.etcd), "unsafe-no-fsync"}
+    return RenderedSettings(ETCD, {**member_options(spec, members), **environment}, stated)
+
+
+def rendered(spec: ClusterSpec, _major: int) -> list[RenderedSettings]:
+    """Return the settings of the system etcd."""
+    return [rendered_members(spec, len(spec.nodes), {})]

@@ -1,0 +1,1 @@
+"""Suites that span several systems."""

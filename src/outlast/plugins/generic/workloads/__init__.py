@@ -1,0 +1,1 @@
+"""Workloads for any system that has a client for them."""

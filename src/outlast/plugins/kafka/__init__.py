@@ -1,0 +1,11 @@
+"""Clients and workloads of the Kafka protocol."""
+
+from outlast.registry import Plugin
+
+PLUGIN = Plugin(
+    workloads={
+        "log-group": ".log_group:LogGroupWorkload",
+        "log-transactions": ".log_transactions:LogTransactionsWorkload",
+        "log-churn": ".log_churn:LogChurnWorkload",
+    },
+)

@@ -1,0 +1,171 @@
+"""A member of a Kafka consumer group that does one thing at a time, so that the history says what came of each.
+
+It keeps its id when its connection breaks, as clients do, and joins again whenever its coordinator says so.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from typing import Final
+
+from outlast.history.op import Outcome
+from outlast.plugins.kafka import group_wire, wire
+from outlast.plugins.kafka.client import Broker, KafkaLog, find_leader
+from outlast.plugins.kafka.group_wire import Membership
+from outlast.plugins.kafka.log_group import members_of
+from outlast.workloads.base import Invocation
+from outlast.workloads.config import WorkerConfig
+from outlast.workloads.protocol_client import ProtocolClient, Reply, addresses_of
+
+SESSION_MS: Final = 10_000
+_BYTES: Final = 32 << 10
+_WAIT_MS: Final = 10
+_DENIED: Final = frozenset({30, 53})
+_NOTHING_KEPT: Final = frozenset({16, 22, 25, 27, 82})
+"""Errors of a commit that certainly was not kept: of another coordinator, generation or member."""
+
+
+def group_client(config: WorkerConfig, number: int) -> ProtocolClient:
+    """Return a member for the first clients of a load, a producer for the others."""
+    if number < members_of(config.params, config.clients):
+        return KafkaMember(config)
+    return KafkaLog(config, number)
+
+
+async def find_coordinator(config: WorkerConfig, name: str, *, transactional: bool = False) -> Broker:
+    """Connect to the coordinator of a group or a transactional id.
+
+    Raises PermissionError when it may not be used, ConnectionError with what each address said when none is named.
+    """
+    addresses, troubles = addresses_of(config.dsn), []
+    for address in addresses:
+        try:
+            async with asyncio.timeout(config.connect_timeout_s / len(addresses)):
+                broker = await Broker.open(config, address)
+                try:
+                    body = group_wire.coordinator_body(name, transactional=transactional)
+                    answer = await broker.ask(group_wire.FIND_COORDINATOR, body)
+                finally:
+                    broker.close()
+                error, place = group_wire.read_coordinator(answer)
+                if not error:
+                    return await Broker.open(config, place)
+        except (OSError, TimeoutError, ValueError) as trouble:
+            troubles.append(str(trouble) or "no answer")
+            continue
+        troubles.append(f"{broker.name}: {wire.error_name(error)}")
+        if error in _DENIED:
+            raise PermissionError(f"{name}: {troubles[-1]}")
+    raise ConnectionError(f"no broker names the coordinator of {name}: {'; '.join(dict.fromkeys(troubles))}")
+
+
+class KafkaMember:
+    """Takes messages as one member of a group; by default of the load's, which is named as its topic."""
+
+    def __init__(self, config: WorkerConfig, group: str = "") -> None:
+        self._config = config
+        self._partitions = max(1, config.params.get("partitions", 1))
+        self._own = Membership(group or config.target, -1, "")
+        self._places: dict[int, int] = {}
+        self._coordinator: Broker | None = None
+        self._leaders: dict[int, Broker] = {}
+
+    async def connect(self) -> None:
+        """Find the group's coordinator, join, and learn where the group is in one's own partitions."""
+        topic = self._config.target
+        await find_leader(self._config, 0, self._partitions)  # which makes the topic
+        self._coordinator = await find_coordinator(self._config, self._own.group)
+        members = await self._join()
+        given = {member: range(place, self._partitions, len(members)) for place, member in enumerate(members)}
+        error, mine = group_wire.read_synced(
+            await self._ask(group_wire.SYNC_GROUP, group_wire.sync_body(self._own, topic, given))
+        )
+        self._heed(error)
+        if mine:
+            body = group_wire.offsets_body(self._own.group, topic, mine)
+            error, offsets = group_wire.read_offsets(await self._ask(group_wire.OFFSET_FETCH, body))
+            self._heed(error)
+            self._places = {partition: max(0, offset) for partition, offset in offsets.items()}
+
+    async def _join(self) -> tuple[str, ...]:
+        """Join and return everyone's ids, when it is for this member to assign partitions."""
+        for _ in range(2):
+            body = group_wire.join_body(self._own.group, self._own.member, self._config.target, SESSION_MS)
+            joined = group_wire.read_joined(await self._ask(group_wire.JOIN_GROUP, body))
+            self._own = self._own._replace(generation=joined.generation, member=joined.member)
+            if joined.error != group_wire.MEMBER_ID_REQUIRED:
+                break
+        self._heed(joined.error)
+        return joined.members
+
+    async def _ask(self, kind: tuple[int, int], body: bytes) -> bytes:
+        if self._coordinator is None:
+            raise ConnectionError("not connected")
+        return await self._coordinator.ask(kind, body)
+
+    def _heed(self, error: int) -> None:
+        """Raise ConnectionError for an error, after which one joins again; under a new id if this one is unknown."""
+        if error in (25, 82):
+            self._own = self._own._replace(member="")
+        if error:
+            raise ConnectionError(f"the group's coordinator: {wire.error_name(error)}")
+
+    def seek(self, partition: int, offset: int) -> None:
+        """Go on at an offset of one of its partitions."""
+        self._places[partition] = offset
+
+    async def leave(self) -> None:
+        """Leave the group. Raises OSError or ValueError."""
+        answer = await self._ask(group_wire.LEAVE_GROUP, group_wire.leave_body(self._own))
+        self._heed(group_wire.read_alive(answer))
+
+    async def call(self, call: Invocation) -> Reply:
+        """Read the next messages of the partition that has waited longest, and commit."""
+        config = self._config
+        try:
+            async with asyncio.timeout(config.query_timeout_s / 2):
+                self._heed(group_wire.read_alive(await self._ask(group_wire.HEARTBEAT, self._own.encoded())))
+                if not self._places:
+                    return Reply(Outcome.OK)
+                partition = next(iter(self._places))
+                start = self._places.pop(partition)
+                self._places[partition] = start
+                values, after = await self._read(partition, start)
+        except (OSError, TimeoutError, ValueError) as trouble:
+            return Reply(Outcome.FAIL, error=str(trouble) or "no answer", keep=False)  # nothing was committed
+        if after == start:
+            return Reply(Outcome.OK)
+        taken = json.dumps([partition, start, after, values, self._own.generation])
+        try:
+            async with asyncio.timeout(config.query_timeout_s / 2.5):
+                body = group_wire.commit_body(self._own, config.target, partition, after)
+                error = group_wire.read_committed(await self._ask(group_wire.OFFSET_COMMIT, body))
+        except (OSError, TimeoutError, ValueError) as trouble:
+            return Reply(Outcome.INFO, taken, error=str(trouble) or "no answer to a commit", keep=False)
+        if error:
+            outcome = Outcome.FAIL if error in _NOTHING_KEPT else Outcome.INFO
+            return Reply(outcome, taken, error=wire.error_name(error), keep=False)
+        self._places[partition] = after
+        return Reply(Outcome.OK, taken)
+
+    async def _read(self, partition: int, start: int) -> tuple[list[int], int]:
+        """Return the numbers of the next messages and the offset behind them. Raises OSError or ValueError."""
+        topic = self._config.target
+        broker = self._leaders.get(partition)
+        if broker is None:
+            broker = await Broker.open(self._config, await find_leader(self._config, partition))
+            self._leaders[partition] = broker
+        body = wire.fetch_body(topic, partition, start, _BYTES, _WAIT_MS)
+        error, (batches, _) = wire.read_fetched(await broker.ask(wire.FETCH, body))
+        if error:
+            raise ConnectionError(f"{broker.name}: {wire.error_name(error)}")
+        values = [int(value) for offset, value in wire.records(batches) if offset >= start]
+        return values, max(start, wire.batches_end(batches, start))
+
+    def close(self) -> None:
+        """Drop the connections. The group waits for this member until its session ends, or until it is back."""
+        for broker in (self._coordinator, *self._leaders.values()):
+            if broker is not None:
+                broker.close()
+        self._coordinator, self._leaders, self._places = None, {}, {}

@@ -1,0 +1,280 @@
+"""A person's own alerting rules in the drill: what they ask for, on which cause each fires, and which never can.
+
+Prometheus takes them beside ours for the length of the drill. What it was never told of, no rule can fire on: a metric
+that an exporter has renamed, a label that nobody sets.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+import signal
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from dataclasses import dataclass
+from difflib import get_close_matches
+from typing import Final, Protocol
+from urllib.parse import quote
+
+from outlast.clock import deadline_ns, now_ns, seconds_between
+from outlast.clusters.service_registry import process_ids
+from outlast.errors import ClusterError, HostError
+from outlast.history.history import JSON
+from outlast.plugins.monitoring import prometheus
+from outlast.plugins.monitoring.exporter.alert_log import AlertEvent, AlertLog
+from outlast.plugins.monitoring.promql import Selector, lacking, selectors
+from outlast.plugins.monitoring.rule_file import OwnRule, RuleFile
+from outlast.plugins.monitoring.services import watcher
+from outlast.systems import http
+from outlast.systems.base import Cluster
+from outlast.systems.wait import wait_for
+
+ASK_TIMEOUT_S: Final = 10.0
+LOAD_TIMEOUT_S: Final = 20.0
+HEARING_S: Final = 30.0
+"""For how long a cause lasts while a rule that could fire has not: two scrapes of the slowest exporter."""
+
+POLL_S: Final = 0.1
+LABELS_SHOWN: Final = 4
+_MATCHER: Final = re.compile(r"([a-zA-Z_][a-zA-Z0-9_]*)\s*(?:=~|!~|!=|=)")
+_MADE_BY_PROMETHEUS: Final = ("ALERTS", "ALERTS_FOR_STATE")
+
+
+class CauseWindow(Protocol):
+    """A stretch of the drill in which one cause was there, or none: due_ns is 0 then."""
+
+    @property
+    def cause(self) -> str:
+        """What was made to happen."""
+        ...
+
+    @property
+    def start_ns(self) -> int:
+        """Its beginning."""
+        ...
+
+    @property
+    def due_ns(self) -> int:
+        """When the cause was there."""
+        ...
+
+    @property
+    def end_ns(self) -> int:
+        """Its end."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class LackingSeries:
+    """A series that a rule cannot do without and that Prometheus never had. words: what there is instead."""
+
+    series: str
+    words: str
+
+
+@dataclass(frozen=True, slots=True)
+class OwnRuleRow:
+    """What came of one rule. fired: causes on which it fired, with the seconds from each. false_alarms: times that it
+    fired while nothing was broken. is_constant: whether it asks for no series at all."""
+
+    rule: OwnRule
+    lacks: tuple[LackingSeries, ...]
+    fired: tuple[tuple[str, float], ...]
+    false_alarms: int
+    is_constant: bool
+
+    @property
+    def state(self) -> str:
+        """``cannot-fire``, ``false-alarm``, ``fired``, ``constant``, ``recorded``, or ``not-fired``: no cause here
+        brings it."""
+        if self.lacks:
+            return "cannot-fire"
+        if not self.rule.is_alert:
+            return "recorded"
+        if self.is_constant:
+            return "constant"
+        if self.false_alarms:
+            return "false-alarm"
+        return "fired" if self.fired else "not-fired"
+
+    @property
+    def is_good(self) -> bool:
+        """Whether it can fire and did not without a cause."""
+        return self.state not in ("cannot-fire", "false-alarm")
+
+    def to_document(self) -> dict[str, JSON]:
+        """Return it as ``--json`` prints it."""
+        return {
+            "rule": self.rule.name,
+            "kind": "alert" if self.rule.is_alert else "record",
+            "state": self.state,
+            "expr": " ".join(self.rule.expr.split()),
+            "for_s": self.rule.for_s,
+            "drilled_for_s": self.rule.drilled_for_s,
+            "lacks": [{"series": lack.series, "words": lack.words} for lack in self.lacks],
+            "fired": [{"cause": cause, "delay_s": delay_s} for cause, delay_s in self.fired],
+            "false_alarms": self.false_alarms,
+        }
+
+
+class OwnRules:
+    """The rules of a file in the Prometheus of a lab."""
+
+    def __init__(self, cluster: Cluster, file: RuleFile) -> None:
+        service = watcher(cluster.spec, "prometheus")
+        assert service is not None  # check_watched
+        self._cluster = cluster
+        self._service = service
+        self._file = file
+        self._start_ns = now_ns()
+
+    async def load(self) -> None:
+        """Have Prometheus evaluate them. Raises ClusterError when it does not take them."""
+        await self._cluster.lab.hosts[self._service.name].put(
+            prometheus.OWN_RULES_FILE, self._file.drilled.encode()
+        )
+        await self._reload(loaded=True)
+
+    async def unload(self) -> None:
+        """Have Prometheus forget them. Raises ClusterError."""
+        folder = self._cluster.lab.hosts[self._service.name].folder
+        (folder / prometheus.OWN_RULES_FILE).unlink(missing_ok=True)
+        await self._reload(loaded=False)
+
+    async def hear(self, log: AlertLog, start_ns: int) -> None:
+        """Wait until every alert that can fire has fired since start_ns, no longer than HEARING_S."""
+        possible = [
+            rule.name
+            for rule, lacks in (await self.lacks()).items()
+            if rule.is_alert and not lacks and selectors(rule.expr)
+        ]
+        deadline = deadline_ns(HEARING_S)
+        while now_ns() < deadline:
+            events = [event for event in log.events() if event.is_own and event.is_firing]
+            if {event.name for event in events if event.at_ns >= start_ns}.issuperset(possible):
+                return
+            await asyncio.sleep(POLL_S)
+
+    async def lacks(self) -> dict[OwnRule, tuple[LackingSeries, ...]]:
+        """Return what each rule cannot do without and Prometheus has not had since the drill began."""
+        names: list[str] = []
+        there: dict[Selector, bool] = {}
+        series = {}
+        for rule in self._file.rules:
+            for selector in selectors(rule.expr):
+                if selector not in there:
+                    there[selector] = selector.name in _MADE_BY_PROMETHEUS or await self._has(selector.text)
+            missing = lacking(rule.expr, lambda selector: there[selector])
+            if missing and not names:
+                names = [str(name) for name in await self._ask("/api/v1/label/__name__/values")]
+            series[rule] = tuple([await self._described(selector, names) for selector in missing])
+        return series
+
+    async def rows(self, log: AlertLog, stretches: Sequence[CauseWindow]) -> tuple[OwnRuleRow, ...]:
+        """Return what came of each rule."""
+        return rows_of(await self.lacks(), log.events(), stretches)
+
+    async def _described(self, selector: Selector, names: Sequence[str]) -> LackingSeries:
+        if selector.name not in names:
+            near = get_close_matches(selector.name, names, n=1, cutoff=0.7)
+            reason = "nobody exports it" + (f"; the nearest is {near[0]}" if near else "")
+            return LackingSeries(selector.text, reason)
+        wanted = _MATCHER.findall(selector.text)
+        series = await self._ask(f"/api/v1/series?match[]={quote(selector.name)}")
+        seen = {
+            label: sorted({str(entry.get(label, "")) for entry in series if isinstance(entry, Mapping)})
+            for label in wanted
+            if label != "__name__"
+        }
+        has = "; ".join(
+            f"{label} is {', '.join(value or 'not set' for value in values[:LABELS_SHOWN])}"
+            for label, values in seen.items()
+        )
+        return LackingSeries(selector.text, f"{selector.name} is exported, with no such labels: {has}")
+
+    async def _has(self, selector: str) -> bool:
+        range_s = int(seconds_between(self._start_ns, now_ns())) + 60
+        query = f"count(last_over_time({selector}[{range_s}s]))"
+        answer = await self._ask(f"/api/v1/query?query={quote(query)}", "result")
+        return bool(answer)
+
+    async def _ask(self, path: str, field: str | None = None) -> list[object]:
+        """Return what Prometheus has at a path. Raises ClusterError when it says no."""
+        address = (self._service.address, prometheus.PORT)
+        try:
+            answer = await http.request(self._cluster.lab, address, "GET", path, timeout_s=ASK_TIMEOUT_S)
+        except OSError as error:
+            raise ClusterError(f"Prometheus does not answer: {error}", hint="outlast doctor --lab") from error
+        data = answer.field("data")
+        if answer.status != 200:
+            raise ClusterError(f"Prometheus refused {path}: {answer.status} {answer.field('error')}")
+        items = data.get(field) if field is not None and isinstance(data, Mapping) else data
+        return items if isinstance(items, list) else []
+
+    async def _reload(self, *, loaded: bool) -> None:
+        name = self._service.name
+        host = self._cluster.lab.hosts[name]
+        await host.signal(signal.SIGHUP, pids=await process_ids(self._cluster, name, prometheus.PROCESS))
+
+        async def unmet() -> str:
+            groups = await self._ask("/api/v1/rules", "groups")
+            has = any(
+                isinstance(group, Mapping) and str(group.get("name")).startswith("own-") for group in groups
+            )
+            return "" if has is loaded else f"they are {'there' if has else 'not there'}"
+
+        await wait_for(
+            unmet, LOAD_TIMEOUT_S, f"Prometheus to {'take' if loaded else 'drop'} {self._file.path}"
+        )
+
+
+@contextlib.asynccontextmanager
+async def own_rules(
+    cluster: Cluster, file: RuleFile | None, say: Callable[[str], None]
+) -> AsyncIterator[OwnRules | None]:
+    """Have Prometheus evaluate a file's rules for the length of a with block; yields None where there is no file.
+
+    Raises ClusterError when Prometheus does not take them.
+    """
+    if file is None:
+        yield None
+        return
+    rules = OwnRules(cluster, file)
+    try:
+        await rules.load()
+        say(f"{len(file.rules)} rules of {file.path} are evaluated")
+        yield rules
+    finally:
+        with contextlib.suppress(ClusterError, HostError):  # the lab may have gone, and takes them with it
+            await rules.unload()
+
+
+def rows_of(
+    lacks: Mapping[OwnRule, tuple[LackingSeries, ...]],
+    events: Sequence[AlertEvent],
+    stretches: Sequence[CauseWindow],
+) -> tuple[OwnRuleRow, ...]:
+    """Return what came of each rule, by what it lacks and what was heard. Pure; O(rules × events × stretches)."""
+    times: dict[str, list[int]] = {}
+    for event in events:
+        if event.is_own and event.is_firing:
+            times.setdefault(event.name, []).append(event.at_ns)
+    return tuple(
+        _row(rule, missing, times.get(rule.name, []) if rule.is_alert else [], stretches)
+        for rule, missing in lacks.items()
+    )
+
+
+def _row(
+    rule: OwnRule, lacks: tuple[LackingSeries, ...], times: Sequence[int], stretches: Sequence[CauseWindow]
+) -> OwnRuleRow:
+    fired = []
+    false_alarms = 0
+    for stretch in stretches:
+        heard = [at_ns for at_ns in times if stretch.start_ns <= at_ns < stretch.end_ns]
+        if heard and stretch.due_ns:
+            delay_s = max(0.0, round(seconds_between(stretch.due_ns, min(heard)), 3))
+            fired.append((stretch.cause, delay_s))
+        elif not stretch.due_ns:
+            false_alarms += len(heard)
+    return OwnRuleRow(rule, lacks, tuple(fired), false_alarms, not selectors(rule.expr))

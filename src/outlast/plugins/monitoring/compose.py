@@ -1,0 +1,127 @@
+"""What watches a cluster, as containers: our exporter, Prometheus, Alertmanager, and Grafana with our dashboards."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+import outlast
+from outlast.config.cluster import ClusterSpec, ServiceSpec
+from outlast.errors import HarnessError
+from outlast.plugins.compose.export.parts import (
+    CONFIG,
+    HOME,
+    Container,
+    Parts,
+    container,
+    password_script,
+    script,
+)
+from outlast.plugins.monitoring import alertmanager, prometheus
+from outlast.plugins.monitoring.exporter import config
+from outlast.plugins.monitoring.exporter_service import ROLE, config_for
+from outlast.plugins.monitoring.grafana.export import DASHBOARDS_FOLDER, PROVISIONING_FOLDER, provisioned
+from outlast.plugins.monitoring.jobs import jobs, receiver
+from outlast.plugins.monitoring.services import watcher
+from outlast.plugins.pg_auto_failover.settings import MONITOR_USER
+from outlast.systems.credentials import PASSFILE
+
+PASSWORDS: Final = {ROLE: "MONITOR_PASSWORD"}
+GRAFANA_IMAGE: Final = "grafana/grafana:11.2.0"
+GRAFANA_PORT: Final = 3000
+GRAFANA_PASSWORD: Final = "GRAFANA_PASSWORD"
+_GRAFANA: Final = "/etc/grafana"
+_FOREIGN_JOBS: Final = ("postgres",)
+"""What Prometheus asks in a lab alone: a second exporter, whose figures no dashboard shows."""
+
+_MODULES: Final = """
+import sys, outlast.plugins.monitoring.exporter.main
+print(*(module.__file__ for module in sys.modules.values() if getattr(module, "__file__", None)), sep="\\n")
+"""
+
+
+def parts(spec: ClusterSpec, passwords: Mapping[str, str]) -> Parts:
+    """Return what the cluster's services of monitoring bring. passwords: all of the cluster's."""
+    passwords = {role: name for role, name in passwords.items() if role in (ROLE, spec.user, MONITOR_USER)}
+    found = {kind: watcher(spec, kind) for kind in ("exporter", "prometheus", "alertmanager", "grafana")}
+    containers: dict[str, Container] = {}
+    files: dict[str, str] = {}
+    packages: list[str] = []
+    if (exporter := found["exporter"]) is not None:
+        containers[exporter.name] = _exporter(exporter, passwords)
+        files |= _exporter_files(spec, exporter, passwords)
+        packages += ["python3-psycopg", "python3-prometheus-client"]
+    manager = found["alertmanager"]
+    if (server := found["prometheus"]) is not None:
+        address = f"{manager.address}:{alertmanager.PORT}" if manager is not None else None
+        asked = [job for job in jobs(spec) if job.name not in _FOREIGN_JOBS]
+        files["config/prometheus.yml"] = prometheus.configuration(asked, address)
+        files[f"config/{prometheus.RULES_FILE}"] = prometheus.rules()
+        words = ["prometheus", f"--config.file={CONFIG}/prometheus.yml", f"--storage.tsdb.path={HOME}/tsdb"]
+        containers[server.name] = container(server, words, {prometheus.PORT: server.port}, HOME)
+        packages.append("prometheus")
+    if manager is not None:
+        files["config/alertmanager.yml"] = alertmanager.configuration(receiver(spec))
+        words = [
+            alertmanager.PROGRAM,
+            f"--config.file={CONFIG}/alertmanager.yml",
+            f"--storage.path={HOME}/alerts",
+        ]
+        containers[manager.name] = container(
+            manager, [*words, "--cluster.listen-address="], {alertmanager.PORT: manager.port}
+        )
+        packages.append(alertmanager.PROGRAM)
+    if (grafana := found["grafana"]) is not None and server is not None:
+        containers[grafana.name] = _grafana(grafana)
+        shown = provisioned(f"{_GRAFANA}/{DASHBOARDS_FOLDER}", f"http://{server.address}:{prometheus.PORT}")
+        files |= {f"grafana/{name}": text for name, text in shown.items()}
+    return Parts(
+        containers, files, {"admin": GRAFANA_PASSWORD} if grafana is not None else {}, tuple(packages)
+    )
+
+
+def _exporter(service: ServiceSpec, passwords: Mapping[str, str]) -> Container:
+    return {
+        **container(service, ["sh", f"{CONFIG}/exporter.sh"], {config.PORT: service.port}),
+        "environment": {name: f"${{{name}}}" for name in passwords.values()},
+    }
+
+
+def _exporter_files(spec: ClusterSpec, service: ServiceSpec, passwords: Mapping[str, str]) -> dict[str, str]:
+    """Return the exporter itself, those modules of ours that it imports, with what it is told."""
+    root = Path(outlast.__file__).parent.parent
+    told = config_for(spec, spec.name, service.address, Path(HOME) / f".{PASSFILE}")
+    return {
+        "config/exporter.sh": script("exporter.sh"),
+        "config/exporter.passwords.sh": password_script(passwords),
+        f"config/{config.FILE}": told.to_json().decode(),
+        **{f"config/exporter/{module.relative_to(root)}": module.read_text() for module in _modules(root)},
+    }
+
+
+def _modules(root: Path) -> list[Path]:
+    """Return the files below root that the exporter imports. Asked of a Python of its own: this one has more."""
+    done = subprocess.run([sys.executable, "-c", _MODULES], capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise HarnessError(f"the exporter cannot be imported: {done.stderr.strip()}")
+    places = map(Path, done.stdout.splitlines())
+    return [place for place in places if place.is_relative_to(root / "outlast")]
+
+
+def _grafana(service: ServiceSpec) -> Container:
+    return {
+        **container(service, [], {GRAFANA_PORT: service.port}),
+        "image": GRAFANA_IMAGE,
+        "volumes": [
+            f"./grafana/{folder}:{_GRAFANA}/{folder}:ro"
+            for folder in (PROVISIONING_FOLDER, DASHBOARDS_FOLDER)
+        ],
+        # Whoever reaches 127.0.0.1 may look; to change something one logs in as admin.
+        "environment": {
+            "GF_AUTH_ANONYMOUS_ENABLED": "true",
+            "GF_SECURITY_ADMIN_PASSWORD": f"${{{GRAFANA_PASSWORD}}}",
+        },
+    }

@@ -1,0 +1,71 @@
+"""Writes the dashboards for a person's own Grafana: their JSON, and the provisioning files that make it load them."""
+
+from __future__ import annotations
+
+import json
+from importlib.resources import files
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import UnavailableError
+from outlast.former_name import program_name
+from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
+
+DASHBOARDS_FOLDER: Final = "dashboards"
+PROVISIONING_FOLDER: Final = "provisioning"
+
+
+def dashboard_json(file: str) -> str:
+    """Return a shipped dashboard, by its file's name without .json."""
+    return (files("outlast.plugins.monitoring.grafana") / "dashboards" / f"{file}.json").read_text()
+
+
+def provisioned(place: str, prometheus_url: str) -> dict[str, str]:
+    """Return every dashboard and the files that make a Grafana load them, by their path.
+
+    place: where that Grafana finds the dashboards; prometheus_url: where it finds Prometheus.
+    """
+    name = program_name()  # the holdfast command replaces the files and dashboards that it wrote before
+    source = {
+        "name": name.title(),
+        "type": "prometheus",
+        "access": "proxy",
+        "url": prometheus_url,
+        "isDefault": True,
+    }
+    provider = {"name": name, "folder": name.title(), "type": "file", "options": {"path": place}}
+    provisioning = {
+        "datasources": {"apiVersion": 1, "datasources": [source]},
+        "dashboards": {"apiVersion": 1, "providers": [provider]},
+    }
+    return {
+        **{
+            f"{DASHBOARDS_FOLDER}/{board.file}.json": dashboard_json(board.file).replace(
+                '"uid": "outlast-', f'"uid": "{name}-'
+            )
+            for board in DASHBOARDS
+        },
+        **{
+            f"{PROVISIONING_FOLDER}/{kind}/{name}.yaml": json.dumps(document, indent=1) + "\n"
+            for kind, document in provisioning.items()
+        },
+    }
+
+
+def write_all(folder: Path, prometheus_url: str) -> list[Path]:
+    """Write every dashboard and the provisioning files below folder, and return what was written.
+
+    prometheus_url: where that Grafana finds Prometheus. Raises UnavailableError when folder can't be written.
+    """
+    texts = provisioned(str((folder / DASHBOARDS_FOLDER).absolute()), prometheus_url)
+    written = {folder / name: text for name, text in texts.items()}
+    try:
+        for path, text in written.items():
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text)
+    except OSError as error:
+        raise UnavailableError(
+            f"cannot write {error.filename or folder}: {error.strerror}",
+            hint="choose a folder you may write to",
+        ) from error
+    return list(written)

@@ -1,0 +1,99 @@
+"""Debian's prometheus-postgres-exporter, one for each node, with our own queries and nothing else.
+
+They run on the exporter's host, so that a node's fault does not take its exporter with it, and are asked seldom: the
+figures that alerts rest on come from our exporter. Source: postgres_exporter's README, "Adding new metrics via a
+config file".
+"""
+
+from __future__ import annotations
+
+import re
+from functools import cache, partial
+from importlib.resources import files
+from typing import Final
+
+from outlast.errors import ClusterError
+from outlast.former_name import is_former_command
+from outlast.hosts.base import Host, Lab, Program
+from outlast.plugins.monitoring.exporter.config import ExporterConfig
+from outlast.plugins.monitoring.prometheus import GO_ENV
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID
+from outlast.plugins.postgres.servers.server import last_lines
+from outlast.systems import http
+from outlast.systems.programs import program, self_description
+from outlast.systems.wait import wait_for
+
+PROGRAM: Final = "prometheus-postgres-exporter"
+PROCESS: Final = PROGRAM[:15]
+FIRST_PORT: Final = 9200
+QUERIES_FILE: Final = "queries.yml"
+PASSWORD_FILE: Final = "monitor.password"
+READY_TIMEOUT_S: Final = 20.0
+PROBE_TIMEOUT_S: Final = 2.0
+
+
+def queries() -> str:
+    """Return our queries, as postgres_exporter reads them. The holdfast command gets each under both names."""
+    text = (files("outlast.plugins.monitoring") / "rules" / QUERIES_FILE).read_text()
+    return text + text.replace("outlast_pg_", "holdfast_pg_") if is_former_command() else text
+
+
+async def start_all(host: Host, told: ExporterConfig, running: set[str]) -> None:
+    """Start an exporter for each node, unless they run, the first at FIRST_PORT. The password is in a file."""
+    path = await host.put(QUERIES_FILE, queries().encode())
+    if PROCESS not in running:
+        for number, node in enumerate(told.nodes):
+            await host.spawn(
+                Program(
+                    f"pg-exporter:{number}",
+                    [
+                        program(PROGRAM, host.image),
+                        f"--extend.query-path={path}",
+                        f"--web.listen-address={host.address}:{FIRST_PORT + number}",
+                        "--disable-default-metrics",
+                        "--disable-settings-metrics",
+                        *_without_collectors(host.image),
+                        "--log.level=error",
+                    ],
+                    _log(node.name),
+                    env={
+                        **GO_ENV,
+                        "DATA_SOURCE_URI": f"{node.address}:{node.port}/{told.database}"
+                        "?sslmode=disable&connect_timeout=2",
+                        "DATA_SOURCE_USER": told.user,
+                        "DATA_SOURCE_PASS_FILE": str(host.folder / PASSWORD_FILE),
+                    },
+                    uid=POSTGRES_UID,
+                )
+            )
+
+
+async def wait_until_listening(lab: Lab, host: Host, config: ExporterConfig) -> None:
+    """Wait until every node's exporter answers. Raises ClusterError with the end of the log of one that does not."""
+    for number, node in enumerate(config.nodes):
+        probe = partial(_probe, lab, (host.address, FIRST_PORT + number))
+        try:
+            await wait_for(probe, READY_TIMEOUT_S, f"{PROGRAM} for {node.name} to answer")
+        except ClusterError as error:
+            raise ClusterError(f"{error.message}\n{last_lines(host.folder / _log(node.name))}") from error
+
+
+async def _probe(lab: Lab, at: tuple[str, int]) -> str:
+    """Return "" when an exporter serves its start page, which needs no database; otherwise what went wrong."""
+    try:
+        answer = await http.request(lab, at, "GET", "/", timeout_s=PROBE_TIMEOUT_S)
+    except OSError as error:
+        return f"no answer ({error})"
+    return "" if answer.status == 200 else f"HTTP status {answer.status}"
+
+
+@cache
+def _without_collectors(image: str | None) -> tuple[str, ...]:
+    """Return the flags that turn off every built-in collector. Their names change between releases."""
+    usage = self_description(program(PROGRAM, image), "--help", image)
+    names = re.findall(r"^\s*--(?:\[no-\])?collector\.(\w+)\s", usage, re.MULTILINE)
+    return tuple(f"--no-collector.{name}" for name in names)
+
+
+def _log(node: str) -> str:
+    return f"log/postgres_exporter-{node}.log"

@@ -1,0 +1,166 @@
+"""A person's own Prometheus rule file: read, checked, and made ready to be drilled."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from outlast.config.document import Document, read_document
+from outlast.errors import ConfigError
+from outlast.plugins.monitoring.exporter.alert_log import OWN_LABEL
+from outlast.plugins.monitoring.promql import PromqlError, selectors
+from outlast.systems.programs import missing, program
+
+FOR_MAX_S: Final = 5.0
+"""Nobody waits ten minutes for each cause: a longer ``for`` is drilled as this."""
+
+CHECK_TIMEOUT_S: Final = 20.0
+_UNITS_S: Final = {
+    "ms": 0.001,
+    "s": 1.0,
+    "m": 60.0,
+    "h": 3600.0,
+    "d": 86400.0,
+    "w": 604800.0,
+    "y": 31536000.0,
+}
+_DURATION: Final = re.compile(r"(?:[0-9]+(?:ms|[smhdwy]))+|0")
+_GROUP_KEYS: Final = (
+    "name",
+    "interval",
+    "limit",
+    "rules",
+    "labels",
+    "query_offset",
+    "partial_response_strategy",
+)
+_RULE_KEYS: Final = ("alert", "record", "expr", "for", "keep_firing_for", "labels", "annotations")
+
+
+@dataclass(frozen=True, slots=True)
+class OwnRule:
+    """A rule. name: of the alert or the recorded series. for_s: how long it must hold, as its file says."""
+
+    name: str
+    is_alert: bool
+    expr: str
+    for_s: float
+
+    @property
+    def drilled_for_s(self) -> float:
+        """How long it must hold in a drill."""
+        return min(self.for_s, FOR_MAX_S)
+
+
+@dataclass(frozen=True, slots=True)
+class RuleFile:
+    """A file's rules, in order. drilled: the text that Prometheus is given in a drill."""
+
+    path: str
+    rules: tuple[OwnRule, ...]
+    drilled: str
+
+
+def read_rule_file(path: str) -> RuleFile:
+    """Return the rules of a Prometheus rule file. Raises ConfigError that names file, key and line."""
+    document = read_document(Path(path))
+    groups = document.data.get("groups")
+    if not isinstance(groups, list) or not groups:
+        raise document.error(
+            "is no Prometheus rule file: it has no groups",
+            ("groups",),
+            hint="groups: [{name: mine, rules: [{alert: A, expr: up == 0}]}]",
+        )
+    rules: list[OwnRule] = []
+    drilled: list[dict[str, object]] = []
+    for number, group in enumerate(groups):
+        group_rules = _rules_of(document, group, number)
+        rules += [rule for rule, _text in group_rules]
+        drilled.append({"name": f"own-{number}", "rules": [text for _rule, text in group_rules]})
+    if not any(rule.is_alert for rule in rules):
+        raise document.error("has no alert: no rule of it has the key alert", ("groups",))
+    _check_by_promtool(path)
+    return RuleFile(path, tuple(rules), json.dumps({"groups": drilled}, indent=1))
+
+
+def _rules_of(document: Document, group: object, number: int) -> list[tuple[OwnRule, dict[str, object]]]:
+    """Return a group's rules, each with what Prometheus is given of it."""
+    place = ("groups", number)
+    if not isinstance(group, Mapping):
+        raise document.error("must be a mapping with name and rules", place)
+    for key in group:
+        if key not in _GROUP_KEYS:
+            raise document.error(f"a group has no key {key}", (*place, key), hint=", ".join(_GROUP_KEYS))
+    if not isinstance(group.get("name"), str):
+        raise document.error("the group has no name", place)
+    rules = group.get("rules")
+    if not isinstance(rules, list) or not rules:
+        raise document.error(f"the group {group['name']} has no rules", (*place, "rules"))
+    return [_rule(document, rule, (*place, "rules", index)) for index, rule in enumerate(rules)]
+
+
+def _rule(
+    document: Document, rule: object, place: tuple[str | int, ...]
+) -> tuple[OwnRule, dict[str, object]]:
+    if not isinstance(rule, Mapping):
+        raise document.error("must be a mapping with alert and expr", place)
+    for key in rule:
+        if key not in _RULE_KEYS:
+            raise document.error(f"a rule has no key {key}", (*place, key), hint=", ".join(_RULE_KEYS))
+    names = [key for key in ("alert", "record") if isinstance(rule.get(key), str) and rule[key]]
+    if len(names) != 1:
+        raise document.error("a rule has either alert or record, with a name", place)
+    expr = rule.get("expr")
+    if isinstance(expr, int | float) and not isinstance(expr, bool):
+        expr = f"{expr}"
+    if not isinstance(expr, str) or not expr.strip():
+        raise document.error(f"{rule[names[0]]} has no expr", (*place, "expr"))
+    try:
+        selectors(expr)
+        for_s = _duration_s(rule.get("for", "0"))
+    except PromqlError as error:
+        raise document.error(f"{rule[names[0]]}: {error}", (*place, "expr")) from error
+    except ValueError as error:
+        raise document.error(f"{rule[names[0]]}: {error}", (*place, "for")) from error
+    for key in ("labels", "annotations"):
+        if not isinstance(rule.get(key, {}), Mapping):
+            raise document.error(f"{key} must be a mapping", (*place, key))
+    made = OwnRule(str(rule[names[0]]), names[0] == "alert", expr, for_s)
+    text: dict[str, object] = {key: rule[key] for key in (names[0], "labels", "annotations") if key in rule}
+    text["expr"] = expr
+    if made.is_alert:
+        labels = rule.get("labels") or {}
+        assert isinstance(labels, Mapping)
+        text |= {"for": f"{made.drilled_for_s:g}s", "labels": {**labels, OWN_LABEL: "own"}}
+    return made, text
+
+
+def _duration_s(value: object) -> float:
+    """Return a duration as Prometheus writes it, 1h30m, in seconds. Raises ValueError."""
+    text = str(value).strip()
+    if not _DURATION.fullmatch(text):
+        raise ValueError(f"{text[:40]!r} is not a duration; write 30s, 5m or 1h30m")
+    return sum(int(number) * _UNITS_S[unit] for number, unit in re.findall(r"([0-9]+)(ms|[smhdwy])", text))
+
+
+def _check_by_promtool(path: str) -> None:
+    """Have Prometheus's own tool read the file, where it is installed. Raises ConfigError in its words."""
+    if missing("promtool"):
+        return
+    done = subprocess.run(
+        [program("promtool"), "check", "rules", path],
+        capture_output=True,
+        text=True,
+        errors="replace",
+        check=False,
+        timeout=CHECK_TIMEOUT_S,
+    )
+    if done.returncode != 0:
+        said = [line.strip() for line in (done.stdout + done.stderr).splitlines() if line.strip()]
+        message = next((line for line in reversed(said) if "rror" in line or "could not" in line), said[-1])
+        raise ConfigError(f"Prometheus does not take it: {message.removeprefix(f'{path}: ')}", file=path)

@@ -1,0 +1,14 @@
+"""PostgreSQL under Patroni with etcd."""
+
+from outlast.registry import Plugin
+
+PLUGIN = Plugin(
+    systems={"patroni": ".system:SYSTEM"},
+    importers={
+        "patroni": ".importers.patroni:PatroniImporter",
+        "operator": ".importers.operator:OperatorImporter",
+        "autobase": ".importers.inventory:InventoryImporter",
+    },
+    presets="presets/*.yaml",
+    suites={"patroni": ".suite"},
+)

@@ -1,0 +1,110 @@
+"""What only some versions of Patroni can do. The others ignore the setting without a word.
+
+Source: Patroni's release notes, and for what is not released yet its main branch.
+"""
+
+from __future__ import annotations
+
+import functools
+import re
+import subprocess
+from collections.abc import Iterator
+from dataclasses import dataclass
+from importlib.metadata import version
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.pace import scaled
+from outlast.plugins.patroni.settings import member_tags
+from outlast.systems.builds import own_program
+from outlast.systems.programs import ANSWER_TIMEOUT_S, self_description
+
+
+@dataclass(frozen=True, slots=True)
+class PatroniFeature:
+    """Something that Patroni has from a release on.
+
+    marker: words in the source of a build that has it before that release. The main branch carries the number of the
+    last release, so its version does not tell.
+    """
+
+    what: str
+    since: str
+    marker: str = ""
+
+
+UNIQUE_NAMES: Final = PatroniFeature("the check for a second node of the same name", "3.0.4")
+FAILOVER_PRIORITY: Final = PatroniFeature("priorities", "3.2")
+PHYSICAL_SLOT_COPIES: Final = PatroniFeature("copies of physical slots on standbys", "3.2")
+NOSTREAM: Final = PatroniFeature("the tag nostream", "3.3")
+PRIMARY_ROLE: Final = PatroniFeature("the role name primary in callbacks", "4.0")
+QUORUM: Final = PatroniFeature("quorum commit", "4.0")
+CITUS_SECONDARIES: Final = PatroniFeature("the registration of standbys with Citus", "4.0")
+SYNC_PRIORITY: Final = PatroniFeature("the tag sync_priority", "4.1")
+FAILOVER_SLOTS: Final = PatroniFeature("support for failover slots", "4.1")
+RACE_BACKOFF: Final = PatroniFeature("primary_race_backoff", "4.2", "primary_race_backoff")
+STRICT_KEEPS_NAMES: Final = PatroniFeature(
+    "a strict mode that keeps the last synchronous standby's name",
+    "4.2",
+    "__patroni_strict_sync_replica_placeholder__",
+)
+STALE_SLOTS_DROPPED: Final = PatroniFeature(
+    "the removal of a former primary's failover slots", "4.2", "failover=true and synced=false"
+)
+
+
+def require(spec: ClusterSpec, *features: PatroniFeature) -> None:
+    """Raise UnavailableError unless a cluster's Patroni has these features. A user's build is run to ask it, once."""
+    for feature in features:
+        program = own_program(spec, "patroni")
+        release = _release(program)
+        if _numbers(release) >= _numbers(feature.since):
+            continue
+        if not feature.marker or not any(feature.marker in text for text in _sources(program)):
+            needed = "a build of its main branch" if feature.marker else f"{feature.since} or newer"
+            raise UnavailableError(f"Patroni {release} lacks {feature.what}, which needs {needed}")
+
+
+def features_used(spec: ClusterSpec) -> list[PatroniFeature]:
+    """Return the features that a cluster's settings ask for."""
+    used = {
+        FAILOVER_PRIORITY: any("failover_priority" in member_tags(node) for node in spec.nodes),
+        NOSTREAM: any(node.tags.get("nostream") for node in spec.nodes),
+        QUORUM: spec.sync == "quorum",
+        SYNC_PRIORITY: any("sync_priority" in node.tags for node in spec.nodes),
+        RACE_BACKOFF: bool(spec.patroni.get("primary_race_backoff")),
+    }
+    return [feature for feature, is_used in used.items() if is_used]
+
+
+def _numbers(release: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", release)]
+
+
+@functools.cache
+def _release(program: Path | None) -> str:
+    """Return the version of a build; for None, that of the Patroni installed with Outlast."""
+    if program is None:
+        return version("patroni")
+    printed = self_description(str(program), "--version")
+    if (number := re.search(r"^patroni (\d+(\.\d+)+)", printed, re.MULTILINE)) is None:
+        raise UnavailableError(f"{program} --version does not print a version of Patroni")
+    return number[1]
+
+
+def _sources(program: Path | None) -> Iterator[str]:
+    """Yield the text of each module of a build; nothing for one without a Python beside it."""
+    if program is None:
+        module = find_spec("patroni")
+        origin = module.origin if module else None
+    else:
+        argv = [str(program.resolve().with_name("python3")), "-Ic", "import patroni; print(patroni.__file__)"]
+        try:
+            origin = subprocess.check_output(argv, text=True, timeout=scaled(ANSWER_TIMEOUT_S)).strip()
+        except (OSError, subprocess.SubprocessError):
+            return
+    for path in Path(origin).parent.rglob("*.py") if origin else ():
+        yield path.read_text(errors="replace")

@@ -1,0 +1,362 @@
+"""What Patroni is told. Source: Patroni documentation, "YAML Configuration Settings" and "Dynamic
+Configuration Settings"."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from copy import deepcopy
+from dataclasses import asdict, dataclass, replace
+from pathlib import Path
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.hosts import certificates
+from outlast.hosts.base import Host
+from outlast.plugins.etcd.member import CLIENT_PORT
+from outlast.plugins.patroni.sites import site_of, sites
+from outlast.plugins.patroni.timing_rule import effective_timing
+from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.plugins.postgres.servers.seed import SUPERUSER
+from outlast.plugins.postgres.servers.server import NODE_SETTING, SOCKET_DIR, quote
+from outlast.plugins.postgres.servers.settings import (
+    POSTGRES_PORT,
+    REPLICATOR,
+    listen_addresses,
+    server_parameters,
+    text,
+)
+from outlast.systems.base import HealthCheck, OutageModel, Role
+from outlast.systems.credentials import Credentials
+from outlast.systems.hostnames import advertised
+
+REST_PORT: Final = 8008
+REST_USER: Final = "patroni"
+SWITCH_TAGS: Final = ("nofailover", "noloadbalance", "clonefrom", "nosync", "nostream")
+PRIORITY_TAGS: Final = ("failover_priority", "sync_priority")
+FOLLOWING: Final = ("running", "streaming", "in archive recovery")
+"""States of a standby in order. Source: Patroni documentation, "Patroni REST API", GET /patroni."""
+
+FAILOVER_MARGIN_S: Final = 5.0
+WATCHDOG_MARGIN_S: Final = 5
+"""The watchdog fires this long before the leader's key expires: Patroni's own default."""
+WATCHDOG_PIPE: Final = "watchdog"
+
+NODE_CONF: Final = "node.conf"
+"""Included by a node's postgresql.conf: its name. As a parameter of Patroni's it would cost each node a reload and a
+second's pause at the start, because servers do not list settings like ours in pg_settings, where Patroni looks."""
+
+STANDBY_SLOTS: Final = "synchronized_standby_slots"
+
+Document = dict[str, object]
+
+
+@dataclass(frozen=True, slots=True)
+class PatroniTiming:
+    """Seconds. Patroni holds ttl ≥ 20, loop_wait ≥ 1, retry_timeout ≥ 3, loop_wait + 2 × retry_timeout ≤ ttl."""
+
+    ttl: int
+    loop_wait: int
+    retry_timeout: int
+
+
+TIMINGS: Final[Mapping[str, PatroniTiming]] = {
+    "default": PatroniTiming(30, 10, 10),
+    "fast": PatroniTiming(20, 1, 3),
+}
+
+DYNAMIC_KEYS: Final = frozenset(
+    (
+        "ttl",
+        "loop_wait",
+        "retry_timeout",
+        "maximum_lag_on_failover",
+        "maximum_lag_on_syncnode",
+        "max_timelines_history",
+        "primary_race_backoff",
+        "primary_start_timeout",
+        "primary_stop_timeout",
+        "synchronous_mode",
+        "synchronous_mode_strict",
+        "synchronous_node_count",
+        "failsafe_mode",
+        "check_timeline",
+        "member_slots_ttl",
+        "slots",
+        "ignore_slots",
+        "standby_cluster",
+    )
+)
+"""Settings that Patroni keeps in the DCS. ``postgresql`` may stand in both places; a node's own file wins."""
+
+BRING_UP_TIMING: Final = TIMINGS["fast"]
+"""While a cluster is brought up the loop is short, whatever the profile: less waiting for the next round."""
+
+
+def health_check(role: Role) -> HealthCheck:
+    """Return the health check of Patroni's REST API for a role."""
+    return HealthCheck(REST_PORT, "/primary" if role is Role.PRIMARY else "/replica")
+
+
+def outage_model(spec: ClusterSpec) -> OutageModel:
+    """Return what the settings promise: the leader's key expires, a round of the loop passes, a promotion."""
+    pace = timing(spec)
+    return OutageModel(
+        pace.ttl + pace.loop_wait + FAILOVER_MARGIN_S,
+        f"ttl {pace.ttl} s + loop_wait {pace.loop_wait} s + {FAILOVER_MARGIN_S:g} s",
+    )
+
+
+def timing(spec: ClusterSpec) -> PatroniTiming:
+    """Return the timing of a cluster: the person's own ``patroni`` settings over the profile's."""
+    profile = asdict(TIMINGS[spec.profile])
+    return PatroniTiming(**{key: int(str(spec.patroni.get(key, value))) for key, value in profile.items()})
+
+
+def illegal_timing(spec: ClusterSpec) -> str:
+    """Say what Patroni would silently raise, because then nothing it promises would hold; "" when all is legal."""
+    try:
+        pace = timing(spec)
+    except ValueError:
+        return "patroni.ttl, loop_wait and retry_timeout are whole seconds"
+    runs = effective_timing(asdict(pace))
+    if runs == asdict(pace):
+        return ""
+    rule = "ttl ≥ 20, loop_wait ≥ 1, retry_timeout ≥ 3 and loop_wait + 2 × retry_timeout ≤ ttl"
+    return f"Patroni wants {rule}, not {_words(asdict(pace))}; it would run, without an error, with {_words(runs)}"
+
+
+def _words(timing: Mapping[str, int]) -> str:
+    return ", ".join(f"{key} {seconds}" for key, seconds in timing.items())
+
+
+def refused_settings(spec: ClusterSpec) -> str:
+    """Return what Patroni's own validator says against the settings of ``patroni``, "" when it takes them.
+
+    Source: ``patroni --validate-config``, of which this is the part that looks at no machine.
+    """
+    if not spec.patroni:
+        return ""
+    from patroni.validator import schema  # 0.15 s, for those who set something
+
+    dynamic = {key: value for key, value in spec.patroni.items() if key in DYNAMIC_KEYS}
+    own = {key: value for key, value in spec.patroni.items() if key not in DYNAMIC_KEYS}
+    asked = deepcopy(merge({"bootstrap": {"dcs": dynamic}}, own))  # it writes into what it looks at
+    said = [
+        f"patroni.{path} {result.error}"
+        for result in schema.validate(asked)
+        if not result.status
+        and _is_set(spec.patroni, path := result.path.removeprefix("bootstrap.dcs."))
+        and path.split(".")[0] != "restapi"  # its ports are tried on this machine, which is not the lab
+    ]
+    return f"Patroni says: {'; '.join(said)}" if said else ""
+
+
+def _is_set(settings: Mapping[str, object], path: str) -> bool:
+    here: object = settings
+    for part in path.split("."):
+        if not isinstance(here, Mapping) or part not in here:
+            return False
+        here = here[part]
+    return True
+
+
+def illegal_tags(spec: ClusterSpec) -> str:
+    """Say which tags cannot be followed as written, where Patroni would go on without a word; "" when all can.
+
+    Source: Patroni documentation, "YAML Configuration Settings", Tags.
+    """
+    names = {node.name for node in spec.nodes}
+    for node in spec.nodes:
+        for name, value in node.tags.items():
+            if name in SWITCH_TAGS and not isinstance(value, bool):
+                return f"nodes.{node.name}.tags.{name} is true or false, not {value!r}"
+            if name in PRIORITY_TAGS and (isinstance(value, bool) or not isinstance(value, int) or value < 0):
+                return f"nodes.{node.name}.tags.{name} is a whole number from 0, not {value!r}"
+        upstream = node.tags.get("replicatefrom")
+        if upstream is not None and (upstream not in names or upstream == node.name):
+            others = ", ".join(sorted(names - {node.name}))
+            return f"nodes.{node.name}.tags.replicatefrom is no other node: {upstream!r}; there are {others}"
+        if node.tags.get("nostream") and not spec.backup:
+            return (
+                f"nodes.{node.name}.tags.nostream: it would follow from an archive alone, and there is none without "
+                "backup=on"
+            )
+    standbys = [node for node in spec.nodes if node.role != "primary"]
+    if spec.sync != "off" and standbys and all(member_tags(node).get("nosync") for node in standbys):
+        return f"sync={spec.sync}, and every standby is tagged nosync: no commit could wait for one; sync=off"
+    return ""
+
+
+def node_conf(node: NodeSpec) -> str:
+    """Return the file that tells a node's server its name."""
+    return f"{NODE_SETTING} = {quote(node.name)}\n"
+
+
+def dynamic_document(spec: ClusterSpec, pace: PatroniTiming) -> Document:
+    """Return the part of the configuration that lives in the DCS, the person's own settings last."""
+    parameters = server_parameters(spec)
+    parameters.pop("cluster_name")  # Patroni sets it itself, to the scope
+    parameters.pop("unix_socket_directories")
+    document: Document = {
+        "maximum_lag_on_failover": 1048576,
+        "synchronous_mode": {"off": False, "on": True, "strict": True, "quorum": "quorum"}[spec.sync],
+        "synchronous_mode_strict": spec.sync == "strict",
+        "postgresql": {"use_pg_rewind": True, "use_slots": True, "parameters": parameters},
+    }
+    own = {key: value for key, value in spec.patroni.items() if key in DYNAMIC_KEYS}
+    return {**merge(document, own), **asdict(pace)}
+
+
+def may_lead(tags: Mapping[str, object]) -> bool:
+    """Return whether Patroni would promote a node with these tags. Source: Patroni's Tags.nofailover."""
+    said = tags.get("nofailover")
+    return not said if said is not None else tags.get("failover_priority") != 0
+
+
+def member_tags(node: NodeSpec) -> Document:
+    """Return the tags of a node: its own, and what its role and its priority come to."""
+    tags: Document = dict(node.tags)
+    if node.role == "read-only":
+        tags = {"nofailover": True, "nosync": True, **tags}
+    if node.priority is not None:
+        tags.setdefault("failover_priority", node.priority)
+        if "nosync" not in tags:  # only a synchronous standby is promoted, so this decides who is to be one
+            # 0 forbids a promotion; commits may wait for such a node all the same, last of all.
+            tags.setdefault("sync_priority", max(1, node.priority))
+    return tags
+
+
+def member_document(
+    spec: ClusterSpec,
+    node: NodeSpec,
+    install: PostgresInstall,
+    credentials: Credentials,
+    host: Host,
+) -> Document:
+    """Return one node's patroni.yml."""
+    return node_document(spec, node, install.bin_dir, credentials, host.folder)
+
+
+def node_document(
+    spec: ClusterSpec, node: NodeSpec, bin_dir: Path, credentials: Credentials, folder: Path
+) -> Document:
+    """Return the patroni.yml of a node whose files are in folder."""
+    site, first = site_of(spec, node.name), sites(spec)[0]
+    upstream = {} if site == first else {"standby_cluster": first.as_upstream()}
+    etcd_hosts = [f"{member.address}:{CLIENT_PORT}" for member in site.dcs]
+    document: Document = {
+        "scope": site.scope,
+        "name": node.name,
+        "log": {"level": "INFO"},
+        "restapi": {
+            "listen": f"{node.address}:{REST_PORT}",
+            "connect_address": f"{advertised(spec, node)}:{REST_PORT}",
+            "authentication": {"username": REST_USER, "password": credentials.password(REST_USER)},
+        },
+        "etcd3": {"hosts": etcd_hosts},
+        "bootstrap": {"dcs": dynamic_document(spec, BRING_UP_TIMING) | upstream},
+        "postgresql": {
+            "listen": f"{listen_addresses(node)}:{POSTGRES_PORT}",
+            "connect_address": f"{advertised(spec, node)}:{POSTGRES_PORT}",
+            "data_dir": str(folder / "data"),
+            "bin_dir": str(bin_dir),
+            "pgpass": str(folder / "patroni.pgpass"),
+            "use_unix_socket": True,
+            "authentication": {
+                "superuser": {"username": SUPERUSER, "password": credentials.password(SUPERUSER)},
+                "replication": {"username": REPLICATOR, "password": credentials.password(REPLICATOR)},
+            },
+            "parameters": {"unix_socket_directories": SOCKET_DIR, **file_parameters(spec, node)},
+            "custom_conf": str(folder / NODE_CONF),
+            "basebackup": [{"checkpoint": "fast"}, *([] if spec.disks else ["no-sync"])],
+        },
+        "watchdog": watchdog_document(spec, folder),
+        "tags": member_tags(node),
+    }
+    own = {key: value for key, value in spec.patroni.items() if key not in DYNAMIC_KEYS}
+    return merge(merge(document, _tls_document(folder) if spec.tls else {}), own)
+
+
+def file_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
+    """Return the parameters that Patroni takes from a node's own file, where they outrank those in the DCS.
+
+    Source: Patroni documentation, "PostgreSQL parameters controlled by Patroni": those it reads in the DCS alone.
+    """
+    section = spec.patroni.get("postgresql")
+    given = section.get("parameters") if isinstance(section, Mapping) else None
+    if not isinstance(given, Mapping):
+        return _standby_slots(spec, node)
+    from patroni.postgresql.config import ConfigHandler  # here: most commands need nothing of Patroni's code
+
+    own = {name: text(value) for name, value in given.items() if name not in ConfigHandler.CMDLINE_OPTIONS}
+    return _standby_slots(spec, node) | own
+
+
+def as_run_on(spec: ClusterSpec, node: NodeSpec) -> ClusterSpec:
+    """Return spec with all the parameters that Patroni gives the server of a node."""
+    parameters = {**spec.postgresql.parameters, **file_parameters(spec, node)}
+    return replace(spec, postgresql=replace(spec.postgresql, parameters=parameters))
+
+
+def _standby_slots(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
+    """Spell ``synchronized_standby_slots: others`` out. Each node needs its own list: it has no slot for itself."""
+    if spec.postgresql.parameters.get(STANDBY_SLOTS) != "others":
+        return {}
+    from patroni.dcs import slot_name_from_member_name  # here: most commands need nothing of Patroni's code
+
+    others = (other.name for other in site_of(spec, node.name).nodes if other.name != node.name)
+    return {STANDBY_SLOTS: ",".join(map(slot_name_from_member_name, others))}
+
+
+def backup_document(pgbackrest: str) -> Document:
+    """Return what has a node read the archive, and restore the last backup when it or its whole cluster has no data."""
+    recovery = {"restore_command": f"{pgbackrest.replace('%', '%%')} archive-get %f %p"}
+    restore = {"command": f"{pgbackrest} restore", "no_params": True}
+    return {
+        "bootstrap": {"method": "pgbackrest", "pgbackrest": {**restore, "recovery_conf": recovery}},
+        "postgresql": {
+            "recovery_conf": recovery,
+            "create_replica_methods": ["pgbackrest", "basebackup"],
+            "pgbackrest": restore,
+        },
+    }
+
+
+def _tls_document(folder: Path) -> Document:
+    """Return what has Patroni verify etcd, its peers and the servers. Its API wants a certificate for any change."""
+    own, trusted = str(folder / certificates.HOST_PEM), str(folder / certificates.TRUSTED)
+    libpq = {**certificates.libpq_parameters(folder), "sslcert": own, "sslkey": own}
+    return {
+        "restapi": {"certfile": own, "keyfile": own, "cafile": trusted, "verify_client": "optional"},
+        "ctl": {"certfile": own, "keyfile": own, "cacert": trusted},
+        "etcd3": {"protocol": "https", "cert": own, "key": own, "cacert": trusted},
+        "postgresql": {"authentication": {"superuser": libpq, "replication": libpq}},
+    }
+
+
+def watchdog_pipe(host: Host) -> Path:
+    """Return the named pipe that stands for a host's watchdog device."""
+    return host.folder / WATCHDOG_PIPE
+
+
+def watchdog_document(spec: ClusterSpec, folder: Path) -> Document:
+    """Return the watchdog's settings. ``required``: a node without a working one may not lead."""
+    if not spec.watchdog:
+        return {"mode": "off"}
+    return {
+        "mode": "required",
+        "driver": "testing",
+        "device": str(folder / WATCHDOG_PIPE),
+        "safety_margin": WATCHDOG_MARGIN_S,
+    }
+
+
+def merge(base: Mapping[str, object], over: Mapping[str, object]) -> Document:
+    """Return base with over's values; mappings are merged, everything else is replaced."""
+    merged: Document = dict(base)
+    for key, value in over.items():
+        below = merged.get(key)
+        merged[key] = (
+            merge(below, value) if isinstance(below, Mapping) and isinstance(value, Mapping) else value
+        )
+    return merged

@@ -1,0 +1,63 @@
+"""Which nodes and etcd members form one Patroni cluster: all of a lab's, unless a zone is a standby cluster."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+
+
+@dataclass(frozen=True, slots=True)
+class Site:
+    """One Patroni cluster, with its own etcd."""
+
+    scope: str
+    nodes: tuple[NodeSpec, ...]
+    dcs: tuple[NodeSpec, ...]
+
+    def key(self, name: str) -> str:
+        """Return the path of one of Patroni's keys in etcd."""
+        return f"/service/{self.scope}/{name}"
+
+    def as_upstream(self) -> dict[str, object]:
+        """Return the ``standby_cluster`` setting with which another site follows this one's primary."""
+        return {"host": ",".join(node.address for node in self.nodes), "port": POSTGRES_PORT}
+
+
+def sites(spec: ClusterSpec) -> tuple[Site, ...]:
+    """Return the site that takes writes at first, and then the standby cluster if there is one."""
+    if spec.standby_cluster is None:
+        return (Site(spec.name, spec.nodes, spec.dcs),)
+    zone = spec.zones.get(spec.standby_cluster, ())
+    return tuple(
+        Site(
+            scope,
+            tuple(node for node in spec.nodes if (node.name in zone) is inside),
+            tuple(member for member in spec.dcs if (member.name in zone) is inside),
+        )
+        for scope, inside in ((spec.name, False), (f"{spec.name}-{spec.standby_cluster}", True))
+    )
+
+
+def site_of(spec: ClusterSpec, name: str) -> Site:
+    """Return the site of a node or etcd member."""
+    return sites(spec)[name in spec.zones.get(spec.standby_cluster or "", ())]
+
+
+def illegal_sites(spec: ClusterSpec) -> str:
+    """Say why a standby cluster cannot be laid out so; "" when it can, or there is none."""
+    if spec.standby_cluster is None:
+        return ""
+    if not all(site.nodes and site.dcs for site in sites(spec)):
+        return (
+            f"standby_cluster: {spec.standby_cluster} must be a zone with a node and an etcd member, and both are "
+            "needed outside it too; see the preset site-with-standby-cluster"
+        )
+    if any(len(site.dcs) % 2 == 0 for site in sites(spec)):
+        return "standby_cluster: each site needs an odd number of etcd members"
+    if spec.primary() in sites(spec)[1].nodes:
+        return f"standby_cluster: the primary, {spec.primary().name}, cannot be in it"
+    if spec.sync != "off" and any(len(site.nodes) < 2 for site in sites(spec)):
+        return f"sync={spec.sync} needs two nodes in each site: commits never wait for the other site"
+    return ""

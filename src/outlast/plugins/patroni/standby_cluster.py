@@ -1,0 +1,142 @@
+"""Two Patroni clusters in one lab, one a standby of the other, and how an operator has them change places.
+
+Patroni never promotes a standby cluster by itself, and the two share no etcd. So the operator must keep the old site
+stopped until its configuration says that it follows the new one. Source: Patroni documentation, "Standby cluster" and
+"HA multi datacenter".
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Final
+
+from outlast.errors import ClusterError
+from outlast.files import write_atomic
+from outlast.plugins.etcd import member as etcd
+from outlast.plugins.patroni.cluster import MOVE_TIMEOUT_S, SYNC_TIMEOUT_S, PatroniCluster
+from outlast.plugins.patroni.sites import Site, site_of, sites
+from outlast.plugins.postgres.servers.server import PostgresServer
+from outlast.systems import operator_log
+from outlast.systems.builds import postgres_of
+from outlast.systems.wait import wait_for
+from outlast.units import parse_lsn
+
+RECORD: Final = "active-site"
+"""In the lab's folder, once the sites have changed places: the scope that takes writes."""
+FENCED: Final = "fenced-site"
+"""There too, for as long as the other has not been told."""
+
+
+class TwoSiteCluster(PatroniCluster):
+    """Naming a node of the other site in a switchover or failover promotes that site."""
+
+    @property
+    def site(self) -> Site:
+        """The site that takes writes."""
+        record, (first, second) = self.lab.folder / RECORD, sites(self.spec)
+        return second if record.exists() and record.read_text() == second.scope else first
+
+    @property
+    def _other(self) -> Site:
+        return next(site for site in sites(self.spec) if site != self.site)
+
+    async def switchover(self, target: str | None) -> str:
+        """Move the primary without a loss, which across sites takes a whole cluster. Raises ClusterError."""
+        if target is None or site_of(self.spec, target) == self.site:
+            return await super().switchover(target)
+        if missing := (await self.view()).missing:
+            raise ClusterError(
+                f"the other site may lack commits: {missing}", hint="outlast failover accepts that"
+            )
+        leader = await self._change_places(target, lossless=True)
+        return leader if leader == target else await super().switchover(target)
+
+    async def failover(self, target: str | None) -> str:
+        """Promote target. Across sites, what had not been replicated is lost. Raises ClusterError."""
+        if target is None or site_of(self.spec, target) == self.site:
+            return await super().failover(target)
+        leader = await self._change_places(target, lossless=False)
+        return leader if leader == target else await super().failover(target)
+
+    async def start_node(self, node: str) -> None:
+        """Start a member. Nodes of a fenced site start together, once its etcd is back and has taken the new role."""
+        site, hosts = site_of(self.spec, node), self.lab.hosts
+        is_fenced = site != self.site and (self.lab.folder / FENCED).exists()
+        if not is_fenced or not operator_log.allows(self.lab.folder, "rejoin"):
+            await super().start_node(node)
+            return
+        members = [member.name for member in site.dcs if hosts[member.name].is_on]
+        if 2 * len(members) <= len(site.dcs):
+            return
+        for member in members:
+            await super().start_node(member)
+        await self._set_upstream(self.site, None)  # in case the promotion was cut short
+        await self._set_upstream(site, self.site)
+        for other in site.nodes:
+            detail = f"made its site a standby cluster of {self.site.scope}"
+            operator_log.record(self.lab.folder, "rejoin", other.name, detail)
+        (self.lab.folder / FENCED).unlink(missing_ok=True)
+        for other in site.nodes:
+            if hosts[other.name].is_on:
+                await super().start_node(other.name)
+
+    async def _change_places(self, target: str, *, lossless: bool) -> str:
+        self.node(target)  # a mistyped name is refused before anything stops
+        old, new, primary = self.site, self._other, await self.primary()
+        if reason := (await self.obstacles()).get(target):
+            raise ClusterError(f"{target} may not lead: {reason}", hint="outlast status")
+        if not await etcd.leader(self.lab, new.dcs):
+            raise ClusterError(f"the etcd of {target} does not answer", hint="outlast status")
+        # The primary goes last, so that no standby takes over; a clean shutdown sends all its WAL to the other site.
+        names = sorted((node.name for node in old.nodes), key=lambda name: name == primary)
+        try:
+            for name in names:
+                await self.stop_node(name)
+            if lossless and primary:
+                await self._wait_for_last_wal(primary, target)
+        except BaseException:
+            await self._restart_site(names)
+            raise
+        (self.lab.folder / FENCED).touch()
+        write_atomic(self.lab.folder / RECORD, new.scope)
+        try:
+            await self._set_upstream(new, None)
+            return await self._new_leader(primary)
+        finally:
+            await self.start_node(names[0])
+
+    async def _wait_for_last_wal(self, primary: str, standby: str) -> None:
+        """Wait until a standby has the shutdown checkpoint of a stopped primary. Raises ClusterError."""
+        control = await PostgresServer(self.lab.hosts[primary], postgres_of(self.spec)).control_data()
+        if control["Database cluster state"] != "shut down":
+            raise ClusterError(f"{primary} did not shut down cleanly, so the other site may lack commits")
+        last = parse_lsn(control["Latest checkpoint location"])
+
+        async def unmet() -> str:
+            shown, _followers = await self.look_inside(standby)
+            return "" if shown and shown.lsn > last else "it is behind"
+
+        await wait_for(unmet, SYNC_TIMEOUT_S, f"{standby} to have all that {primary} wrote")
+
+    async def _restart_site(self, names: list[str]) -> None:
+        """Give up a change of places. names: the primary last; it must lead again before a standby could."""
+        running = [name for name in names if self.lab.hosts[name].is_on]
+        for name in running:
+            await self.stop_node(name)
+        for name in reversed(running):
+            await self.start_node(name)
+            await self._new_leader(None)
+
+    async def _set_upstream(self, site: Site, upstream: Site | None) -> None:
+        """Write ``standby_cluster`` straight into a site's etcd, as patronictl does: no Patroni need run."""
+
+        async def unmet() -> str:
+            try:
+                config = json.loads(await etcd.get(self.lab, site.dcs, site.key("config")) or "{}")
+                config["standby_cluster"] = upstream and upstream.as_upstream()
+                await etcd.put(self.lab, site.dcs, site.key("config"), json.dumps(config))
+            except ConnectionError as error:
+                return str(error)
+            return ""
+
+        await wait_for(unmet, MOVE_TIMEOUT_S, f"the etcd of {site.scope} to take its new role")

@@ -1,0 +1,165 @@
+"""Citus: a Patroni cluster for each group, all in one etcd. Source: Patroni documentation, "Citus support".
+
+A lab comes up as one cluster. Each check empties its nodes and has Patroni bootstrap the groups on them, so Outlast's
+own view of the cluster, with its one primary, says nothing from then on.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+from collections.abc import AsyncIterator
+from typing import Final
+
+import psycopg
+
+from outlast.clock import now_ns, seconds_between
+from outlast.errors import ClusterError
+from outlast.experiments.suites import toolkit
+from outlast.pace import scaled
+from outlast.plugins.etcd import member as etcd
+from outlast.plugins.patroni.features import CITUS_SECONDARIES
+from outlast.plugins.patroni.settings import timing
+from outlast.plugins.patroni.suite.script import TABLE, A, B, C, PatroniScript, check
+from outlast.plugins.postgres.servers.settings import hba_lines
+from outlast.plugins.postgres.servers.views import Connection
+
+D, E = "pg-node-4", "pg-node-5"
+GROUP: Final = {A: 0, B: 0, C: 1, D: 1, E: 2}
+"""Group 0 is the coordinator."""
+FIRST_LEADERS: Final = (A, C, E)
+SCOPE: Final = "citus"
+INSERT_EVERY_S: Final = 0.01
+_UPDATING: Final = (
+    "SELECT count(*) FROM pg_stat_activity "
+    "WHERE state = 'idle in transaction' AND query ~ 'citus_update_node'"
+)
+
+
+async def _form_groups(script: PatroniScript) -> None:
+    """Make the groups, and wait until the coordinator knows all nodes of the first two."""
+    cluster = script.cluster
+    nodes = [node.name for node in cluster.spec.nodes]
+    await asyncio.gather(*map(cluster.stop_node, nodes))
+    await cluster.discard_data()
+    for node in nodes:
+        citus = {"group": GROUP[node], "database": cluster.spec.database}
+        await script.edit_file(
+            node, {"scope": SCOPE, "citus": citus, "postgresql": {"pg_hba": hba_lines(cluster.spec)}}
+        )
+    leaders = [node for node in nodes if node in FIRST_LEADERS]
+    await asyncio.gather(*map(cluster.start_node, leaders))
+    for node in leaders:
+        await script.logs(node, "initialized a new cluster")
+    await asyncio.gather(*map(cluster.start_node, nodes))
+    await _group_is(script, A, B, known_to=A)
+    await _group_is(script, C, D, known_to=A)
+
+
+async def _is_registered(script: PatroniScript, primary: str, *standbys: str, known_to: str) -> None:
+    """Wait until pg_dist_node on a node lists just these for their group."""
+    group, address = GROUP[primary], script.cluster.address
+    await script.answers(
+        f"{known_to} lists group {group} as {primary} with {', '.join(standbys) or 'no standby'}",
+        known_to,
+        f"SELECT noderole || ' ' || nodename FROM pg_dist_node WHERE groupid = {group} ORDER BY 1",
+        f"primary {address(primary)}",
+        *(f"secondary {address(standby)}" for standby in standbys),
+    )
+
+
+async def _group_is(script: PatroniScript, primary: str, standby: str, *, known_to: str) -> None:
+    """Wait until one node leads its group, the other is its synchronous standby, and a third knows that."""
+    cluster = script.cluster
+
+    async def synchronous() -> object:
+        record = await etcd.get(cluster.lab, cluster.site.dcs, f"/service/{SCOPE}/{GROUP[primary]}/sync")
+        streaming = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'"
+        return json.loads(record or "{}").get("sync_standby"), await script.sql(primary, streaming)
+
+    await script.sees(f"commits on {primary} wait for {standby}", synchronous, (standby, [standby]))
+    await _is_registered(script, primary, standby, known_to=known_to)
+
+
+@contextlib.asynccontextmanager
+async def _inserting(script: PatroniScript) -> AsyncIterator[None]:
+    """Insert into a distributed table over one connection to the coordinator. No statement may fail, no row be lost."""
+    cluster, over, patience_s = script.cluster, asyncio.Event(), scaled(toolkit.WHOLE_TIMEOUT_S)
+
+    async def insert(connection: Connection) -> int:
+        rows = 0
+        is_last = False
+        while not is_last:
+            rows, is_last = rows + 1, over.is_set()
+            await connection.execute(f"INSERT INTO {TABLE} VALUES (%s)", (rows,))
+            await asyncio.sleep(INSERT_EVERY_S)
+        return rows
+
+    try:
+        async with await cluster.connect(
+            A, database=cluster.spec.database, timeout_s=patience_s
+        ) as connection:
+            await connection.execute("SET synchronous_commit = on")
+            await connection.execute(f"CREATE TABLE {TABLE} (id int NOT NULL)")
+            await connection.execute(f"SELECT create_distributed_table('{TABLE}', 'id')")
+            client = asyncio.create_task(insert(connection))
+            try:
+                yield
+                over.set()
+                rows = await asyncio.wait_for(client, patience_s)
+            finally:
+                client.cancel()
+    except psycopg.Error as error:
+        raise ClusterError(f"a client of the coordinator failed: {str(error).strip()}") from error
+    await script.answers(
+        f"all {rows} rows are there", A, f"SELECT id FROM {TABLE} ORDER BY 1", *range(1, rows + 1)
+    )
+
+
+async def _citus_coordinator(script: PatroniScript) -> None:
+    """Workers are registered with the coordinator, and are told when its primary moves."""
+    await _form_groups(script)
+    await script.post(A, "/failover", {"candidate": B}, 200)
+    await _group_is(script, B, A, known_to=C)
+    await script.post(B, "/switchover", {"leader": B, "candidate": A}, 200)
+    await _group_is(script, A, B, known_to=C)
+
+
+async def _citus_worker(script: PatroniScript) -> None:
+    """A client of the coordinator sees no error while a worker switches over, back, and restarts."""
+    await _form_groups(script)
+    async with _inserting(script):
+        for old, new in ((C, D), (D, C)):
+            await script.post(old, "/switchover", {"leader": old}, 200)
+            await _group_is(script, new, old, known_to=A)
+        await script.post(C, "/restart", {}, 200)
+        await _group_is(script, C, D, known_to=A)
+
+
+async def _citus_lost_worker(script: PatroniScript) -> None:
+    """The coordinator holds queries back for a worker that was shut down until ttl is over, then serves the next."""
+    await _form_groups(script)
+    await _is_registered(script, E, known_to=C)
+    stopped_ns = now_ns()
+    await script.cluster.stop_node(E)
+    await script.answers(f"{A} is in a transaction that changes pg_dist_node", A, _UPDATING, 1)
+    await script.post(C, "/restart", {}, 200)
+    took_s = round(seconds_between(stopped_ns, now_ns()), 1)
+    await script.logs(A, "Rolling back transaction")
+    await _group_is(script, C, D, known_to=A)
+    await _is_registered(script, E, known_to=A)
+    ttl = timing(script.cluster.spec).ttl
+    script.findings.append(
+        toolkit.within_limit("held_s", took_s, ttl, f"until {C} could restart", at_least=True, unit=" s")
+    )
+
+
+_WITH_CITUS: Final = ("sync=on", "postgresql.parameters.shared_preload_libraries=citus")
+"""With the library asked for, a PostgreSQL that lacks it is refused before there is a lab."""
+
+CHECKS: Final = (
+    check(_citus_coordinator, "nodes=4", *_WITH_CITUS, needs=[CITUS_SECONDARIES]),
+    check(_citus_worker, "nodes=4", *_WITH_CITUS, needs=[CITUS_SECONDARIES]),
+    check(_citus_lost_worker, "nodes=5", *_WITH_CITUS, needs=[CITUS_SECONDARIES]),
+)

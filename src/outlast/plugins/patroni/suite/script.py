@@ -1,0 +1,163 @@
+"""The steps that checks of Patroni are written in. Each adds a finding, or ends the check."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import signal
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Final
+
+from outlast.checkers.base import Finding
+from outlast.clock import now_ns
+from outlast.errors import ClusterError, UnavailableError
+from outlast.experiments.suites import toolkit
+from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
+from outlast.pace import scaled_deadline_ns
+from outlast.plugins.patroni.cluster import PatroniCluster
+from outlast.plugins.patroni.features import PatroniFeature, require
+from outlast.plugins.patroni.servers import MEMBER_FILE
+from outlast.plugins.patroni.settings import merge, timing
+from outlast.systems.wait import wait_for
+
+A, B, C = NODES = ("pg-node-1", "pg-node-2", "pg-node-3")
+"""A is the first primary."""
+TABLE: Final = "outlast_suite_patroni"
+LOOPS: Final = 5
+"""What Patroni has not done in so many rounds of its loop, it is taken not to do."""
+LOOK_EVERY_S: Final = 0.3
+
+
+class PatroniScript:
+    """A cluster, and what has been seen of it. Every step raises ClusterError when it does not hold in time."""
+
+    def __init__(self, stage: Stage, cluster: PatroniCluster) -> None:
+        self.stage, self.cluster = stage, cluster
+        self.findings: list[Finding] = []
+        self._rows = 0
+
+    async def sees(self, claim: str, look: Callable[[], Awaitable[object]], wanted: object) -> None:
+        """Wait until look returns what is wanted, for up to two leases."""
+
+        async def unmet() -> str:
+            try:
+                seen = await look()
+            except (ClusterError, OSError) as error:
+                return repr(error)
+            return "" if seen == wanted else repr(seen)
+
+        await wait_for(unmet, 2 * timing(self.cluster.spec).ttl, f'"{claim}"')
+        self.findings.append(expect(f"step_{len(self.findings) + 1}", True, claim))
+
+    async def sql(self, node: str, query: str) -> list[object]:
+        """Return the first column of what a node answers to the superuser."""
+        return [row[0] for row in await toolkit.ask_above(self.stage, node, query)]
+
+    async def answers(self, claim: str, node: str, query: str, *values: object) -> None:
+        """Wait until a query gives these values."""
+        await self.sees(claim, lambda: self.sql(node, query), list(values))
+
+    async def leads(self, node: str | None, *, for_s: float = 0.0) -> None:
+        """Wait until only this node takes writes, or none does; then it must stay so for some time."""
+        claim, wanted = f"{node or 'no node'} takes writes", [node] if node else []
+        await self.sees(claim, lambda: toolkit.writable_nodes(self.stage), wanted)
+        deadline = scaled_deadline_ns(for_s)
+        while now_ns() < deadline:
+            await asyncio.sleep(LOOK_EVERY_S)
+            if (seen := await toolkit.writable_nodes(self.stage)) != wanted:
+                raise ClusterError(
+                    f"expected that {claim} for {for_s:g} s; writable: {', '.join(seen) or 'none'}"
+                )
+
+    async def keeps_leading(self, node: str | None) -> None:
+        """The same for several rounds of Patroni's loop."""
+        await self.leads(node, for_s=LOOPS * timing(self.cluster.spec).loop_wait)
+
+    async def is_not_promoted(self, node: str) -> None:
+        """Wait until a standby runs and the lease is free; it must leave the lease alone."""
+        await self.sees("the lease is free", self.cluster.leader_record, None)
+        await self.answers(f"{node} is a standby", node, "SELECT pg_is_in_recovery()", True)
+        await self.keeps_leading(None)
+
+    async def waits_for(self, primary: str, *standbys: str, kind: str = "sync") -> None:
+        """Wait until just these standbys are synchronous, to PostgreSQL and in etcd."""
+        query = f"SELECT application_name FROM pg_stat_replication WHERE sync_state = '{kind}' ORDER BY 1"
+
+        async def both() -> tuple[object, object]:
+            return await self.sql(primary, query), await self.cluster.sync_record()
+
+        claim = f"{kind} standbys: {', '.join(standbys) or 'none'}"
+        await self.sees(claim, both, (list(standbys), ",".join(standbys)))
+
+    async def replicates(self, primary: str, *standbys: str) -> None:
+        """Commit a row, and wait until these nodes hold all that were committed so."""
+        self._rows += 1
+        await self.write(primary, f"CREATE TABLE IF NOT EXISTS {TABLE} (id int)")
+        await self.write(primary, f"INSERT INTO {TABLE} VALUES ({self._rows})")
+        await self.have_all_rows(primary, *standbys)
+
+    async def have_all_rows(self, *nodes: str) -> None:
+        """Wait until nodes hold the rows of ``replicates``, and no others."""
+        for node in nodes:
+            ids = range(1, self._rows + 1)
+            await self.answers(f"{node} has every row", node, f"SELECT id FROM {TABLE} ORDER BY 1", *ids)
+
+    async def write(self, node: str, statement: str) -> None:
+        """Commit a statement as the application."""
+        await toolkit.write(self.stage, node, (statement, ()))
+
+    async def logs(self, node: str, words: str, log: str = "patroni") -> None:
+        """Wait until some words are in one of a node's logs."""
+
+        async def found() -> bool:
+            return words in self.cluster.log_files(node)[log].read_text(errors="replace")
+
+        await self.sees(f"{node} logs: {words}", found, True)
+
+    async def post(self, node: str, path: str, body: object, status: int) -> None:
+        """Send one request to a node's Patroni, which must answer with a status."""
+        answer = await self.cluster.rest(node, "POST", path, body, timeout_s=toolkit.WHOLE_TIMEOUT_S)
+        if answer.status != status:
+            raise ClusterError(f"{node} answers {path} with {answer.status}, not {status}: {answer.body}")
+
+    async def edit_file(self, node: str, change: Mapping[str, object]) -> None:
+        """Merge settings into a node's own file, for the next start of its Patroni."""
+        host = self.cluster.lab.hosts[node]
+        document = merge(json.loads(await host.get(MEMBER_FILE)), change)
+        await host.put(MEMBER_FILE, json.dumps(document).encode())
+
+    async def kill(self, node: str, *processes: str, number: signal.Signals = signal.SIGKILL) -> None:
+        """Send a signal to ``patroni`` or ``postgres`` on a node."""
+        for process in processes:
+            await self.cluster.lab.hosts[node].signal(
+                number, pids=await self.cluster.process_ids(node, process)
+            )
+
+
+def tagged(second: str, third: str) -> str:
+    """Return the setting for three nodes whose standbys have tags."""
+    return f"nodes=[{A}, {{name: {B}, tags: {{{second}}}}}, {{name: {C}, tags: {{{third}}}}}]"
+
+
+B_FIRST: Final = tagged("sync_priority: 2, failover_priority: 2", "sync_priority: 1, failover_priority: 1")
+ONLY_B_SYNC: Final = tagged("", "nosync: true")
+
+
+def check(
+    steps: Callable[[PatroniScript], Awaitable[None]], *settings: str, needs: Sequence[PatroniFeature] = ()
+) -> SuiteCheck:
+    """Return a check with the name and docstring of its steps, on a cluster of its own.
+
+    It is skipped on a Patroni that lacks what it needs, or what its settings ask for.
+    """
+
+    async def run(stage: Stage) -> Sequence[Finding]:
+        if not isinstance(stage.cluster, PatroniCluster):
+            raise UnavailableError("it needs Patroni")
+        await asyncio.to_thread(require, stage.cluster.spec, *needs)
+        script = PatroniScript(stage, stage.cluster)
+        await steps(script)
+        return script.findings
+
+    name = steps.__name__.strip("_").replace("_", "-")
+    return SuiteCheck(name, str(steps.__doc__).rstrip("."), run, settings=("nodes=3", *settings))

@@ -1,0 +1,321 @@
+"""Brings a Patroni cluster up.
+
+    etcd, import Patroni ─▶ hosts ─┐
+    seed ─▶ copies, roles ─────────┴─▶ servers ─▶ Patroni adopts the primary ─▶ and the standbys ─▶ profile
+
+The servers are started by us, while etcd elects. All start from copies of one stopped server, so a standby can follow
+the primary from its first byte and needs no base backup. Patroni then takes over running servers, as its
+documentation converts an existing cluster. It would take seconds more to do the same by itself: it looks once a
+second whether a server that it has started accepts connections.
+
+Patroni leaves a standby that it adopts the parameters that it finds in pg_settings, and does not apply its own. So each
+server starts with those that Patroni would give it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.errors import StalledError, UnavailableError
+from outlast.hosts.base import Lab
+from outlast.plugins.etcd import member as etcd
+from outlast.plugins.patroni import settings
+from outlast.plugins.patroni.cluster import PatroniCluster
+from outlast.plugins.patroni.features import features_used, require
+from outlast.plugins.patroni.sites import illegal_sites, site_of, sites
+from outlast.plugins.patroni.standby_cluster import TwoSiteCluster
+from outlast.plugins.patroni.upgrade import UpgradablePatroni
+from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming
+from outlast.plugins.postgres.servers.parameter_check import refused_parameters
+from outlast.plugins.postgres.servers.seed import SUPERUSER
+from outlast.plugins.postgres.servers.server import PostgresServer
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines, own_parameters
+from outlast.systems import credentials, http
+from outlast.systems.base import Progress
+from outlast.systems.builds import postgres_of
+from outlast.systems.hostnames import illegal_hostnames
+from outlast.systems.system import publish
+from outlast.systems.wait import wait_for, wait_for_with_logs
+
+
+@dataclass(frozen=True, slots=True)
+class PatroniTimeouts:
+    """How long each part of a bring-up may take, seconds. Generous: what comes up in two may take thirty on a busy
+    machine, and a wait ends as soon as it may."""
+
+    dcs_s: float = 60.0
+    primary_s: float = 120.0
+    replica_s: float = 90.0
+
+
+TIMEOUTS: Final = PatroniTimeouts()
+SYNC_RECORD_S: Final = 4.0
+
+# All that Patroni imports while it starts, without patroni.__main__ itself, which runs as the program.
+PRELOAD: Final = (
+    "patroni.api",
+    "patroni.config",
+    "patroni.config_generator",
+    "patroni.daemon",
+    "patroni.dcs.etcd3",
+    "patroni.ha",
+    "patroni.log",
+    "patroni.postgresql",
+    "patroni.request",
+    "patroni.watchdog.linux",
+)
+
+
+class PatroniSystem:
+    """PostgreSQL under Patroni."""
+
+    name = "patroni"
+    cluster_type = PatroniCluster
+
+    def __init__(self, timeouts: PatroniTimeouts = TIMEOUTS) -> None:
+        self._timeouts = timeouts
+
+    def illegal(self, spec: ClusterSpec) -> str | None:
+        """Return what of spec no machine can give it, None when it is sound."""
+        return (
+            settings.illegal_timing(spec)
+            or settings.refused_settings(spec)
+            or settings.illegal_tags(spec)
+            or illegal_sites(spec)
+            or illegal_hostnames(spec)
+            or etcd.refused_options(spec)
+            or refused_parameters(settings.as_run_on(spec, spec.primary()))
+        )
+
+    def available(self, spec: ClusterSpec) -> str | None:
+        """Return why this machine can't run spec, None when it can."""
+        try:
+            postgres_of(spec)
+            etcd.etcd_of(spec)
+            require(spec, *features_used(spec))
+        except UnavailableError as error:
+            return error.message
+        return self.illegal(spec)
+
+    def attach(self, lab: Lab, spec: ClusterSpec) -> PatroniCluster:
+        """Return the cluster that runs in a lab that was deployed before."""
+        kind = TwoSiteCluster if spec.standby_cluster else UpgradablePatroni
+        return kind(lab, spec, credentials.load(lab.folder))
+
+    def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
+        """Return what is published, by name: the port on the member's own host."""
+        return {
+            **{member.name: etcd.CLIENT_PORT for member in spec.dcs},
+            **{node.name: POSTGRES_PORT for node in spec.nodes},
+            **{
+                rest: settings.REST_PORT for node in spec.nodes if (rest := f"{node.name}/rest") in spec.ports
+            },
+        }
+
+    async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> PatroniCluster:
+        """Put the cluster on a fresh lab and return once Patroni leads a primary that takes writes."""
+        install = postgres_of(spec)
+        users = (SUPERUSER, REPLICATOR, settings.REST_USER, spec.user)
+        credentials.generate(lab.folder, users)
+        cluster = self.attach(lab, spec)
+        progress("starting etcd and the servers")
+        for node in spec.nodes:
+            await cluster.make_host(node)
+        servers = {node.name: PostgresServer(lab.hosts[node.name], install) for node in cluster.site.nodes}
+        await asyncio.gather(
+            self._start_hosts(cluster),
+            make_data(lab, spec, cluster.credentials, servers, self._timeouts.primary_s),
+        )
+        await asyncio.gather(self._start_servers(cluster, servers), self._wait_for_etcd(cluster))
+        progress("Patroni takes over")
+        await self._start_leader(cluster, spec.primary().name)
+        return cluster
+
+    async def complete(self, cluster: PatroniCluster, progress: Progress) -> None:
+        """Start Patroni on the other nodes, wait until all is whole, and set the profile's timing."""
+        spec = cluster.spec
+        first, *standby_leaders = leaders = [spec.primary(), *(site.nodes[0] for site in sites(spec)[1:])]
+        for leader in standby_leaders:  # Patroni adopts no running standby as one, so it clones the primary
+            await self._start_leader(cluster, leader.name)
+        others = [node.name for node in spec.nodes if node not in leaders]
+        progress(f"{len(others)} standbys join")
+        await asyncio.gather(*(cluster.start_patroni(name) for name in others))
+        await asyncio.gather(*(self._until_replica(cluster, name) for name in others))
+        await asyncio.gather(*(self._keep_custom_parameters(cluster, name) for name in others))
+        wanted = settings.timing(spec)
+        # A change of the configuration also wakes the leader, who then names the synchronous standby at once.
+        await self._configure(cluster, first, settings.BRING_UP_TIMING)
+        await self._until_sync_recorded(cluster)
+        await wait_for_with_logs(
+            lambda: self._missing(cluster),
+            self._timeouts.replica_s,
+            "the cluster to be whole",
+            cluster,
+            others,
+        )
+        if wanted != settings.BRING_UP_TIMING:
+            for leader in leaders:
+                await self._configure(cluster, leader, wanted)
+
+    async def _until_sync_recorded(self, cluster: PatroniCluster) -> None:
+        """Give Patroni the two seconds that it takes to name a synchronous standby, asking only etcd meanwhile.
+
+        The wait that follows logs in to every server at each poll, and reports what is wrong.
+        """
+        if cluster.spec.sync == "off" or len(cluster.site.nodes) == 1:
+            return
+
+        async def unrecorded() -> str:
+            return "" if await cluster.sync_record() else "none is recorded"
+
+        with http.keep_alive(), contextlib.suppress(StalledError):
+            await wait_for(unrecorded, SYNC_RECORD_S, "Patroni to name a synchronous standby")
+
+    async def _start_leader(self, cluster: PatroniCluster, node: str) -> None:
+        await cluster.start_patroni(node)
+        await wait_for_with_logs(
+            lambda: self._answers(cluster, node, "/leader"),
+            self._timeouts.primary_s,
+            f"Patroni on {node} to lead",
+            cluster,
+            [node],
+        )
+
+    async def _start_hosts(self, cluster: PatroniCluster) -> None:
+        """Start etcd; while it elects, have the lab import Patroni once for all nodes, then switch them on."""
+        spec, lab = cluster.spec, cluster.lab
+        for member in spec.dcs:
+            await lab.add_host(member.name, member.address)
+            await cluster.start_etcd(member.name)
+            await publish(lab, spec, self.ports(spec), member)
+        await lab.preload(PRELOAD)
+        for node in spec.nodes:
+            await lab.hosts[node.name].power_on()
+            await publish(lab, spec, self.ports(spec), node)
+
+    async def _start_servers(self, cluster: PatroniCluster, servers: Mapping[str, PostgresServer]) -> None:
+        """Start all servers from their copies of the seed: the others follow the primary from its first byte."""
+        from patroni.dcs import (
+            slot_name_from_member_name,
+        )  # here: most commands need nothing of Patroni's code
+
+        spec = cluster.spec
+        primary = spec.primary()
+        first = servers[primary.name]
+        others = [node for node in cluster.site.nodes if node is not primary]
+        for node in cluster.site.nodes:
+            parameters = own_parameters(settings.as_run_on(spec, node), node)
+            await servers[node.name].configure(parameters, hba_lines(spec))
+        await first.start(self._timeouts.primary_s)
+        slots = {node.name: slot_name_from_member_name(node.name) for node in others}
+        connection = await cluster.connect(primary.name, timeout_s=10.0)
+        try:
+            for slot in slots.values():
+                await connection.execute("SELECT pg_create_physical_replication_slot(%s, true)", (slot,))
+            for name, slot in slots.items():
+                await servers[name].become_standby_of(primary.address, REPLICATOR, slot)
+            await asyncio.gather(*(servers[name].start(self._timeouts.replica_s) for name in slots))
+            # A slot in use survives Patroni's first look, which drops the slots of members it does not know yet.
+            await wait_for_with_logs(
+                lambda: not_streaming(connection, slots),
+                self._timeouts.replica_s,
+                "the standbys to stream",
+                cluster,
+                slots,
+            )
+        finally:
+            await connection.close()
+
+    async def _wait_for_etcd(self, cluster: PatroniCluster) -> None:
+        async def elected() -> str:
+            return "" if await cluster.dcs_leader() else "no member leads"
+
+        await wait_for_with_logs(
+            elected, self._timeouts.dcs_s, "etcd to elect", cluster, [cluster.spec.dcs[0].name]
+        )
+
+    async def _until_replica(self, cluster: PatroniCluster, node: str) -> None:
+        await wait_for_with_logs(
+            lambda: self._follows(cluster, node),
+            self._timeouts.replica_s,
+            f"{node} to follow",
+            cluster,
+            [node],
+        )
+
+    async def _keep_custom_parameters(self, cluster: PatroniCluster, node: str) -> None:
+        """Have Patroni on a standby write the parameters with a dot, which it drops when pg_settings lacks them.
+
+        That takes a reload, after which it pauses for a second, so only clusters with such parameters pay for it.
+        """
+        spec = settings.as_run_on(cluster.spec, cluster.node(node))
+        custom = [name for name in spec.postgresql.parameters if "." in name]
+        if not custom:
+            return
+        await cluster.reload(node)
+
+        async def unwritten() -> str:
+            written = (await cluster.lab.hosts[node].get("data/postgresql.conf")).decode()
+            is_patronis = "\ninclude " in written
+            return ", ".join(name for name in custom if not is_patronis or f"\n{name} = " not in written)
+
+        await wait_for_with_logs(
+            unwritten, self._timeouts.replica_s, f"Patroni on {node} to write its parameters", cluster, [node]
+        )
+
+    async def _follows(self, cluster: PatroniCluster, node: str) -> str:
+        """Return "" once Patroni has adopted a running standby, else what it says.
+
+        Its ``/replica`` answers where load balancers ask whether to send queries, and says 503 for some tags by design.
+        """
+        answer = await cluster.manager(node)
+        if answer is None:
+            return "its REST API does not answer"
+        role, state = answer.field("role"), answer.field("state")
+        if role != "replica" or state not in settings.FOLLOWING:
+            return f"it says {role}, {state}"
+        # The leader picks its synchronous standby among the members in etcd, which is written after the API is up.
+        site = site_of(cluster.spec, node)
+        with contextlib.suppress(ConnectionError):
+            if await etcd.get(cluster.lab, site.dcs, site.key(f"members/{node}")):
+                return ""
+        await etcd.check_quota(cluster.lab, cluster.spec)
+        return "it has no member key in etcd"
+
+    async def _answers(self, cluster: PatroniCluster, node: str, path: str) -> str:
+        """Return "" once Patroni's health check at path says 200, else what it says."""
+        try:
+            answer = await cluster.rest(node, "GET", path)
+        except OSError as error:
+            return f"its REST API does not answer ({error})"
+        return "" if answer.status == 200 else f"it says {answer.status}: {answer.field('state')}"
+
+    async def _missing(self, cluster: PatroniCluster) -> str:
+        await etcd.check_quota(cluster.lab, cluster.spec)
+        return (await cluster.view()).missing
+
+    async def _configure(
+        self, cluster: PatroniCluster, leader: NodeSpec, timing: settings.PatroniTiming
+    ) -> None:
+        wanted = {"ttl": timing.ttl, "loop_wait": timing.loop_wait, "retry_timeout": timing.retry_timeout}
+
+        async def refused() -> str:
+            """Its API resets connections while it takes in its own first settings, and says 503 before that."""
+            await etcd.check_quota(cluster.lab, cluster.spec)
+            try:
+                answer = await cluster.rest(leader.name, "PATCH", "/config", wanted, timeout_s=10.0)
+            except OSError as error:
+                return f"its REST API does not answer ({error})"
+            return "" if answer.status == 200 else f"it says {answer.status}"
+
+        await wait_for_with_logs(
+            refused, self._timeouts.replica_s, f"Patroni to take its timing {wanted}", cluster, [leader.name]
+        )
+
+
+SYSTEM: Final = PatroniSystem()

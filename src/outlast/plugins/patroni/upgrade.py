@@ -1,0 +1,236 @@
+"""Moves a Patroni cluster to other programs: node by node, by pg_upgrade, or by logical replication.
+
+Source: Patroni documentation, "Major Upgrade of PostgreSQL Version"; PostgreSQL manual, pg_upgrade.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import signal
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import ClusterError
+from outlast.plugins.patroni.cluster import COPY_TIMEOUT_S, MOVE_TIMEOUT_S, PatroniCluster
+from outlast.plugins.patroni.servers import PROCESS
+from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.plugins.postgres.servers import logical_copy
+from outlast.plugins.postgres.servers.bootstrap import make_empty_data
+from outlast.plugins.postgres.servers.logical_copy import LogicalPeer
+from outlast.plugins.postgres.servers.seed import SUPERUSER, initdb
+from outlast.plugins.postgres.servers.server import SOCKET_DIR, PostgresServer
+from outlast.plugins.postgres.servers.server_group import POSTGRES
+from outlast.systems.builds import postgres_of
+from outlast.systems.wait import wait_for_with_logs, wait_until_ready
+
+NEW_DATA: Final = "data.upgraded"
+STOPPING: Final = "stopping"
+"""On a host whose Patroni may have been told to end: it must not be taken for one that runs."""
+ASIDE: Final = "aside"
+"""On a host whose server has every commit and was, or is about to be, taken from its Patroni."""
+REPLICATING: Final = "upgrade-replicates"
+"""In the lab's folder while a publication, a slot or a subscription of an upgrade may exist."""
+
+
+class UpgradablePatroni(PatroniCluster):
+    """A cluster without a standby cluster. See outlast.systems.upgradable.Upgradable."""
+
+    async def manager_version(self, node: str) -> str:
+        """Return the version that a node's Patroni reports."""
+        answer = await self.manager(node)
+        manager = answer and answer.field("patroni")
+        return f"Patroni {manager['version'] if isinstance(manager, dict) else '?'}"
+
+    async def restart_in_turn(self, primary: str) -> None:
+        """Restart Patroni and its server on each standby, then on the primary after a switchover."""
+        standbys = self._others(primary)
+        for node in (*standbys, primary):
+            if node == primary and standbys:
+                await self.switchover(None)
+                # A Patroni that is stopped while it starts its server leaves that running.
+                await wait_until_ready(self, MOVE_TIMEOUT_S)
+            await self._stop(node)
+            await self._start(node)
+            await wait_until_ready(self, MOVE_TIMEOUT_S)
+
+    async def convert(self, primary: str, install: PostgresInstall) -> None:
+        """Stop all nodes and make an upgraded copy of the primary's data; the original stays."""
+        host = self.lab.hosts[primary]
+        old, new = PostgresServer(host, postgres_of(self.spec)), PostgresServer(host, install)
+        copy = host.folder / NEW_DATA
+        await initdb(self.lab, install, copy, checksums=self.spec.checksums)
+        await asyncio.gather(*(self._stop(node) for node in self._others(primary)))
+        await self._stop(primary)
+        folders = ("-b", str(old.install.bin_dir), "-d", "data", "-D", NEW_DATA)
+        await new.utility("pg_upgrade", *folders, "-U", SUPERUSER, "-s", SOCKET_DIR, timeout_s=COPY_TIMEOUT_S)
+        shutil.copy(old.data / "pg_hba.conf", copy)
+        # pg_upgrade goes back to timeline 1. To the checkers, writes on an older timeline are a second primary's.
+        if histories := sorted(old.data.glob("pg_wal/*.history")):
+            for history in histories:
+                shutil.copy(history, copy / "pg_wal")
+            await new.utility(
+                "pg_resetwal", "-l", f"{histories[-1].stem:0<24}", NEW_DATA, timeout_s=MOVE_TIMEOUT_S
+            )
+            # That leaves wal_level=minimal in the control file until the next start, and Patroni starts in recovery.
+            await new.utility("postgres", "--single", "-D", NEW_DATA, "postgres", timeout_s=MOVE_TIMEOUT_S)
+
+    async def make_subscriber(self, primary: str, install: PostgresInstall) -> str:
+        """Rebuild a standby that commits do not wait for, if there is one, as a subscriber; return its name."""
+        source = self._peer(primary, postgres_of(self.spec))
+        if lacking := await source.ask(logical_copy.NOT_REPLICATED):
+            raise ClusterError(
+                f"logical replication would leave out {'; '.join(lacking.splitlines())}",
+                hint="use major_upgrade",
+            )
+        obstacles, synchronous = await self.obstacles(), (await self.sync_record()).split(",")
+        able = [node for node in self._others(primary) if node not in obstacles]
+        if not able:
+            raise ClusterError("no standby may become primary, so none can take the new version")
+        node = min(able, key=synchronous.__contains__)
+        (self.lab.folder / REPLICATING).touch()
+        # Patroni drops slots that it does not know, and the copy of each table has one of its own.
+        await self._ignore_slots({"type": "logical"})
+        await self._stop(node)
+        await self._discard(node)
+        target = self._peer(node, install)
+        await make_empty_data(self.lab, self.spec, self.credentials, target.server, MOVE_TIMEOUT_S)
+        target = await target.start_aside()
+        await target.copy_schema(source)
+        await target.subscribe(source, copy_data=True)
+        return node
+
+    async def switch_to_subscriber(
+        self, primary: str, subscriber: str, install: PostgresInstall, commit: Callable[[], None]
+    ) -> None:
+        """Take the primary aside, let the subscriber catch up, turn the subscription round, and have Patroni lead it.
+
+        Patroni promotes what it takes over, so the subscriber then writes on a later timeline than the primary did.
+        """
+        source = self._peer(primary, postgres_of(self.spec))
+        target = self._peer(subscriber, install)
+        await target.server.stop(MOVE_TIMEOUT_S)
+        target = await target.start_aside(await source.timeline())
+        await source.wait_for_subscriber()
+        await asyncio.gather(*(self._stop(node) for node in self._others(primary, subscriber)))
+        self._file(primary, ASIDE).touch()
+        await self._stop(primary)  # the outage begins
+        source = await source.start_aside()
+        await source.wait_for_subscriber()
+        await target.copy_sequences(source)
+        await target.unsubscribe()
+        await source.unpublish()
+        await source.subscribe(target, copy_data=False)
+        self._file(subscriber, ASIDE).touch()
+        commit()
+        await self._take_over(subscriber)
+        for node in self._others(primary, subscriber):
+            await self._discard(node)
+            await self._start(node)
+            await self.wait_until_streaming(node)
+
+    async def resume_upgrade(self, primary: str) -> None:
+        """Start all nodes with the specified programs; safe to call again.
+
+        A copy by pg_upgrade, or a server that runs aside, is adopted if it has their version, and the other nodes then
+        clone it. Otherwise it is thrown away.
+        """
+        major = str(postgres_of(self.spec).major)
+        copy = self._file(primary, NEW_DATA)
+        if copy.exists():
+            await self._kill_strays(primary)  # a pg_upgrade that was cut short leaves its servers running
+            if _version(copy) == major:
+                await self.discard_data()
+                copy.rename(copy.with_name("data"))
+            await asyncio.to_thread(shutil.rmtree, copy, ignore_errors=True)
+        stale = [node for node in self._others() if _version(self._file(node, "data")) != major]
+        if stale == self._others():
+            raise ClusterError(f"no node has data of PostgreSQL {major}, so none is started")
+        for node in stale:
+            if not await self._runs_patroni(node):
+                await self._discard(node)
+        for node in self._others():
+            if self._file(node, ASIDE).exists():
+                await self._take_over(node)
+        await self._start(primary)
+        leader = await self._wait_for_primary(primary)
+        for node in self._others(primary):
+            await self._start(node)
+        if (self.lab.folder / REPLICATING).exists():
+            peer = self._peer(leader, postgres_of(self.spec))
+            await peer.unsubscribe()
+            await peer.unpublish()
+            await self._ignore_slots()
+            (self.lab.folder / REPLICATING).unlink()
+
+    # parts
+
+    def _others(self, *names: str) -> list[str]:
+        return [node.name for node in self.spec.nodes if node.name not in names]
+
+    def _file(self, node: str, name: str) -> Path:
+        return self.lab.hosts[node].folder / name
+
+    def _peer(self, node: str, install: PostgresInstall) -> LogicalPeer:
+        return LogicalPeer(self.spec, self.node(node), PostgresServer(self.lab.hosts[node], install))
+
+    async def _ignore_slots(self, *more: object) -> None:
+        """Have Patroni ignore these slots beside those that the specification names."""
+        own = self.spec.patroni.get("ignore_slots")
+        await self.configure({"ignore_slots": [*(own if isinstance(own, list) else ()), *more] or None})
+
+    async def _take_over(self, node: str) -> None:
+        """Make a server that runs aside the primary of a cluster that etcd has never heard of."""
+        for other in self._others():
+            if await self._runs_patroni(other):
+                await self._stop(other)
+        await PostgresServer(self.lab.hosts[node], postgres_of(self.spec)).stop(MOVE_TIMEOUT_S)
+        await self.forget_data()
+        await self._start(node)
+        await self._wait_for_primary(node)
+        self._file(node, ASIDE).unlink()
+
+    async def _wait_for_primary(self, suspect: str) -> str:
+        primary: str | None = None
+
+        async def unmet() -> str:
+            nonlocal primary
+            primary = await self.primary()
+            return "" if primary else "no node accepts writes"
+
+        await wait_for_with_logs(unmet, MOVE_TIMEOUT_S, "a primary", self, [suspect])
+        assert primary is not None
+        return primary
+
+    async def _kill_strays(self, node: str) -> None:
+        host = self.lab.hosts[node]
+        if host.is_on and not await self.process_ids(node, PROCESS):
+            strays = [process.pid for process in await host.processes() if process.name == POSTGRES]
+            await host.signal(signal.SIGKILL, pids=strays)
+
+    async def _discard(self, node: str) -> None:
+        """Delete the data of a node whose Patroni is stopped."""
+        await self._kill_strays(node)
+        self._file(node, ASIDE).unlink(missing_ok=True)
+        await asyncio.to_thread(shutil.rmtree, self._file(node, "data"), ignore_errors=True)
+
+    async def _runs_patroni(self, node: str) -> bool:
+        return self.lab.hosts[node].is_on and bool(await self.process_ids(node, PROCESS))
+
+    async def _stop(self, node: str) -> None:
+        mark = await self.lab.hosts[node].put(STOPPING, b"")
+        await self.stop_node(node)
+        mark.unlink()
+
+    async def _start(self, node: str) -> None:
+        if self._file(node, STOPPING).exists():
+            await self._stop(node)
+        if (await self.make_host(self.node(node))).is_on:  # which writes its files anew
+            await self.start_node(node)
+
+
+def _version(data: Path) -> str:
+    """Return the major version of a data directory, "" where there is none."""
+    file = data / "PG_VERSION"
+    return file.read_text().strip() if file.exists() else ""

@@ -1,0 +1,10 @@
+"""PostgreSQL under pg_auto_failover: a monitor that decides, and a keeper beside each server that obeys."""
+
+from outlast.registry import Plugin
+
+PLUGIN = Plugin(
+    systems={"pg_auto_failover": ".system:SYSTEM"},
+    presets="presets/*.yaml",
+    drills="drills/*/*.yaml",
+    suites={"pgaf": ".suite"},
+)

@@ -1,0 +1,63 @@
+"""pg_auto_failover's monitor and nodes as containers: pg_autoctl runs each server, and makes standbys by itself."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.compose.export.parts import (
+    CONFIG,
+    DATA,
+    POSTGRES_MAJOR,
+    SUPERUSER_PASSWORD,
+    Parts,
+    lines,
+    password_script,
+    roles_sql,
+    script,
+    server,
+    server_conf,
+)
+from outlast.plugins.pg_auto_failover import fast_forward_fix, keeper, settings
+from outlast.plugins.postgres.servers.bootstrap import identifier, literal
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+
+PASSWORDS: Final = {
+    **SUPERUSER_PASSWORD,
+    settings.REPLICATOR: "REPLICATION_PASSWORD",
+    settings.MONITOR_USER: "NODE_PASSWORD",
+}
+_PROGRAMS: Final = f"/usr/lib/postgresql/{POSTGRES_MAJOR}/bin"
+
+
+def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
+    """Return what the cluster brings. roles: passwords of the database's own roles."""
+    passwords, data = {**PASSWORDS, **roles}, Path(DATA)
+    of_monitor = {role: passwords[role] for role in (*SUPERUSER_PASSWORD, settings.MONITOR_USER)}
+    of_nodes = {role: name for role, name in passwords.items() if role != settings.MONITOR_USER}
+    health = f"CREATE ROLE {identifier(settings.HEALTH_USER)} LOGIN PASSWORD {literal(settings.HEALTH_USER)}"
+    monitor, first = settings.monitor(spec), spec.primary().address
+    monitor_words = ["sh", f"{CONFIG}/monitor.sh", *keeper.monitor_words(spec, data)]
+    containers = {monitor.name: server(monitor, monitor_words, {POSTGRES_PORT: monitor.port}, passwords)}
+    for node in spec.nodes:
+        words = ["sh", f"{CONFIG}/keeper.sh", first, node.address, *keeper.node_words(spec, node, data)]
+        containers[node.name] = server(node, words, {POSTGRES_PORT: node.port}, passwords)
+    texts = {
+        "passwords.sh": password_script(passwords),
+        **{name: script(name) for name in ("create-cluster.sh", "monitor.sh", "keeper.sh")},
+        "monitor.sql": roles_sql(of_monitor),
+        "monitor.conf": server_conf(settings.monitor_parameters(spec)) + settings.monitor_conf(spec),
+        "monitor.pg_hba.conf": lines(settings.monitor_hba_lines(spec)),
+        "server.sql": roles_sql(of_nodes, (health, *settings.rewind_grants()), spec),
+        "server.conf": server_conf(settings.node_parameters(spec)),
+        "server.pg_hba.conf": lines(settings.hba_lines(spec)),
+        **{name: text % _PROGRAMS for name, text in fast_forward_fix.OURS.items()},
+    }
+    return Parts(
+        containers,
+        {f"config/{name}": text for name, text in texts.items()},
+        passwords,
+        ("pg-auto-failover-cli", f"postgresql-{POSTGRES_MAJOR}-auto-failover"),
+    )

@@ -1,0 +1,156 @@
+"""What stands in for upstream's container image: the programs that a specification needs, and each host's files.
+
+Source: pg_auto_failover's Dockerfile, and its tests/upgrade for the image with two releases.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+import shutil
+from pathlib import Path
+from typing import Final
+
+from outlast.config import ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.extras import require
+from outlast.hosts.certificates import Authority
+from outlast.plugins.pg_auto_failover import keeper
+from outlast.plugins.pg_auto_failover.pgaf.autoctl import HOME, PGDATA, SSL, refuse_newer_features
+from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile, PgafMember
+from outlast.plugins.pg_auto_failover.pgaf.mounts import ROOT
+from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID
+from outlast.systems.builds import postgres_origin, program_of
+from outlast.systems.programs import self_description
+
+RELEASES: Final = "/usr/local/bin/pgaf"
+"""In an upgrade: the folders ``prev`` and ``next``, and the link ``current``, which the specification turns."""
+PROGRAM: Final = f"/bin/{keeper.PROCESS}"
+_DEBIAN_DATA: Final = "/var/lib/postgresql"
+_PASSWD: Final = f"root:x:0:0::/root:/bin/sh\ndocker:x:{POSTGRES_UID}:{POSTGRES_UID}::{ROOT}{HOME}:/bin/sh\n"
+
+
+class PgafImage:
+    """The programs of one specification. spec: names them, by ``bin`` and ``version``.
+
+    program: the pg_autoctl under test. is_older: the one that hosts start with has no ``node run``.
+    is_upgrade: they start with the release that is installed in postgres, and go on to program.
+    Raises UnavailableError for what the specification needs and this machine lacks.
+    """
+
+    def __init__(self, file: PgafFile, spec: ClusterSpec) -> None:
+        self._file = file
+        self.program = Path(program_of(spec, keeper.PROCESS))
+        self.postgres = keeper.find(spec.version, postgres_origin(spec))
+        self.is_upgrade = "image" in file.members[0].options
+        self._first = self.program
+        self._extension: dict[str, str] = {}
+        """In an upgrade, each folder with the extension's files, and where the next release has them."""
+        if self.is_upgrade:
+            self._first = self._previous_release()
+            following = keeper.find(self.postgres.major, self.program.parent)
+            self._extension = dict(zip(*map(_extension_folders, (self.postgres, following)), strict=True))
+        self.is_older = not re.search(
+            r"^\s*pg_autoctl node$", self_description(str(self._first), "help"), re.MULTILINE
+        )
+        if self.is_older and not self.is_upgrade:
+            refuse_newer_features(file)
+        self._refuse_missing()
+        self._authority = None
+        if any(member.verifies for member in file.members):
+            require("tls")
+            self._authority = Authority(())
+
+    def pgdata(self, member: PgafMember) -> str:
+        """Return a member's data directory, as specifications know it."""
+        cluster = member.options.get("debian-cluster")
+        return f"{_DEBIAN_DATA}/{self.postgres.major}/{cluster}" if cluster else PGDATA
+
+    def own_folders(self, member: PgafMember) -> tuple[str, ...]:
+        """Return the machine's folders in whose place a member has its own, since it writes there."""
+        if "debian-cluster" in member.options:
+            return _DEBIAN_DATA, "/etc/postgresql", "/var/log/postgresql"
+        return () if member.formation else tuple(self._extension)
+
+    def lay_out(self, member: PgafMember, root: Path, hosts_file: str) -> None:
+        """Write a member's files below root, which its host sees as ROOT. Raises OSError."""
+
+        def at(path: str) -> Path:
+            place = root / path.lstrip("/")
+            place.parent.mkdir(parents=True, exist_ok=True)
+            return place
+
+        for folder in (HOME, *member.volumes, *self.own_folders(member)):
+            at(folder).mkdir(exist_ok=True)
+        at("/etc/pgaf/specs").symlink_to(self._file.path.resolve().parent)
+        files = {"/etc/hosts": hosts_file.encode(), "/etc/passwd": _PASSWD.encode()}
+        for path, content in (files | self._certificates(member)).items():
+            at(path).touch(0o600)
+            at(path).write_bytes(content)
+        if not self.is_upgrade:
+            at(PROGRAM).symlink_to(self.program)
+            return
+        at(f"{RELEASES}/prev/{keeper.PROCESS}").symlink_to(self._first)
+        at(f"{RELEASES}/next/{keeper.PROCESS}").symlink_to(self.program)
+        at(f"{RELEASES}/current").symlink_to("prev")
+        at(PROGRAM).symlink_to(f"{ROOT}{RELEASES}/current/{keeper.PROCESS}")
+        if not member.formation:
+            for folder in self._extension:
+                shutil.copytree(folder, at(folder), symlinks=True, dirs_exist_ok=True)
+            installer = at(f"{RELEASES}/next/install-extension")
+            installer.touch(0o700)
+            installer.write_text(self._installer())
+
+    def _certificates(self, member: PgafMember) -> dict[str, bytes]:
+        """Return a member's keys and certificates; ``node run`` copies the client's to where libpq looks."""
+        if self._authority is None:
+            return {}
+        client = self._authority.issue(member.name, user="autoctl_node")
+        return {
+            f"{SSL}/ca.crt": self._authority.certificate,
+            f"{SSL}/server.pem": self._authority.issue(member.name, "localhost"),
+            f"{SSL}/client/postgresql.crt": client,
+            f"{SSL}/client/postgresql.key": client,
+        }
+
+    def _installer(self) -> str:
+        """Return a script that puts the next release's extension in the place of the previous one's."""
+        lines = ["#!/bin/sh -e"]
+        for target, source in self._extension.items():
+            lines.append(shlex.join(["install", *map(str, Path(source).glob("pgautofailover*")), target]))
+        return "\n".join(lines) + "\n"
+
+    def _previous_release(self) -> Path:
+        previous = Path(self.postgres.program(keeper.PROCESS))
+        if not previous.exists() or previous.samefile(self.program):
+            raise UnavailableError(
+                f"{self._file.path} upgrades pg_auto_failover, which takes two builds of it",
+                hint="install each into a PostgreSQL of its own: --bin postgres=PREVIOUS --bin pg_autoctl=NEXT",
+            )
+        return previous
+
+    def _refuse_missing(self) -> None:
+        path, members, major = self._file.path, self._file.members, self.postgres.major
+        if any(member.citus_role for member in members) and not self.postgres.has_library("citus"):
+            raise UnavailableError(
+                f"{path} needs Citus, which the PostgreSQL in {self.postgres.bin_dir} does not have",
+                hint="install Citus into it, or name one that has it with --bin postgres=PATH",
+            )
+        is_debian = any("debian-cluster" in member.options for member in members)
+        if is_debian and not Path(f"/usr/lib/postgresql/{major}/bin/initdb").exists():
+            raise UnavailableError(
+                f"{path} needs pg_createcluster, and Debian's own PostgreSQL {major} for it",
+                hint=f"apt-get install postgresql-{major}",
+            )
+
+
+def _extension_folders(postgres: PostgresInstall) -> tuple[str, str]:
+    """Return where a PostgreSQL has its extensions' libraries and scripts. Raises UnavailableError."""
+    libraries, shared = (
+        self_description(postgres.program("pg_config"), option).strip()
+        for option in ("--pkglibdir", "--sharedir")
+    )
+    if not (Path(libraries).is_absolute() and Path(shared).is_absolute()):
+        raise UnavailableError(f"an upgrade needs a working pg_config in {postgres.bin_dir}")
+    return libraries, f"{shared}/extension"

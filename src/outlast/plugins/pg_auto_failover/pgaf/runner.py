@@ -1,0 +1,99 @@
+"""One specification, from an empty lab to a report with a check for each step.
+
+The first step that fails ends it, since the others build on it. No port is published: these clusters trust everybody.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+from ipaddress import ip_network
+from pathlib import Path
+
+from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.too_busy import too_busy
+from outlast.clock import now_ns, seconds_between, timestamp
+from outlast.clusters.lifecycle import empty_lab
+from outlast.config import ClusterSpec
+from outlast.errors import OutlastError
+from outlast.hosts.runtimes import LabPlan
+from outlast.plugins.pg_auto_failover import keeper
+from outlast.plugins.pg_auto_failover.pgaf.image import PgafImage
+from outlast.plugins.pg_auto_failover.pgaf.interpreter import Interpreter
+from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile
+from outlast.plugins.pg_auto_failover.pgaf.service import PgafService
+from outlast.report.suite_report import CodeCheckReport
+from outlast.run.node_logs import FOLDER, end_of
+from outlast.run.own_watch import OwnWatch
+from outlast.run.request import RunRequest
+from outlast.run.unjudged import Unjudged, code_report, error_finding
+from outlast.systems.builds import build_folders
+
+
+class PgafRun:
+    """A specification and the programs that run it. spec: names those, by ``bin`` and ``version``.
+
+    Raises UnavailableError, before anything is made, when they are missing or too old for it.
+    """
+
+    def __init__(self, file: PgafFile, spec: ClusterSpec) -> None:
+        self._file, self._spec = file, spec
+        self._image = PgafImage(file, spec)
+
+    async def run(self, request: RunRequest) -> CodeCheckReport:
+        """Run it; unless it passes, it is stored with its logs. Raises UnavailableError, HostError without a lab."""
+        file, spec, image = self._file, self._spec, self._image
+        title = f"{image.program}, PostgreSQL {image.postgres.version}"
+        what = Unjudged(file.path.stem, title, spec, request.seed, request.replay, now_ns(), timestamp())
+        addresses = {
+            member.name: str(ip_network(spec.subnet)[10 + at]) for at, member in enumerate(file.members)
+        }
+        names = "".join(
+            f"{address} {name}\n" for name, address in {"localhost": "127.0.0.1", **addresses}.items()
+        )
+        plan = LabPlan(spec.subnet, visible=[*build_folders(spec), str(file.path.resolve().parent)])
+        async with empty_lab(spec.runtime, f"pgaf-{secrets.token_hex(4)}", plan) as lab:
+            services = {}
+            for member in file.members:
+                host = await lab.add_host(member.name, addresses[member.name], power=False)
+                services[member.name] = PgafService(file, member, host, image)
+                await services[member.name].install(names)
+            report = await code_report(what, await self._steps(services, request), request)
+            if report.store:
+                await asyncio.to_thread(_store_logs, services, Path(report.store, FOLDER))
+        return report
+
+    async def _steps(self, services: Mapping[str, PgafService], request: RunRequest) -> list[Finding]:
+        interpreter = Interpreter(services, request.say)
+        setup = dict(self._file.steps).get("setup", ())
+        steps = [("cluster", partial(interpreter.bring_up, [*self._file.formations], setup))]
+        steps += [(name, partial(interpreter.run, commands)) for name, commands in self._file.steps]
+        findings: list[Finding] = []
+        for name, step in steps:
+            request.say(f"step {name}")
+            began, watch, finding = now_ns(), OwnWatch(), Finding(name, Verdict.PASS, "done")
+            try:
+                async with watch.running():
+                    await step()
+            except OutlastError as error:
+                finding = error_finding(error)
+                if not findings:
+                    finding = Finding(
+                        name, Verdict.INVALID, f"it did not come up; see its logs: {error.message}"
+                    )
+                # Specifications race their own sleeps and reads against the cluster, so lateness can fail any step.
+                if busy := too_busy(watch.lateness(), (), began, now_ns()):
+                    finding = Finding(name, Verdict.INVALID, f"{busy}: {finding.summary}")
+            findings.append(replace(finding, name=name, elapsed_s=round(seconds_between(began, now_ns()), 3)))
+            if finding.verdict is not Verdict.PASS:
+                break
+        return findings
+
+
+def _store_logs(services: Mapping[str, PgafService], folder: Path) -> None:
+    folder.mkdir(mode=0o700)
+    for name, service in services.items():
+        (folder / f"{name}-{keeper.PROCESS}.log").write_bytes(end_of(service.log))

@@ -1,0 +1,211 @@
+"""pg_auto_failover as a system: brought up by pg_autoctl itself, from our own data directories.
+
+    monitor ─▶ first node registers ─▶ the others register and stream ─▶ sync
+
+All data directories are copies of one seed, so pg_autoctl sees that a standby's data belongs to the primary's cluster
+and needs no base backup, which would wait for a checkpoint spread over minutes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import signal
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast.errors import UnavailableError
+from outlast.hosts.agent import exit_watch
+from outlast.hosts.base import Lab
+from outlast.plugins.pg_auto_failover import keeper, settings
+from outlast.plugins.pg_auto_failover.cluster import PgAutoFailoverCluster
+from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.plugins.postgres.servers.bootstrap import identifier, literal, make_data, password, the_seed
+from outlast.plugins.postgres.servers.parameter_check import refused_parameters
+from outlast.plugins.postgres.servers.seed import SUPERUSER, copy_seed, run_single_user
+from outlast.plugins.postgres.servers.server import PostgresServer, postmaster_pids
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR
+from outlast.systems import credentials
+from outlast.systems.base import Progress
+from outlast.systems.builds import postgres_origin, program_of
+from outlast.systems.system import publish
+from outlast.systems.wait import wait_for_with_logs
+
+
+@dataclass(frozen=True, slots=True)
+class KeeperTimeouts:
+    """How long each part of a bring-up may take, seconds."""
+
+    monitor_s: float = 60.0
+    primary_s: float = 120.0
+    replica_s: float = 120.0
+    settings_s: float = 60.0
+
+
+TIMEOUTS: Final = KeeperTimeouts()
+
+
+class PgAutoFailoverSystem:
+    """PostgreSQL under pg_auto_failover."""
+
+    name = "pg_auto_failover"
+    cluster_type = PgAutoFailoverCluster
+
+    def __init__(self, timeouts: KeeperTimeouts = TIMEOUTS) -> None:
+        self._timeouts = timeouts
+
+    def illegal(self, spec: ClusterSpec) -> str | None:
+        """Return what of spec no machine can give it, None when it is sound."""
+        return settings.illegal(spec) or refused_parameters(spec, keeper.find)
+
+    def available(self, spec: ClusterSpec) -> str | None:
+        """Return why this machine can't run spec, None when it can."""
+        try:
+            program_of(spec, keeper.PROCESS)
+            keeper.find(spec.version, postgres_origin(spec))
+        except UnavailableError as error:
+            return f"{error.message} ({error.hint})"
+        return self.illegal(spec)
+
+    def attach(self, lab: Lab, spec: ClusterSpec) -> PgAutoFailoverCluster:
+        """Return the cluster that runs in a lab that was deployed before."""
+        return PgAutoFailoverCluster(lab, spec, credentials.load(lab.folder))
+
+    def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
+        """Return what is published, by name: the port on the member's own host."""
+        names = [*(node.name for node in spec.nodes), settings.monitor(spec).name]
+        return dict.fromkeys(names, POSTGRES_PORT)
+
+    async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> PgAutoFailoverCluster:
+        """Put the cluster on a fresh lab and return once its first node takes writes."""
+        install = keeper.find(spec.version, postgres_origin(spec))
+        users = (SUPERUSER, REPLICATOR, settings.REPLICATOR, settings.MONITOR_USER, spec.user)
+        passwords = credentials.generate(lab.folder, users)
+        cluster = PgAutoFailoverCluster(lab, spec, passwords)
+        progress("starting the monitor and the first server")
+        watcher = settings.monitor(spec)
+        members: tuple[NodeSpec | ServiceSpec, ...] = (*spec.nodes, watcher)
+        for member in members:
+            host = await lab.add_host(member.name, member.address)
+            await host.put(credentials.PASSFILE, passwords.passfile.read_bytes())
+            await publish(lab, spec, self.ports(spec), member)
+        for node in spec.nodes:
+            await lab.hosts[node.name].put(settings.NODE_CONF, settings.node_conf(node).encode())
+        await the_seed(lab, spec, install)
+        await asyncio.gather(self._start_monitor(cluster, install), self._make_data(cluster, install))
+        first = spec.primary()
+        await self._register(cluster, first.name)
+        await wait_for_with_logs(
+            lambda: self._writable(cluster, first.name),
+            self._timeouts.primary_s,
+            f"pg_autoctl to make {first.name} a single primary",
+            cluster,
+            [first.name, watcher.name],
+        )
+        return cluster
+
+    async def complete(self, cluster: PgAutoFailoverCluster, progress: Progress) -> None:
+        """Have the other nodes join, highest priority first, and set what the formation waits for."""
+        spec = cluster.spec
+        others = [node for node in spec.nodes if node is not spec.primary()]
+        progress(f"{len(others)} standbys join")
+        names = [node.name for node in spec.nodes]
+        monitor = cluster.monitor.name
+        joining = {node.name for node in others}
+        with contextlib.ExitStack() as restartable:
+            for node in sorted(others, key=settings.priority, reverse=True):
+                await self._register(cluster, node.name)
+                restartable.enter_context(
+                    exit_watch.restartable(cluster.lab.hosts[node.name], keeper.PROCESS)
+                )
+            await wait_for_with_logs(
+                lambda: self._unjoined(cluster, joining, progress),
+                self._timeouts.replica_s,
+                "the cluster to be whole",
+                cluster,
+                [*names, monitor],
+            )
+        await asyncio.gather(*(keeper.set_time_outs(spec, cluster.lab.hosts[name]) for name in names))
+        await cluster.set_sync()
+        await wait_for_with_logs(
+            lambda: self._missing(cluster),
+            self._timeouts.settings_s,
+            "the primary to apply its settings",
+            cluster,
+            [spec.primary().name],
+        )
+        host = cluster.lab.hosts[monitor]
+        await host.put(settings.MONITOR_CONF, settings.monitor_conf(spec).encode())
+        await host.signal(signal.SIGHUP, pids=await postmaster_pids(host, host.folder / "data"))
+
+    async def _start_monitor(self, cluster: PgAutoFailoverCluster, install: PostgresInstall) -> None:
+        spec, lab = cluster.spec, cluster.lab
+        host = lab.hosts[cluster.monitor.name]
+        server = PostgresServer(host, install)
+        await copy_seed(lab, await the_seed(lab, spec, install), server.data)
+        statements = [
+            f"ALTER ROLE {SUPERUSER} {password(cluster.credentials, SUPERUSER)}",
+            f"CREATE ROLE {identifier(settings.MONITOR_USER)} LOGIN "
+            f"{password(cluster.credentials, settings.MONITOR_USER)}",
+        ]
+        await run_single_user(lab, install, server.data, statements, self._timeouts.monitor_s)
+        await server.configure(settings.monitor_parameters(spec), settings.monitor_hba_lines(spec))
+        await host.put(settings.MONITOR_CONF, settings.monitor_conf(spec, settings.BRING_UP).encode())
+        await keeper.start(spec, host, keeper.monitor_words(spec, host.folder / "data"))
+
+        async def silent() -> str:
+            return "it does not answer" if await cluster.rows() is None else ""
+
+        await wait_for_with_logs(
+            silent, self._timeouts.monitor_s, f"the monitor {host.name} to answer", cluster, [host.name]
+        )
+
+    async def _make_data(self, cluster: PgAutoFailoverCluster, install: PostgresInstall) -> None:
+        spec, lab = cluster.spec, cluster.lab
+        servers: Mapping[str, PostgresServer] = {
+            node.name: PostgresServer(lab.hosts[node.name], install) for node in spec.nodes
+        }
+        roles = [
+            f"CREATE ROLE {settings.REPLICATOR} REPLICATION LOGIN "
+            f"{password(cluster.credentials, settings.REPLICATOR)}",
+            f"CREATE ROLE {settings.HEALTH_USER} LOGIN PASSWORD {literal(settings.HEALTH_USER)}",
+            *settings.rewind_grants(),
+        ]
+        await make_data(lab, spec, cluster.credentials, servers, self._timeouts.primary_s, roles=roles)
+        for server in servers.values():
+            await server.configure(settings.node_parameters(spec), settings.hba_lines(spec))
+
+    async def _register(self, cluster: PgAutoFailoverCluster, name: str) -> None:
+        node = next(node for node in cluster.spec.nodes if node.name == name)
+        host = cluster.lab.hosts[name]
+        await keeper.start(cluster.spec, host, keeper.node_words(cluster.spec, node, host.folder / "data"))
+
+    async def _writable(self, cluster: PgAutoFailoverCluster, name: str) -> str:
+        rows = {row.name: row for row in await cluster.rows() or ()}
+        if name not in rows or rows[name].state != "single":
+            return f"the monitor says {rows[name].state if name in rows else 'nothing'}"
+        return "" if await cluster.primary() == name else "it takes no writes"
+
+    async def _unjoined(self, cluster: PgAutoFailoverCluster, joining: set[str], progress: Progress) -> str:
+        """Say what is missing; run a joining node's pg_autoctl again if it has ended, once, as its systemd unit would.
+
+        Under ``create --run``, version 2.0 gives up for good when its first connection to the monitor times out.
+        """
+        view = await cluster.view()
+        for name in sorted(joining):
+            if not await cluster.process_ids(name, keeper.PROCESS):
+                progress(f"pg_autoctl on {name} has ended while joining; starting it again")
+                joining.remove(name)
+                if view.node(name).assigned_state:
+                    await cluster.start_node(name)
+                else:
+                    await self._register(cluster, name)
+        return view.missing
+
+    async def _missing(self, cluster: PgAutoFailoverCluster) -> str:
+        return (await cluster.view()).missing
+
+
+SYSTEM: Final = PgAutoFailoverSystem()

@@ -1,0 +1,13 @@
+"""Pgpool-II before a primary and its standbys: it spreads reads, checks health and fails over.
+
+client ─▶ pgpool ─▶ servers            pgpool's failover command ─▶ an agent on each node ─▶ PostgreSQL
+"""
+
+from outlast.registry import Plugin
+
+PLUGIN = Plugin(
+    systems={"pgpool": ".system:SYSTEM"},
+    importers={"pgpool": ".importer:PgpoolImporter"},
+    presets="presets/*.yaml",
+    suites={"watchdog": ".suite"},
+)

@@ -1,0 +1,184 @@
+"""The program on each node that does there what Pgpool-II's commands decide on the balancer's host.
+
+Pgpool-II brings no such program: its manual's examples log in over SSH. This one takes orders (orders.py):
+state, fence, promote, follow, … All that it does unasked is to stop a primary whose lease runs out (lease.py).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.clock import timestamp
+from outlast.errors import ClusterError
+from outlast.hosts.runtimes import host_here
+from outlast.plugins.pgpool import lease, orders
+from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.plugins.postgres.servers import standby_server
+from outlast.plugins.postgres.servers.server import PostgresServer
+from outlast.plugins.postgres.servers.standby_server import ServerConfig
+from outlast.plugins.streaming.promotion import HELD_TIMELINE
+from outlast.systems import maintenance, operator_log
+
+CONFIG: Final = "agent.json"
+PROCESS: Final = "agent"
+LOG: Final = "log/agent.log"
+ASK_TIMEOUT_S: Final = 2.0
+STOP_TIMEOUT_S: Final = 3.0
+PROMOTE_TIMEOUT_S: Final = 30.0
+
+_STATE: Final = (
+    "SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery() "
+    "THEN coalesce(greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()), '0/0') "
+    "ELSE pg_current_wal_lsn() END, "
+    f"{HELD_TIMELINE}"
+)
+
+
+class Agent:
+    """The agent of the node whose host has folder. Its file is read anew for every order."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._lock = asyncio.Lock()
+        self._lost_lease = False
+        self._resuming: asyncio.Task[None] | None = None
+
+    async def serve(self) -> None:
+        """Answer for ever, and keep the lease where the cluster has one."""
+        work = [orders.serve(self._folder, self._obey)]
+        if lease_s := orders.read_config(self._folder)["lease_s"]:
+            work.append(lease.keep(lease_s, self._needs_lease, self._renew, self._lose_lease))
+        await asyncio.gather(*work)
+
+    def _config(self, standby_names: str | None = None) -> ServerConfig:
+        document = json.loads((self._folder / CONFIG).read_text())
+        host = host_here(self._folder, document["address"])
+        install = PostgresInstall(document["version"], Path(document["bin_dir"]), document["source"])
+        parameters = dict(document["parameters"])
+        if standby_names is not None:
+            parameters["synchronous_standby_names"] = standby_names
+        return ServerConfig(PostgresServer(host, install), parameters, document["hba"])
+
+    async def _needs_lease(self) -> bool:
+        server = self._config().server
+        if server.is_standby:
+            self._lost_lease = False
+            return False
+        return self._lost_lease or bool(await server.pids())
+
+    async def _renew(self) -> bool:
+        renewed = await lease.is_renewed(self._folder)
+        if renewed and self._lost_lease and (self._resuming is None or self._resuming.done()):
+            self._resuming = asyncio.create_task(self._resume())  # renewals go on while it recovers
+        return renewed
+
+    async def _lose_lease(self) -> None:
+        server = self._config().server
+        if await server.pids():
+            await kill(server)
+            self._lost_lease = True
+            print(timestamp(), "the lease was not renewed: the server is stopped", flush=True)
+            self._record("stopped the primary, whose lease had run out")
+
+    def _record(self, detail: str) -> None:
+        with contextlib.suppress(OSError):  # a full disk must not end the agent
+            operator_log.record(self._folder, "lease", self._config().name, detail)
+
+    async def _resume(self) -> None:
+        """Start a server that was stopped for want of its lease: nobody has replaced it."""
+        async with self._lock:
+            server, lost, self._lost_lease = self._config().server, self._lost_lease, False
+            if lost and not await server.pids():
+                print(timestamp(), "the lease is renewed: the server is started", flush=True)
+                self._record("started the primary again, whose lease was renewed")
+                try:
+                    await server.start(standby_server.START_TIMEOUT_S)
+                except (ClusterError, TimeoutError) as error:
+                    print(error, flush=True)
+
+    async def _obey(self, order: Mapping[str, Any]) -> Mapping[str, object]:
+        config = self._config(order.get("standby_names"))
+        what = order.get("do")
+        if what == "state":
+            return await state(config.server)
+        async with self._lock:
+            match what:
+                case "fence":
+                    self._lost_lease = False
+                    return {"was_running": await fence(config.server)}
+                case "promote":
+                    await standby_server.configure(config, str(order["old"]))
+                    await config.server.reload()
+                    await config.server.promote(PROMOTE_TIMEOUT_S)
+                case "follow":
+                    await follow(config, str(order["primary"]))
+                case "reseed":
+                    if maintenance.is_out(config.server.host):
+                        raise ClusterError(f"{config.name} is in maintenance")
+                    await standby_server.reseed(
+                        config, str(order["primary"]), lambda line: print(line, flush=True)
+                    )
+                case "repoint":
+                    await standby_server.repoint(config, str(order["primary"]))
+                case "catch-up":
+                    await standby_server.catch_up(config, str(order["source"]), int(order["lsn"]))
+                case "waits":
+                    await standby_server.configure(config, None)
+                    await config.server.reload()
+                case _:
+                    raise ValueError(f"there is no order {what!r}")
+        return {"done": what}
+
+
+async def state(server: PostgresServer) -> Mapping[str, object]:
+    """Return what the server says of itself; {"running": false} when it does not answer."""
+    try:
+        said = await server.ask("127.0.0.1", _STATE, ASK_TIMEOUT_S)
+    except (ClusterError, TimeoutError):
+        return {"running": False}
+    in_recovery, lsn, timeline = said.split("|")
+    return {"running": True, "in_recovery": in_recovery == "t", "lsn": lsn, "timeline": int(timeline)}
+
+
+async def fence(server: PostgresServer) -> bool:
+    """End the server, in order when it obeys, so that its standbys get all of it. Returns whether it still answered."""
+    if was_running := bool((await state(server))["running"]):
+        try:
+            await server.stop(STOP_TIMEOUT_S)
+        except (ClusterError, TimeoutError) as error:
+            print(f"it does not stop in order: {error}", flush=True)
+    await kill(server)
+    print("the server is stopped: it is no primary any more", flush=True)
+    return was_running
+
+
+async def kill(server: PostgresServer) -> None:
+    """End all processes of the server at once, and wait until they are gone."""
+    while await server.pids():
+        await server.kill()
+        await asyncio.sleep(0.01)
+
+
+async def follow(config: ServerConfig, primary: str) -> None:
+    """Have the server follow the one at address primary: told anew when it is a running standby, else rejoined."""
+    server = config.server
+    if await server.pids() and server.is_standby:
+        try:
+            await standby_server.repoint(config, primary)
+            await standby_server.streams(config)
+            return
+        except ClusterError as error:
+            print(f"it does not follow as it is: {error}", flush=True)
+    await standby_server.rejoin(config, primary, lambda line: print(line, flush=True))
+
+
+def main() -> int:
+    """Serve. argv[1] is the host's folder."""
+    asyncio.run(Agent(Path(sys.argv[1])).serve())
+    return 0

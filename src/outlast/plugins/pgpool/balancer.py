@@ -1,0 +1,151 @@
+"""Pgpool-II's process on its host: started, ended, given a new log, and made to forget a backend.
+
+A reload takes in new backends, but none that it has goes or changes before a restart. Source: Pgpool-II manual,
+"Backend Connection Settings".
+"""
+
+from __future__ import annotations
+
+import contextlib
+import signal
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import ClusterError
+from outlast.hosts.base import Host, Program
+from outlast.plugins.pgpool import orders, settings
+from outlast.plugins.pgpool.command import STATUS
+from outlast.plugins.pgpool.pcp import Pcp, PcpError
+from outlast.plugins.postgres.servers import server
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID
+from outlast.systems.wait import wait_for
+
+PROCESS: Final = "pgpool"
+READY_TIMEOUT_S: Final = 30.0
+STOP_TIMEOUT_S: Final = 10.0
+_LEFTOVERS: Final = (
+    "pgpool.pid",
+    f".s.PGSQL.{settings.MAIN_PORT}",
+    f".s.PGSQL.{settings.PCP_PORT}",
+    f".s.PGPOOLWD_CMD.{settings.WATCHDOG_PORT}",
+)
+
+
+class BalancerProcess:
+    """The Pgpool-II that runs, or is to run, on a host. program: the path of ``pgpool``."""
+
+    def __init__(self, host: Host, program: str) -> None:
+        self._program = program
+        self._host = host
+
+    async def pids(self) -> list[int]:
+        """Return its processes, the one that all others belong to first; [] when it does not run."""
+        running = [
+            process
+            for process in await self._host.processes()
+            if process.name == PROCESS and process.state != "Z"
+        ]
+        known = {process.pid for process in running}
+        return [
+            process.pid
+            for process in sorted(running, key=lambda process: (process.parent in known, process.pid))
+        ]
+
+    async def start(self, conf: str = settings.CONF) -> None:
+        """Start it with the file conf unless it runs, and wait until it knows its backends. Raises ClusterError."""
+        host = self._host
+        if await self.pids():
+            return
+        left = [f"{server.SOCKET_DIR}/{name}" for name in _LEFTOVERS]
+        await host.run(Program("rm", ["rm", "-f", *left], settings.LOG), timeout_s=10.0)
+        argv = [self._program, "-n"]
+        for option, name in (("-f", conf), ("-F", settings.PCP_CONF), ("-a", settings.HBA)):
+            argv += [option, str(host.folder / name)]
+        await host.spawn(Program(PROCESS, argv, settings.LOG, uid=POSTGRES_UID))
+
+        async def unmet() -> str:
+            if not await self.pids():
+                raise ClusterError(f"Pgpool-II on {host.name} has ended")
+            try:
+                nodes = await Pcp(host).nodes()
+            except PcpError as error:
+                return error.message
+            return "" if any(node.role == "primary" for node in nodes) else "it knows no primary"
+
+        try:
+            await wait_for(unmet, READY_TIMEOUT_S, f"Pgpool-II on {host.name} to serve")
+        except ClusterError as error:
+            raise ClusterError(f"{error.message}\n{server.last_lines(host.folder / settings.LOG)}") from error
+
+    async def stop(self) -> None:
+        """End it, and its clients' sessions, in order; kill what has not ended in time."""
+        if pids := await self.pids():
+            await self._host.signal(signal.SIGINT, pids=pids[:1])
+
+        async def unmet() -> str:
+            return f"{len(left)} processes run" if (left := await self.pids()) else ""
+
+        try:
+            await wait_for(unmet, STOP_TIMEOUT_S, f"Pgpool-II on {self._host.name} to end")
+        except ClusterError:
+            await self._host.signal(signal.SIGKILL, pids=await self.pids())
+            await wait_for(unmet, STOP_TIMEOUT_S, f"Pgpool-II on {self._host.name} to end")
+
+    async def restart(self, *, watchdog: bool) -> None:
+        """End it and start it with its watchdog on or off. Raises ClusterError."""
+        await self.stop()
+        await self.start(settings.CONF if watchdog else settings.ALONE_CONF)
+
+    def has_peers(self) -> bool:
+        """Return whether its cluster has other balancers."""
+        return bool(orders.read_config(self._host.folder)["peers"])
+
+    async def rotate_log(self) -> str:
+        """Rename its log and have it begin a new one, without losing a line; returns the old one's new path.
+
+        Call it on the balancer's own host. The collector opens its file anew on SIGUSR1. Raises ClusterError.
+        """
+        collectors = [pid for pid in await self.pids() if _is_collector(pid)]
+        if not collectors:
+            raise ClusterError("its log collector does not run")
+        log = self._host.folder / settings.LOG
+        old = f"{settings.LOG}.{datetime.now(UTC):%Y%m%dT%H%M%S.%f}"
+        log.rename(self._host.folder / old)
+        await self._host.signal(signal.SIGUSR1, pids=collectors)
+
+        async def unmet() -> str:
+            return "" if log.exists() else f"there is no {settings.LOG}"
+
+        try:
+            await wait_for(unmet, STOP_TIMEOUT_S, "Pgpool-II to begin a new log")
+        except ClusterError:  # its settings name another file
+            (self._host.folder / old).rename(log)
+            raise
+        return old
+
+    def awaits_life_check(self) -> bool:
+        """Return whether its log says that its watchdog has started and does not act on missing heartbeats yet.
+
+        That begins ten wd_interval after it has heard every peer, and nothing but the log tells. O(size of the log).
+        """
+        with contextlib.suppress(FileNotFoundError):
+            log = (self._host.folder / settings.LOG).read_bytes()
+            return log.rfind(b"waiting for watchdog to initialize") > log.rfind(
+                b"watchdog: lifecheck started"
+            )
+        return False
+
+    def forget(self, number: int) -> None:
+        """Take a backend out of what a stopped Pgpool-II remembers; the later ones move up by one."""
+        path = self._host.folder / STATUS
+        if path.exists():
+            lines = path.read_text().splitlines()
+            path.write_text("".join(f"{line}\n" for at, line in enumerate(lines) if at != number))
+
+
+def _is_collector(pid: int) -> bool:
+    try:
+        return b"PgpoolLogger" in Path(f"/proc/{pid}/cmdline").read_bytes()
+    except OSError:
+        return False  # a child that has ended since

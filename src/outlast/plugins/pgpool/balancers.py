@@ -1,0 +1,128 @@
+"""All Pgpool-II of a cluster: one, or several whose watchdog elects a leader.
+
+Only the leader of a quorum holds the virtual address and runs the failover command, once most members have found the
+same backend dead. Source: Pgpool-II 4.3 manual, "Watchdog".
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from outlast.config.cluster import ClusterSpec
+from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast.errors import OutlastError
+from outlast.hosts.base import Host, Lab
+from outlast.plugins.pgpool import settings
+from outlast.plugins.pgpool.balancer import PROCESS, BalancerProcess
+from outlast.plugins.pgpool.pcp import NodeInfo, Pcp, WatchdogInfo
+from outlast.systems.builds import program_of
+from outlast.systems.credentials import Credentials
+
+
+@dataclass(frozen=True, slots=True)
+class BalancerLook:
+    """What one balancer shows. backends: None when it does not answer. state: as ``status`` prints it."""
+
+    name: str
+    backends: tuple[NodeInfo, ...] | None
+    state: str
+
+
+def entrance(spec: ClusterSpec) -> str:
+    """Return the name of the published port that clients take: the balancer's, or that of the virtual address."""
+    first = settings.balancers(spec)[0].name
+    return f"{first}/virtual" if spec.virtual_address() else first
+
+
+def watchdog_state(info: WatchdogInfo | None) -> str:
+    """Return the state of a balancer that is meant to be in a watchdog. info: None when it gives none."""
+    if info is None or not info.members:
+        return "without watchdog"
+    if not info.has_quorum:
+        return "without quorum"
+    return {"LEADER": WATCHDOG_LEADER, "STANDBY": WATCHDOG_STANDBY}.get(info.status, info.status.lower())
+
+
+class Balancers:
+    """The balancers of a spec, on their hosts of a lab."""
+
+    def __init__(self, lab: Lab, spec: ClusterSpec) -> None:
+        self._spec = spec
+        self.names = tuple(balancer.name for balancer in settings.balancers(spec))
+        self.hosts = tuple(lab.hosts[name] for name in self.names if name in lab.hosts)
+        self.entrance = entrance(spec)
+
+    def process(self, host: Host) -> BalancerProcess:
+        """Return the process of the balancer on a host."""
+        return BalancerProcess(host, program_of(self._spec, PROCESS))
+
+    async def look(self) -> list[BalancerLook]:
+        """Return what each balancer shows now, all asked at once; the one that decides comes first."""
+
+        async def at(host: Host) -> BalancerLook:
+            backends, state = await asyncio.gather(_backends(host), self._state(host))
+            return BalancerLook(host.name, backends, "unreachable" if backends is None else state)
+
+        looks = await asyncio.gather(*map(at, self.hosts))
+        return sorted(looks, key=lambda look: (look.state != WATCHDOG_LEADER, look.backends is None))
+
+    def watchdog_missing(self, looks: Sequence[BalancerLook]) -> str:
+        """Say what keeps the watchdog from being whole; "" when nothing does, or there is none."""
+        if not settings.uses_watchdog(self._spec):
+            return ""
+        for place, look in enumerate(looks):
+            if look.state != (WATCHDOG_STANDBY if place else WATCHDOG_LEADER):
+                return f"the watchdog has not settled: {look.name} is {look.state}"
+        if self._spec.pgpool.get("wd_lifecheck_method") == "external":
+            return ""
+        waiting = [host.name for host in self.hosts if self.process(host).awaits_life_check()]
+        return f"the watchdog's life check has not begun on {', '.join(waiting)}" if waiting else ""
+
+    async def pcp(self) -> Pcp:
+        """Return the administration of the balancer that decides; without a leader, of one that runs."""
+        return Pcp(await self._decider())
+
+    async def backends(self) -> tuple[NodeInfo, ...] | None:
+        """Return the backends as the balancer that decides has them; None when it does not answer."""
+        return await _backends(await self._decider())
+
+    async def configure(self, spec: ClusterSpec, credentials: Credentials) -> None:
+        """Write every balancer's files for a spec."""
+        for balancer, host in zip(settings.balancers(spec), self.hosts, strict=True):
+            for name, text in settings.files(spec, balancer, credentials).items():
+                await host.put(name, text.encode())
+            if spec.virtual_address():
+                await host.put("ping", settings.command_script(host.folder, "ping").encode(), 0o700)
+
+    async def reload(self) -> None:
+        """Have every balancer that answers read its files. Raises PcpError."""
+        for host in self.hosts:
+            if await _backends(host) is not None:
+                await Pcp(host).reload()
+
+    async def _decider(self) -> Host:
+        if len(self.hosts) == 1:
+            return self.hosts[0]
+        states = dict(zip(self.names, await asyncio.gather(*map(self._state, self.hosts)), strict=True))
+        silent = watchdog_state(None)
+        return min(
+            self.hosts, key=lambda host: (states[host.name] != WATCHDOG_LEADER, states[host.name] == silent)
+        )
+
+    async def _state(self, host: Host) -> str:
+        if not settings.uses_watchdog(self._spec):
+            return "running"
+        if host.is_on:
+            with contextlib.suppress(OutlastError):
+                return watchdog_state(await Pcp(host).watchdog_info())
+        return watchdog_state(None)
+
+
+async def _backends(host: Host) -> tuple[NodeInfo, ...] | None:
+    if host.is_on:
+        with contextlib.suppress(OutlastError):
+            return await Pcp(host).nodes()
+    return None

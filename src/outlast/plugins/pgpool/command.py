@@ -1,0 +1,342 @@
+"""The commands that Pgpool-II runs: on its own host, and for online recovery on the primary's.
+
+    failover FAILED NEW_MAIN OLD_PRIMARY    fence the old primary ─▶ choose ─▶ record ─▶ promote
+    promote FAILED NEW_MAIN OLD_PRIMARY     promote and no more: what a first script of one's own does
+    follow NODE NEW_PRIMARY                 have a node follow, rewound where it must be ─▶ attach it again
+    recover < NODE_ADDRESS PRIMARY_ADDRESS  have a node replace its data with a copy of the primary's
+    address-up, address-down, announce, ping ADDRESS        the watchdog's virtual address
+
+Pgpool-II itself only asks for some command that promotes; without the first step, and without a follow that really
+stops and rewinds an old primary, two servers take writes. Numbers are backend numbers; argv[1] is the host's folder.
+Kept to the standard library and small modules: it starts anew for every call.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Final, Literal
+
+from outlast.errors import ClusterError
+from outlast.plugins.pgpool import lease, orders, virtual_address
+from outlast.plugins.pgpool.balancer_agent import exchange
+from outlast.plugins.pgpool.orders import CommandError
+from outlast.plugins.streaming.leadership import Leadership, Record
+from outlast.plugins.streaming.promotion import Held, choose, needs_catch_up, synchronous_standby_names
+from outlast.systems import operator_log
+from outlast.units import parse_lsn
+
+TARGET: Final = "target"
+"""A file that is there while Outlast moves the primary: the node that was asked for, or nothing for the best."""
+LOG: Final = "log/failover.log"
+STATUS: Final = "pgpool_status"
+"""Where Pgpool-II records whether each backend is up, one a line. It writes the file before it runs a command."""
+STATE_TIMEOUT_S: Final = 4.0
+FENCE_TIMEOUT_S: Final = 12.0
+PROMOTE_TIMEOUT_S: Final = 40.0
+FOLLOW_TIMEOUT_S: Final = 400.0
+REPOINT_TIMEOUT_S: Final = 5.0
+LOCK_TIMEOUT_S: Final = 30.0
+ATTACH_TIMEOUT_S: Final = 15.0
+ATTACH_TRIES: Final = 10
+UNKNOWN: Final = -1
+"""Pgpool-II's number for a primary that it does not know."""
+
+
+@dataclass(frozen=True, slots=True)
+class CommandNode:
+    """A server as the commands know it. successors: their priorities. eligible: whom its commits may wait for."""
+
+    name: str
+    address: str
+    successors: Mapping[str, int]
+    eligible: tuple[str, ...]
+
+
+class Commands:
+    """One call. folder: of the host that it runs on."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._leadership = Leadership(folder)
+        config = orders.read_config(folder)
+        self._address = config["address"]
+        self._peers = config["peers"]
+        self._balancers = len(self._peers) + 1
+        self._lease_s = config["lease_s"]
+        self._sync = config["sync"]
+        self._pcp = config["pcp"]
+        self._nodes = {
+            int(number): CommandNode(
+                entry["name"], entry["address"], entry["successors"], tuple(entry["eligible"])
+            )
+            for number, entry in config["nodes"].items()
+        }
+
+    def failover(self, failed: int, new_main: int, old_primary: int) -> None:
+        """Promote a standby when it is the primary that was lost. Raises CommandError when no choice is safe."""
+        # Since 4.4, Pgpool-II repeats the command for every backend that went down earlier in the same queue of
+        # requests, even one that has been attached and promoted since. With no backend left, it skips writing STATUS.
+        if new_main != UNKNOWN and self._is_attached(failed):
+            say(f"{self._nodes[failed].name} is attached: nothing to do")
+            return
+        with self._record() as record:
+            # Unknown: it looked for one while that was dead already, say because a standby was attached just then.
+            if old_primary not in (failed, UNKNOWN) or self._nodes[failed].name != record.primary:
+                self._standby_lost(failed)
+                return
+            if self._allows("failover_script"):
+                with operator_log.recording(self._folder, "failover_script", record.primary) as steps:
+                    steps.append("ran its script, called by Pgpool-II, to fence and replace this primary")
+                    self._primary_lost(record, failed, new_main)
+                    steps.append(f"promoted {self._leadership.read().primary}")
+
+    def _allows(self, action: Literal["failover_script", "follow_script"]) -> bool:
+        if not (allowed := operator_log.allows(self._folder, action)):
+            say(f"the drill has turned {action} off: nothing is done")
+        return allowed
+
+    def _is_attached(self, number: int) -> bool:
+        try:
+            return (self._folder / STATUS).read_text().splitlines()[number] == "up"
+        except (FileNotFoundError, IndexError):
+            return False
+
+    def _primary_lost(self, record: Record, failed: int, new_main: int) -> None:
+        old = self._nodes[failed]
+        ranks, target = dict(old.successors), ""
+        try:
+            if self._tell(old, {"do": "fence"}, FENCE_TIMEOUT_S)["was_running"] and new_main in self._nodes:
+                target = self._nodes[new_main].name  # pcp_promote_node, as far as its arguments tell
+            say(f"{old.name} is fenced")
+        except (CommandError, OSError) as error:
+            say(f"{old.name} could not be fenced: {error}; Pgpool leads no client to it")
+            if self._lease_s:
+                self._wait_out_lease(old, record.term)
+        with contextlib.suppress(FileNotFoundError):
+            target = (self._folder / TARGET).read_text()
+        if target in old.eligible:
+            ranks[target] = sys.maxsize
+        others = {number: node for number, node in self._nodes.items() if number != failed}
+        held = self._held(list(others.values()))
+        order = [node.name for number, node in sorted(others.items(), key=lambda other: other[0] != new_main)]
+        candidates = sorted(filter(ranks.__contains__, order), key=lambda name: -ranks[name])
+        if behind := needs_catch_up(held, ranks):
+            self._catch_up(self._named(behind[0]), self._named(behind[1]), held[behind[1]].lsn)
+            held = self._held([self._named(name) for name in held])
+        try:
+            name = choose(held, record.waits_for, candidates, None)
+        except ClusterError as error:
+            raise CommandError(f"nobody is promoted: {error.message}") from error
+        new = self._named(name)
+        waits_for: Sequence[str] = new.eligible if self._sync != "off" else ()
+        if self._sync == "on" and not any(other in held for other in waits_for):
+            waits_for = ()
+        self._write(Record(name, record.term + 1, tuple(waits_for)))
+        say(f"{name} leads from now on (term {record.term + 1})")
+        names = synchronous_standby_names(self._sync, waits_for)
+        self._tell(new, {"do": "promote", "old": old.address, "standby_names": names}, PROMOTE_TIMEOUT_S)
+        say(f"{name} is promoted")
+        # Before Pgpool-II gets to its follow commands, one after another: commits wait for these standbys.
+        with ThreadPoolExecutor(len(others) + 1) as pool:
+            list(
+                pool.map(
+                    lambda other: self._repoint(other, new),
+                    (self._named(other) for other in held if other != name),
+                )
+            )
+
+    def _wait_out_lease(self, old: CommandNode, term: int) -> None:
+        """Return once a primary that cannot be reached has lost its lease. Raises CommandError."""
+        lease.withhold(self._folder, term)
+        order = {"do": "withhold", "term": term}
+        agreed = 1 + len(orders.tell_all(self._folder, self._peers, order, STATE_TIMEOUT_S))
+        if 2 * agreed <= self._balancers:
+            raise CommandError(
+                f"nobody is promoted: only {agreed} of {self._balancers} balancers withhold the lease of {old.name}"
+            )
+        time.sleep(self._lease_s)
+        say(f"{old.name} is fenced: its lease has run out")
+
+    def _catch_up(self, node: CommandNode, source: CommandNode, lsn: int) -> None:
+        try:
+            self._tell(node, {"do": "catch-up", "source": source.address, "lsn": lsn}, REPOINT_TIMEOUT_S)
+            say(f"{node.name} has caught up with {source.name}")
+        except (CommandError, OSError) as error:
+            say(f"{node.name} did not catch up with {source.name}: {error}")
+
+    def _repoint(self, node: CommandNode, new: CommandNode) -> None:
+        try:
+            self._tell(node, {"do": "repoint", "primary": new.address}, REPOINT_TIMEOUT_S)
+            say(f"{node.name} is told to follow {new.name}")
+        except (CommandError, OSError) as error:
+            say(f"{node.name} could not be told to follow {new.name}: {error}")
+
+    def _standby_lost(self, failed: int) -> None:
+        say(f"{self._nodes[failed].name}, a standby, is detached: nothing to promote")
+
+    def promote(self, failed: int, new_main: int, old_primary: int) -> None:
+        """Promote the new main node and do nothing else: no fence, no record, no choice."""
+        if failed == old_primary and self._allows("failover_script"):
+            order = {"do": "promote", "old": self._nodes[failed].address}
+            with operator_log.recording(self._folder, "failover_script", self._nodes[failed].name) as steps:
+                steps.append(f"ran its script, called by Pgpool-II, to promote {self._nodes[new_main].name}")
+                self._tell(self._nodes[new_main], order, PROMOTE_TIMEOUT_S)
+            say(f"{self._nodes[new_main].name} is promoted; nobody has stopped {self._nodes[failed].name}")
+
+    def follow(self, number: int, new_primary: int) -> None:
+        """Have a node follow the new primary and attach it. Raises CommandError when it does not come to that."""
+        node, primary = self._nodes[number], self._nodes[new_primary]
+        if not self._allows("follow_script"):
+            return
+        with operator_log.recording(self._folder, "follow_script", node.name) as steps:
+            steps.append(f"ran its script, called by Pgpool-II, to make it follow {primary.name}")
+            try:
+                self._tell(node, {"do": "follow", "primary": primary.address}, FOLLOW_TIMEOUT_S)
+            except OSError as error:
+                say(f"{node.name} does not answer ({error}): left detached")
+                steps.clear()
+                return
+            say(f"{node.name} follows {primary.name}")
+            self._wait_for(node, primary)
+            self._attach(number)
+            steps.append("attached it")
+
+    def _attach(self, number: int) -> None:
+        node = self._nodes[number]
+        for attempt in range(ATTACH_TRIES):
+            done = subprocess.run(
+                [self._pcp, "-h", "127.0.0.1", "-p", "9898", "-U", "pcpadmin", "-w", "-n", str(number)],
+                env={**os.environ, "PCPPASSFILE": str(self._folder / "pcppass")},
+                capture_output=True,
+                text=True,
+                timeout=ATTACH_TIMEOUT_S,
+                check=False,
+            )
+            if done.returncode == 0:
+                say(f"{node.name} is attached")
+                return
+            time.sleep(0.1 * (attempt + 1))
+        raise CommandError(f"{node.name} could not be attached: {done.stderr.strip()}")
+
+    def recover(self, address: str, primary: str) -> None:
+        """Have the node at address replace its data with a copy of the primary's, and stream. Raises CommandError."""
+        orders.tell(self._folder, address, {"do": "reseed", "primary": primary}, FOLLOW_TIMEOUT_S)
+        say(f"{address} streams from a fresh copy of {primary}")
+
+    def move_address(self, what: str, address: str) -> None:
+        """Have this balancer's agent take, drop or announce the virtual address. Raises CommandError."""
+        orders.tell(self._folder, self._address, {"do": what, "address": address}, STATE_TIMEOUT_S)
+
+    def _wait_for(self, node: CommandNode, primary: CommandNode) -> None:
+        """Have commits wait for a standby too that follows again, where sync asks for that."""
+        with self._record() as record:
+            if (
+                self._sync == "off"
+                or record.primary != primary.name
+                or node.name not in primary.eligible
+                or node.name in record.waits_for
+            ):
+                return
+            both = (*record.waits_for, node.name)
+            self._write(replace(record, waits_for=both))  # it names at least those that are waited for
+            self._tell(
+                primary,
+                {"do": "waits", "standby_names": synchronous_standby_names(self._sync, both)},
+                PROMOTE_TIMEOUT_S,
+            )
+            say(f"commits on {primary.name} wait for {', '.join(both)}")
+
+    def _held(self, nodes: Sequence[CommandNode]) -> dict[str, Held]:
+        """Return how much of the history each standby that answers holds."""
+
+        def ask(node: CommandNode) -> Mapping[str, Any]:
+            try:
+                return self._tell(node, {"do": "state"}, STATE_TIMEOUT_S)
+            except (CommandError, OSError) as error:
+                say(f"{node.name} does not answer: {error}")
+                return {"running": False}
+
+        with ThreadPoolExecutor(max(1, len(nodes))) as pool:
+            answers = list(pool.map(ask, nodes))
+        return {
+            node.name: Held(answer["timeline"], parse_lsn(answer["lsn"]))
+            for node, answer in zip(nodes, answers, strict=True)
+            if answer["running"] and answer["in_recovery"]
+        }
+
+    def _named(self, name: str) -> CommandNode:
+        return next(node for node in self._nodes.values() if node.name == name)
+
+    def _tell(self, node: CommandNode, order: Mapping[str, object], timeout_s: float) -> Mapping[str, Any]:
+        """Give a node's agent an order and return its answer. Raises CommandError, OSError."""
+        return orders.tell(self._folder, node.address, order, timeout_s)
+
+    @contextlib.contextmanager
+    def _record(self) -> Iterator[Record]:
+        """Hold the lock for a with block, and yield the newest record of this balancer and the peers that answer."""
+        with (self._folder / "leadership.lock").open("w") as file:
+            self._lock(file.fileno())
+            self._peers = exchange(self._folder, self._peers)  # a silent one costs its time-out only once
+            yield self._leadership.read()
+
+    def _write(self, record: Record) -> None:
+        self._leadership.write(record)
+        exchange(self._folder, self._peers)
+
+    def _lock(self, handle: int) -> None:
+        end = time.monotonic() + LOCK_TIMEOUT_S
+        while True:
+            try:
+                fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                return
+            except BlockingIOError:
+                if time.monotonic() > end:
+                    raise CommandError("somebody else is moving the primary") from None
+            time.sleep(0.02)
+
+
+def say(message: str) -> None:
+    """Write into the log what is done."""
+    print(time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime()), message, flush=True)
+
+
+def main() -> int:
+    """Run one command; its words go to the log of its host."""
+    folder, what, words = Path(sys.argv[1]), sys.argv[2], sys.argv[3:]
+    answer = os.dup(1)
+    handle = os.open(folder / LOG, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+    os.dup2(handle, 1)
+    os.dup2(handle, 2)
+    say(f"asked to {' '.join(sys.argv[2:])}")
+    commands = Commands(folder)
+    try:
+        match what:
+            case "failover":
+                commands.failover(*map(int, words))
+            case "follow":
+                commands.follow(*map(int, words))
+            case "promote":
+                commands.promote(*map(int, words))
+            case "recover":
+                commands.recover(*sys.stdin.read().split())
+            case "ping":
+                os.write(answer, f"{virtual_address.ping(words[-1])}\n".encode())
+            case _:
+                commands.move_address(what, *words)
+    except (CommandError, OSError, subprocess.TimeoutExpired) as error:
+        say(str(error))
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

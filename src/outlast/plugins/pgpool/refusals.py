@@ -1,0 +1,55 @@
+"""What the installed Pgpool-II says against settings, before a lab is made of them."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import tempfile
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from outlast.pace import scaled
+from outlast.plugins.pgpool.settings import CONF, SERVICE, unknown
+from outlast.plugins.postgres.servers.server import quote
+from outlast.plugins.postgres.servers.settings import text
+from outlast.systems.programs import missing, program
+
+ANSWER_TIMEOUT_S: Final = 5.0
+_FATAL: Final = re.compile(r"FATAL:\s+(?P<words>.*?parameter \"(?P<name>\w+)\".*)")
+
+
+def refusals(parameters: Mapping[str, object]) -> dict[str, str]:
+    """Return what Pgpool-II says against settings, by name; {} when it takes all, or is missing.
+
+    It has no option for that, but ``reload`` reads the whole file before it looks for a running Pgpool-II, and stops
+    at the first value that it refuses. Cost: a run of some milliseconds for each refused value, and one more.
+    """
+    refused_by_name = dict.fromkeys(unknown(parameters), "Pgpool-II has no such setting")
+    left = {name: text(value) for name, value in parameters.items() if name not in refused_by_name}
+    if not left or missing(SERVICE):
+        return refused_by_name
+    with tempfile.TemporaryDirectory() as folder:
+        while (refused := _first_refusal(Path(folder), left)) is not None:
+            name, reason = refused
+            refused_by_name[name] = f"Pgpool-II says: {reason}"
+            del left[name]
+    return refused_by_name
+
+
+def _first_refusal(folder: Path, parameters: Mapping[str, str]) -> tuple[str, str] | None:
+    nowhere = {**parameters, "pid_file_name": str(folder / "pgpool.pid")}
+    (folder / CONF).write_text("".join(f"{name} = {quote(value)}\n" for name, value in nowhere.items()))
+    try:
+        done = subprocess.run(
+            [program(SERVICE), "-f", str(folder / CONF), "reload"],
+            capture_output=True,
+            text=True,
+            errors="replace",
+            timeout=scaled(ANSWER_TIMEOUT_S),
+            check=False,
+        )
+    except (OSError, subprocess.TimeoutExpired):
+        return None
+    match = _FATAL.search(done.stderr)
+    return (match["name"], match["words"]) if match and match["name"] in parameters else None

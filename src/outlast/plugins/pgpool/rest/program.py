@@ -1,0 +1,123 @@
+"""The program that serves a balancer's REST API on the balancer's host. argv[1] is the host's folder.
+
+Its file (mode 0600) holds the password and the secret that signs tokens; a new secret each time it is written, so old
+tokens end with it. Requests come from anybody who reaches the port, so it has no more rights than Pgpool-II has.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import secrets
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from outlast import extras
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import OutlastError
+from outlast.hosts import certificates
+from outlast.hosts.base import Host, Program
+from outlast.hosts.runtimes import host_here
+from outlast.plugins.pgpool import orders, settings
+from outlast.plugins.pgpool.balancer import BalancerProcess
+from outlast.plugins.pgpool.pcp import Pcp
+from outlast.plugins.pgpool.rest.balancer import ServerState
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID
+from outlast.systems.builds import program_of
+
+PROCESS: Final = "rest"
+LOG: Final = "log/rest.log"
+CONFIG: Final = "rest.json"
+REST_USER: Final = "admin"
+STATE_TIMEOUT_S: Final = 4.0
+CLIENTS_MAX: Final = 64
+IDLE_S: Final = 5
+
+
+def unavailable() -> str | None:
+    """Return why the API cannot be served here, None when it can."""
+    error = extras.missing("web")
+    return None if error is None else error.reason
+
+
+async def write_config(host: Host, spec: ClusterSpec, password: str) -> None:
+    """Write the program's file."""
+    document = {
+        "address": host.address,
+        "program": program_of(spec, settings.SERVICE),
+        "user": REST_USER,
+        "password": password,
+        "secret": secrets.token_urlsafe(48),
+    }
+    await host.put(CONFIG, json.dumps(document).encode())
+
+
+async def start(host: Host) -> None:
+    """Start the program on a balancer's host, unless it runs."""
+    if any(process.name == PROCESS and process.state != "Z" for process in await host.processes()):
+        return
+    argv = ["outlast.plugins.pgpool.rest.program:main", str(host.folder)]
+    await host.spawn(Program(PROCESS, argv, LOG, uid=POSTGRES_UID, module=True))
+
+
+class AgentServers:
+    """The servers, asked through the agent on each node."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+
+    def names(self) -> Mapping[int, str]:
+        """Return the name of each backend, by number."""
+        return {
+            int(number): node["name"] for number, node in orders.read_config(self._folder)["nodes"].items()
+        }
+
+    async def states(self) -> Mapping[int, ServerState]:
+        """Return what each server says of itself now, all asked at once."""
+        nodes = orders.read_config(self._folder)["nodes"]
+        numbers = {node["address"]: int(number) for number, node in nodes.items()}
+        answers = await asyncio.to_thread(
+            orders.tell_all, self._folder, list(numbers), {"do": "state"}, STATE_TIMEOUT_S
+        )
+        return {
+            numbers[address]: ServerState(True, not said["in_recovery"], said["timeline"], said["lsn"])
+            for address, said in answers.items()
+            if said["running"]
+        }
+
+
+async def _serve(folder: Path) -> None:
+    import uvicorn
+
+    from outlast.plugins.pgpool.rest.app import Login, make_app
+    from outlast.plugins.pgpool.rest.balancer import Balancer
+
+    config = json.loads((folder / CONFIG).read_text())
+    host = host_here(folder, config["address"])
+    process = BalancerProcess(host, config["program"])
+    balancer = Balancer(host.name, Pcp(host), AgentServers(folder), process)
+    app = make_app(balancer, Login(config["user"], config["password"], config["secret"]))
+    served = uvicorn.Config(
+        app,
+        host=config["address"],
+        port=settings.REST_PORT,
+        ssl_certfile=folder / certificates.HOST_PEM if certificates.has_tls(folder) else None,
+        log_level="warning",
+        access_log=False,
+        server_header=False,
+        limit_concurrency=CLIENTS_MAX,
+        timeout_keep_alive=IDLE_S,
+    )
+    await uvicorn.Server(served).serve()
+
+
+def main() -> int:
+    """Serve until told to end."""
+    try:
+        asyncio.run(_serve(Path(sys.argv[1])))
+    except (OutlastError, OSError, KeyError, ValueError) as error:
+        print(f"{type(error).__name__}: {error}", flush=True)
+        return 1
+    return 0

@@ -1,0 +1,289 @@
+"""Servers behind their Pgpool-II: what they show, and how they and the balancers are started."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from outlast.clock import timestamp
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import ClusterError
+from outlast.hosts.base import Host, Lab, Program
+from outlast.plugins.pgpool import agent, command, orders, settings
+from outlast.plugins.pgpool.attachment import attached_nodes
+from outlast.plugins.pgpool.balancer import PROCESS
+from outlast.plugins.pgpool.balancers import Balancers
+from outlast.plugins.pgpool.pcp import NodeInfo
+from outlast.plugins.pgpool.rest import program as rest
+from outlast.plugins.postgres.servers import server
+from outlast.plugins.postgres.servers.answering import answers_query
+from outlast.plugins.postgres.servers.dsn import multi_host_dsn
+from outlast.plugins.postgres.servers.server_group import POSTGRES
+from outlast.plugins.streaming import settings as servers
+from outlast.plugins.streaming.replication import START_TIMEOUT_S, ReplicationCluster
+from outlast.systems import maintenance, operator_log
+from outlast.systems.base import ClusterView, NodeView, Role, RouteView
+from outlast.systems.credentials import Credentials
+from outlast.systems.programs import program
+from outlast.systems.wait import wait_for
+
+ATTACH_TIMEOUT_S: Final = 30.0
+NODE_AGENT: Final = "outlast.plugins.pgpool.agent"
+BALANCER_AGENT: Final = "outlast.plugins.pgpool.balancer_agent"
+
+
+class BalancedServers(ReplicationCluster):
+    """Servers behind Pgpool-II, which decides who leads; each balancer's host has a copy of the record."""
+
+    def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
+        self.balancers = Balancers(lab, spec)
+        super().__init__(lab, spec, credentials, *(host.folder for host in self.balancers.hosts))
+        self.model = settings.outage_model(spec)
+
+    def number(self, node: str) -> int:
+        """Return a node's backend number."""
+        return settings.node_ids(self.spec)[node]
+
+    # looking
+
+    async def view(self) -> ClusterView:
+        """Return what every node and every balancer shows now."""
+        names = self.balancers.names
+        ways = list(dict.fromkeys((*names, self.balancers.entrance)))
+        view, looks, answers = await asyncio.gather(
+            super().view(), self.balancers.look(), asyncio.gather(*map(self._serves, ways))
+        )
+        serves = dict(zip(ways, answers, strict=True))
+        by_address = {backend.address: backend.status for backend in looks[0].backends or ()}
+        nodes = [replace(node, assigned_state=by_address.get(node.address)) for node in view.nodes]
+        balancers = [
+            NodeView(
+                look.name,
+                Role.BALANCER,
+                self.lab.hosts[look.name].address,
+                settings.MAIN_PORT,
+                self.published(look.name),
+                "refuses clients" if look.state == "running" and not serves[look.name] else look.state,
+                look.backends is not None and serves[look.name],
+            )
+            for look in sorted(looks, key=lambda look: names.index(look.name))
+        ]
+        lacks = (
+            view.missing,
+            *(self._balancing(look.name, nodes, view.primary, look.backends) for look in looks),
+            self.balancers.watchdog_missing(looks),
+            *(f"{way} answers no client's query" for way in ways if not serves[way]),
+        )
+        missing = next(filter(None, lacks), "")
+        return ClusterView(not missing, view.primary, (*nodes, *balancers), missing)
+
+    def attached_nodes(self) -> Mapping[str, bool]:
+        """Return for each node whether Pgpool-II sends clients to it."""
+        return attached_nodes(self.balancers.hosts, settings.node_ids(self.spec))
+
+    async def _serves(self, way: str) -> bool:
+        """Return whether a query through a published port is answered; while it is not published nobody can ask."""
+        return self.published(way) is None or await answers_query(self, [(way, self.spec.database)])
+
+    async def _backend(self, node: str) -> NodeInfo | None:
+        backends = await self.balancers.backends() or ()
+        return next((backend for backend in backends if backend.address == self.address(node)), None)
+
+    def _balancing(
+        self, balancer: str, nodes: list[NodeView], primary: str | None, backends: tuple[NodeInfo, ...] | None
+    ) -> str:
+        """Say what a balancer lacks; "" when it leads to every node and takes the primary for it."""
+        if backends is None:
+            return f"{balancer} does not answer"
+        statuses = {backend.address: backend.status for backend in backends}
+        for node in nodes:
+            if node.state != maintenance.STATE and statuses.get(node.address) not in ("up", "waiting"):
+                return f"{balancer} has {node.name} {statuses.get(node.address)}"
+        believed = [backend.address for backend in backends if backend.role == "primary"]
+        if primary is not None and believed != [self.address(primary)]:
+            return f"{balancer} takes {believed} for the primary, not {primary}"
+        return ""
+
+    def routes(self) -> tuple[RouteView, ...]:
+        """Return the way through the balancer, or the virtual address of several; it routes writes and reads itself."""
+        hosts = [(self.spec.virtual_address() or self.balancers.hosts[0].address, settings.MAIN_PORT)]
+        return tuple(
+            RouteView(
+                f"{settings.SERVICE}-{role}",
+                settings.SERVICE,
+                multi_host_dsn(hosts, self.spec.database, self.spec.user, "any"),
+                self.published(self.balancers.entrance),
+            )
+            for role in (Role.PRIMARY, Role.STANDBY)
+        )
+
+    def log_files(self, node: str) -> Mapping[str, Path]:
+        """Return the logs of a node or of a balancer by name."""
+        if node in self.balancers.names:
+            logs = {"pgpool": settings.LOG, "failover": command.LOG, "rest": rest.LOG}
+            logs |= {"agent": agent.LOG} if self._balancers_have_agents else {}
+            return {name: self.lab.hosts[node].folder / path for name, path in logs.items()}
+        folder = self.lab.hosts[node].folder
+        return {"postgresql": server.log_file(folder), "agent": folder / agent.LOG}
+
+    def say(self, message: str) -> None:
+        """Write what was done by hand beside what the first balancer's failover commands did."""
+        with (self.balancers.hosts[0].folder / command.LOG).open("a") as file:
+            file.write(f"{timestamp()} {message}\n")
+
+    # processes
+
+    @property
+    def _balancers_have_agents(self) -> bool:
+        return settings.uses_watchdog(self.spec) or settings.lease_s(self.spec) > 0
+
+    def process_names(self, node: str) -> tuple[str, ...]:
+        """Return what process_ids can find on a node or on a balancer."""
+        return (PROCESS, rest.PROCESS) if node in self.balancers.names else (POSTGRES,)
+
+    async def start_node(self, node: str) -> None:
+        """Start what belongs on a host: Pgpool-II, or an agent and a server, which leads only if the record says so."""
+        if node in self.balancers.names:
+            await self._start_balancer(self.lab.hosts[node])
+            return
+        if maintenance.is_out(self.lab.hosts[node]):
+            return
+        await self.start_agent(node)
+        if "failover_command" in self.spec.pgpool:
+            # Somebody else's command moves the primary and keeps no record: a server starts as its files say.
+            if not await self.server_pids(node):
+                await self.server_config(node).server.start(START_TIMEOUT_S)
+            await self._attach_again(node)
+            return
+        async with self.leadership.held():
+            record = self.leadership.read()
+            if node == record.primary:
+                await self.resume(node)
+        if node != record.primary:
+            # Without the lock, which the failover command needs: as a standby it harms nobody.
+            await self.bring_back(node)
+            if await self._streams(node, record.primary):
+                await self._wait_for_again(node)
+        await self._attach_again(node)
+
+    async def _wait_for_again(self, node: str) -> None:
+        """Make a node that is back a synchronous standby again: the operator action ``sync_standbys``."""
+        if not operator_log.allows(self.lab.folder, "sync_standbys"):
+            return
+        before = self.leadership.read().waits_for
+        await self.let_commits_wait_for(node)
+        record = self.leadership.read()
+        if node in record.waits_for and node not in before:
+            detail = f"made commits wait for {', '.join(record.waits_for)}"
+            operator_log.record(self.lab.folder, "sync_standbys", record.primary, detail)
+
+    async def _attach_again(self, node: str) -> None:
+        """Attach a node that Pgpool-II has detached: the operator action ``attach``."""
+        if operator_log.allows(self.lab.folder, "attach", node):
+            await self._attach(node)
+
+    async def _start_balancer(self, host: Host) -> None:
+        process, address = self.balancers.process(host), self.spec.virtual_address()
+        if address and await _runs(host, agent.PROCESS) and not await process.pids():
+            # A leader that was killed has left the virtual address here, where it competes with its successor's.
+            argv = ["sh", settings.COMMAND, "address-down", address]
+            await host.run(Program("sh", argv, command.LOG), timeout_s=ATTACH_TIMEOUT_S)
+        if self._balancers_have_agents:
+            await self.start_agent(host.name)
+        if rest.unavailable() is None:
+            await rest.start(host)  # first: it takes a second to import what it needs
+        await process.start()
+
+    async def _attach(self, node: str) -> None:
+        """Have the balancers lead to a node again, once that follows; one whose primary is not there yet is left."""
+        backend = await self._backend(node)
+        if backend is None or backend.attached:
+            return
+
+        async def unmet() -> str:
+            view = await super(BalancedServers, self).view()
+            node_view = view.node(node)
+            return "" if node_view.healthy else f"it is {node_view.state}"
+
+        try:
+            await wait_for(unmet, ATTACH_TIMEOUT_S, f"{node} to be fit for clients")
+            with operator_log.recording(self.lab.folder, "attach", node) as steps:
+                steps.append("attached it to Pgpool-II, as pcp_attach_node does")
+                await (await self.balancers.pcp()).attach(self.number(node))
+                await self._until_attached(node)
+        except ClusterError as error:
+            self.say(f"{node} is left detached: {error.message}")
+
+    async def _until_attached(self, node: str) -> None:
+        """Wait until Pgpool-II leads clients to a node: it says yes to an attach before it does it, and then
+        replaces the processes that answer clients.
+        """
+
+        async def unmet() -> str:
+            backend = await self._backend(node)
+            if backend is None or not backend.attached:
+                return f"it has it {backend.status if backend else 'nowhere'}"
+            return "" if await self._serves(self.balancers.entrance) else "it answers no client's query"
+
+        await wait_for(unmet, ATTACH_TIMEOUT_S, f"Pgpool-II to lead to {node}")
+
+    async def start_agent(self, member: str) -> None:
+        """Start the agent of a node or a balancer where it does not run."""
+        host = self.lab.hosts[member]
+        module = BALANCER_AGENT if member in self.balancers.names else NODE_AGENT
+        if not await _runs(host, agent.PROCESS):
+            await host.spawn(
+                Program(agent.PROCESS, [f"{module}:main", str(host.folder)], agent.LOG, module=True)
+            )
+
+    async def write_files(self) -> None:
+        """Write what the balancers, the commands and the agents read, as the spec is now."""
+        spec = self.spec
+        for node in spec.nodes:
+            config = self.server_config(node.name)
+            install = config.server.install
+            document = {
+                "address": node.address,
+                "version": install.version,
+                "bin_dir": str(install.bin_dir),
+                "source": install.source,
+                "parameters": dict(config.parameters),
+                "hba": list(config.hba),
+            }
+            await self.lab.hosts[node.name].put(agent.CONFIG, json.dumps(document).encode())
+        await self.balancers.configure(spec, self.credentials)
+        for host in self.balancers.hosts:
+            await rest.write_config(host, spec, self.credentials.password(rest.REST_USER))
+        for host in (*self.balancers.hosts, *(self.lab.hosts[node.name] for node in spec.nodes)):
+            await host.put(settings.COMMAND, settings.command_script(host.folder).encode())
+            await host.put(orders.CONFIG, json.dumps(self._orders(host)).encode())
+            (host.folder / command.LOG).parent.mkdir(exist_ok=True)
+
+    def _orders(self, host: Host) -> dict[str, object]:
+        """Return what the commands and the agent of a host know of the cluster."""
+        spec = self.spec
+        return {
+            "address": host.address,
+            "token": self.credentials.password(settings.AGENT_USER),
+            "sync": spec.sync,
+            "lease_s": settings.lease_s(spec),
+            "pcp": program("pcp_attach_node", spec.image),
+            "peers": [other.address for other in self.balancers.hosts if other.name != host.name],
+            "nodes": {
+                self.number(node.name): {
+                    "name": node.name,
+                    "address": node.address,
+                    "successors": servers.candidates(spec, node.name),
+                    "eligible": servers.eligible(spec, node.name),
+                }
+                for node in spec.nodes
+            },
+        }
+
+
+async def _runs(host: Host, name: str) -> bool:
+    return any(process.name == name and process.state != "Z" for process in await host.processes())

@@ -1,0 +1,309 @@
+"""What Pgpool-II is told. Source: Pgpool-II 4.3 manual, "Server Configuration"."""
+
+from __future__ import annotations
+
+import hashlib
+import shlex
+import sys
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final, TypeGuard
+
+from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast.hosts import certificates
+from outlast.plugins.pgpool.releases import release_of, renamed
+from outlast.plugins.postgres.servers.seed import SUPERUSER
+from outlast.plugins.postgres.servers.server import SOCKET_DIR, quote
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, text
+from outlast.systems.base import OutageModel
+from outlast.systems.credentials import Credentials
+from outlast.systems.programs import missing, program
+
+MAIN_PORT: Final = 9999
+PCP_PORT: Final = 9898
+REST_PORT: Final = 8080
+WATCHDOG_PORT: Final = 9000
+HEARTBEAT_PORT: Final = 9694
+PCP_USER: Final = "pcpadmin"
+AGENT_USER: Final = "agent"
+"""Not a role of PostgreSQL: its password is the word by which a node's agent knows the balancer."""
+
+MARGIN_S: Final = 5.0
+CONF: Final = "pgpool.conf"
+ALONE_CONF: Final = "alone.conf"
+"""The same without the watchdog, for the REST API's watchdog/stop."""
+
+COMMAND: Final = "command.sh"
+"""A shell script that runs our commands, since strings of pgpool.conf cannot hold every path."""
+
+HBA: Final = "pool_hba.conf"
+PCP_CONF: Final = "pcp.conf"
+PASSWORDS: Final = "pool_passwd"
+PCP_PASSFILE: Final = "pcppass"
+LOG: Final = "log/pgpool.log"
+SERVICE: Final = "pgpool"
+PROMOTE_ONLY: Final = "promote-only"
+"""A word for ``pgpool.failover_command``: promote the new main node and fence nobody, as a first script of one's own
+would. For showing what that costs: docs/track-record.md."""
+
+LEASE: Final = "primary_lease"
+"""A setting of our own among ``pgpool``: seconds for which a primary may run without a word from the balancers."""
+
+HEARTBEATS: Final[Mapping[str, Mapping[str, str]]] = {
+    "default": {"wd_heartbeat_keepalive": "2", "wd_heartbeat_deadtime": "30"},
+    "fast": {"wd_heartbeat_keepalive": "1", "wd_heartbeat_deadtime": "4"},
+}
+"""Seconds between the watchdog's heartbeats, and without one until a peer is lost; "default" is Pgpool-II's own."""
+
+
+@dataclass(frozen=True, slots=True)
+class HealthCheckPace:
+    """Health checks: every period_s, given up after timeout_s and tried retries times more, delay_s apart."""
+
+    period_s: int
+    timeout_s: int
+    retries: int
+    delay_s: int
+
+
+PACES: Final[Mapping[str, HealthCheckPace]] = {
+    "default": HealthCheckPace(5, 4, 2, 1),
+    "fast": HealthCheckPace(1, 2, 1, 1),
+}
+"""Pgpool-II's own default is not to check at all, and then nothing fails over; these are what its examples use, and
+the fastest that whole seconds allow."""
+
+
+def balancers(spec: ClusterSpec) -> tuple[ServiceSpec, ...]:
+    """Return the Pgpool-II of a cluster; several form a watchdog."""
+    return tuple(service for service in spec.services if service.kind == SERVICE)
+
+
+def own_parameters(spec: ClusterSpec) -> dict[str, str]:
+    """Return those of the person's settings that go into pgpool.conf as they are."""
+    return {name: text(value) for name, value in spec.pgpool.items() if name not in (LEASE, "delegate_ip")}
+
+
+def lease_s(spec: ClusterSpec) -> int:
+    """Return the length of the primary's lease in seconds, 0 where it needs none. Raises ValueError."""
+    return int(str(spec.pgpool.get(LEASE, 0)))
+
+
+def uses_watchdog(spec: ClusterSpec) -> bool:
+    """Return whether the balancers form a watchdog: several do, and one cannot."""
+    return len(balancers(spec)) > 1
+
+
+def unknown(names: Iterable[str]) -> tuple[str, ...]:
+    """Return which settings the installed Pgpool-II does not know, () when it knows all, or is missing.
+
+    Pgpool-II itself leaves a name out that it does not know. Its program holds each of its names as a word.
+    """
+    asked = tuple(names)
+    if not asked or missing(SERVICE):
+        return ()
+    binary = Path(program(SERVICE)).read_bytes()
+
+    def known(name: str) -> bool:
+        ways = (name, name.rstrip("0123456789"))  # health_check_period0 is that of backend 0
+        return any(b"\0%s\0" % parameter.encode() in binary for parameter in ways)
+
+    return tuple(name for name in asked if not known(name))
+
+
+def pace(spec: ClusterSpec) -> HealthCheckPace:
+    """Return the health checks of a cluster: the person's own settings over the profile's."""
+    own = PACES[spec.profile]
+
+    def given(name: str, default: int) -> int:
+        return int(str(spec.pgpool.get(f"health_check_{name}", default)))
+
+    return HealthCheckPace(
+        given("period", own.period_s),
+        given("timeout", own.timeout_s),
+        given("max_retries", own.retries),
+        given("retry_delay", own.delay_s),
+    )
+
+
+def health_checks(spec: ClusterSpec) -> dict[str, int]:
+    """Return the health checks of a cluster as settings of pgpool.conf."""
+    checks = pace(spec)
+    return {
+        "health_check_period": checks.period_s,
+        "health_check_timeout": checks.timeout_s,
+        "health_check_max_retries": checks.retries,
+        "health_check_retry_delay": checks.delay_s,
+        "connect_timeout": checks.timeout_s * 1000,
+    }
+
+
+def outage_model(spec: ClusterSpec) -> OutageModel:
+    """Return what the health checks promise: a check begins, fails as often as it may, and a standby is promoted."""
+    checks = pace(spec)
+    seen_s = checks.period_s + (checks.retries + 1) * checks.timeout_s + checks.retries * checks.delay_s
+    lease = f"{LEASE} {lease_s(spec)} s + " if lease_s(spec) else ""
+    return OutageModel(
+        seen_s + lease_s(spec) + MARGIN_S,
+        f"health_check_period {checks.period_s} s + {checks.retries + 1} × health_check_timeout {checks.timeout_s} s + "
+        f"{checks.retries} × retry_delay {checks.delay_s} s + {lease}{MARGIN_S:g} s",
+    )
+
+
+def node_ids(spec: ClusterSpec) -> dict[str, int]:
+    """Return the nodes' backend numbers by name: those they were given, and the next ones for the others."""
+    numbers = {
+        node.name: int(node.tags["node_id"]) for node in spec.nodes if _is_number(node.tags.get("node_id"))
+    }
+    number = max(numbers.values(), default=-1)
+    for node in spec.nodes:
+        if node.name not in numbers:
+            number += 1
+            numbers[node.name] = number
+    return numbers
+
+
+def renumbered(spec: ClusterSpec, gone: int) -> ClusterSpec:
+    """Return a cluster that backend number gone has left: nodes with a number of their own after it move up by one."""
+
+    def moved(node: NodeSpec) -> NodeSpec:
+        number = node.tags.get("node_id")
+        if not _is_number(number) or number <= gone:
+            return node
+        return replace(node, tags={**node.tags, "node_id": number - 1})
+
+    return replace(spec, nodes=tuple(map(moved, spec.nodes)))
+
+
+def _is_number(value: object) -> TypeGuard[int]:
+    return isinstance(value, int) and not isinstance(value, bool)
+
+
+def parameters(spec: ClusterSpec) -> dict[str, str]:
+    """Return the settings that also make sense outside a lab, without the person's own."""
+    lines: dict[str, str] = {
+        "backend_clustering_mode": "streaming_replication",
+        "listen_addresses": "*",
+        "port": str(MAIN_PORT),
+        "socket_dir": SOCKET_DIR,
+        "pcp_listen_addresses": "*",
+        "pcp_port": str(PCP_PORT),
+        "pcp_socket_dir": SOCKET_DIR,
+        "wd_ipc_socket_dir": SOCKET_DIR,
+        "pid_file_name": f"{SOCKET_DIR}/pgpool.pid",
+        "logdir": ".",
+        "enable_pool_hba": "on",
+        "pool_passwd": PASSWORDS,
+        "num_init_children": "32",
+        "max_pool": "4",
+        "load_balance_mode": "on",
+        "statement_level_load_balance": "on",
+        "log_min_messages": "log",
+        # Its default. A primary that dies during such a check stalls the failover: docs/track-record.md.
+        "sr_check_period": "10",
+        "sr_check_user": SUPERUSER,
+        "sr_check_database": "postgres",
+        "health_check_user": SUPERUSER,
+        "health_check_database": "postgres",
+        **{name: str(value) for name, value in health_checks(spec).items()},
+        "failover_on_backend_error": "off",
+        "search_primary_node_timeout": "10",
+    }
+    if spec.tls:
+        own = certificates.HOST_PEM
+        lines |= {"ssl": "on", "ssl_cert": own, "ssl_key": own, "ssl_ca_cert": certificates.TRUSTED}
+    numbers = node_ids(spec)
+    for node in spec.nodes:
+        number = numbers[node.name]
+        lines |= {
+            f"backend_hostname{number}": node.address,
+            f"backend_port{number}": str(POSTGRES_PORT),
+            f"backend_weight{number}": "1",
+            f"backend_flag{number}": "ALLOW_TO_FAILOVER",
+            f"backend_application_name{number}": node.name,
+        }
+    return lines
+
+
+def _watchdog(spec: ClusterSpec, balancer: ServiceSpec) -> dict[str, str]:
+    """Return a balancer's settings of the watchdog; the first balancer wins an election."""
+    members = balancers(spec)
+    lines = {
+        "wd_priority": str(len(members) - members.index(balancer)),
+        # The life check begins after ten of these: with the default of 10 a new lab would be unguarded for 100 s.
+        "wd_interval": "1",
+        **HEARTBEATS[spec.profile],
+        "wd_lifecheck_user": SUPERUSER,  # for wd_lifecheck_method = query
+        "wd_lifecheck_dbname": "postgres",
+        "delegate_IP": str(spec.virtual_address()),
+        "if_up_cmd": f"/bin/sh {COMMAND} address-up $_IP_$",
+        "if_down_cmd": f"/bin/sh {COMMAND} address-down $_IP_$",
+        "arping_cmd": f"/bin/sh {COMMAND} announce $_IP_$",
+        "ping_path": ".",
+    }
+    for number, member in enumerate(members):
+        lines |= {
+            f"hostname{number}": member.address,
+            f"wd_port{number}": str(WATCHDOG_PORT),
+            f"pgpool_port{number}": str(MAIN_PORT),
+            f"heartbeat_hostname{number}": member.address,
+            f"heartbeat_port{number}": str(HEARTBEAT_PORT),
+        }
+    return lines
+
+
+def pgpool_conf(spec: ClusterSpec, balancer: ServiceSpec, *, watchdog: bool) -> str:
+    """Return a balancer's pgpool.conf, the person's own settings last. Paths are below its host's folder."""
+    command = f"sh {COMMAND}"
+    ours = {
+        **parameters(spec),
+        "failover_command": f"{command} failover %d %m %P",
+        "follow_primary_command": f"{command} follow %d %m",
+        "recovery_user": SUPERUSER,
+        "recovery_1st_stage_command": COMMAND,
+        **{f"backend_data_directory{number}": "data" for number in node_ids(spec).values()},
+        "logging_collector": "on",  # only the collector can begin a new file
+        "log_directory": str(Path(LOG).parent),
+        "log_filename": Path(LOG).name,
+        "log_rotation_age": "0",
+        "log_rotation_size": "0",
+        **(_watchdog(spec, balancer) if watchdog else {}),
+    }
+    lines = {**renamed(ours, release_of(spec)), **own_parameters(spec), "use_watchdog": text(watchdog)}
+    if lines["failover_command"] == PROMOTE_ONLY:
+        lines["failover_command"] = f"{command} promote %d %m %P"
+        lines["follow_primary_command"] = text(spec.pgpool.get("follow_primary_command", ""))
+    if uses_watchdog(spec) and not watchdog:
+        lines |= {"failover_command": "", "follow_primary_command": ""}  # it would decide without the others
+    return conf_text(lines)
+
+
+def conf_text(lines: Mapping[str, str]) -> str:
+    """Return settings as pgpool.conf has them."""
+    return "".join(f"{name} = {quote(value)}\n" for name, value in lines.items())
+
+
+def command_script(folder: Path, *words: str) -> str:
+    """Return a script that runs our command on the host of a folder, with words before its own arguments."""
+    argv = (sys.executable, "-m", "outlast.plugins.pgpool.command", str(folder), *words)
+    return f'#!/bin/sh\nexec {shlex.join(argv)} "$@"\n'
+
+
+def files(spec: ClusterSpec, balancer: ServiceSpec, passwords: Credentials) -> dict[str, str]:
+    """Return the files of a balancer by name; all of them are for their owner alone.
+
+    pool_passwd holds passwords as they are, because Pgpool-II logs in to the servers by SCRAM in its clients' names.
+    """
+    users = (SUPERUSER, spec.user)
+    pcp = passwords.password(PCP_USER)
+    kind = "hostssl" if spec.tls else "host"
+    return {
+        CONF: pgpool_conf(spec, balancer, watchdog=uses_watchdog(spec)),
+        ALONE_CONF: pgpool_conf(spec, balancer, watchdog=False),
+        "pgpool_node_id": f"{balancers(spec).index(balancer)}\n",
+        HBA: f"{kind} all all {spec.subnet} scram-sha-256\n{kind} all all 127.0.0.1/32 scram-sha-256\n",
+        PASSWORDS: "".join(f"{user}:TEXT{passwords.password(user)}\n" for user in users),
+        PCP_CONF: f"{PCP_USER}:{hashlib.md5(pcp.encode(), usedforsecurity=False).hexdigest()}\n",
+        PCP_PASSFILE: f"127.0.0.1:{PCP_PORT}:{PCP_USER}:{pcp}\n",
+    }

@@ -1,0 +1,174 @@
+"""Brings up servers that stream, and one or several Pgpool-II before them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from functools import partial
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.hosts.base import Host, Lab
+from outlast.pace import scaled
+from outlast.plugins.pgpool import lease, recovery, settings
+from outlast.plugins.pgpool.balancers import entrance
+from outlast.plugins.pgpool.cluster import PgpoolCluster
+from outlast.plugins.pgpool.refusals import refusals
+from outlast.plugins.pgpool.releases import broken_life_check
+from outlast.plugins.pgpool.rest import program as rest
+from outlast.plugins.pgpool.servers import BALANCER_AGENT, NODE_AGENT
+from outlast.plugins.postgres.servers.parameter_check import refused_parameters
+from outlast.plugins.postgres.servers.settings import text
+from outlast.plugins.streaming.cluster import StreamingCluster
+from outlast.plugins.streaming.replication import ReplicationCluster
+from outlast.plugins.streaming.system import StreamingSystem, start_servers, users
+from outlast.systems import credentials, http
+from outlast.systems.base import Progress
+from outlast.systems.programs import missing
+from outlast.systems.system import publish
+from outlast.systems.wait import wait_for_with_logs, wait_until_ready
+
+WHOLE_TIMEOUT_S: Final = 90.0
+REST_TIMEOUT_S: Final = 30.0
+ANSWER_TIMEOUT_S: Final = 2.0
+SQL_TIMEOUT_S: Final = 30.0
+TOOLS: Final = ("pgpool", "pcp_node_info", "pcp_attach_node")
+
+
+class PgpoolSystem:
+    """A Pgpool-II over a primary and its standbys. Without the program the servers come up alone."""
+
+    name = "pgpool"
+    cluster_type = ReplicationCluster
+
+    def illegal(self, spec: ClusterSpec) -> str | None:
+        """Return what of spec no machine can give it, None when it is sound."""
+        if not settings.balancers(spec):
+            return "the cluster has no service of kind pgpool"
+        if not spec.image and "pgpool" not in spec.bin:
+            own = settings.own_parameters(spec)
+            own.pop("use_watchdog", None)  # alone it is incomplete
+            for name, reason in refusals(own).items():
+                return f"pgpool.{name}: {reason}"
+        if spec.watchdog:
+            return "watchdog=on is for Patroni; the preset pgpool-watchdog has Pgpool-II's: watchdog=off"
+        return _illegal_watchdog(spec) or _illegal_lease(spec) or refused_parameters(spec)
+
+    def available(self, spec: ClusterSpec) -> str | None:
+        """Return why this machine can't run spec, None when it can. Pgpool-II itself may be missing."""
+        broken = broken_life_check(spec) if settings.uses_watchdog(spec) else None
+        return self.illegal(spec) or broken or StreamingSystem().available(spec)
+
+    def attach(self, lab: Lab, spec: ClusterSpec) -> ReplicationCluster:
+        """Return the cluster that runs in a lab that was deployed before."""
+        passwords = credentials.load(lab.folder)
+        balancers = settings.balancers(spec)
+        if not balancers or (lab.hosts and balancers[0].name not in lab.hosts):
+            return StreamingCluster(lab, spec, passwords)
+        return PgpoolCluster(lab, spec, passwords)
+
+    def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
+        """Return what is published, by name: the port on the member's own host."""
+        ports = dict(StreamingSystem().ports(spec))
+        for balancer in settings.balancers(spec):
+            ports |= {balancer.name: settings.MAIN_PORT, f"{balancer.name}/pcp": settings.PCP_PORT}
+            ports |= {} if rest.unavailable() else {f"{balancer.name}/rest": settings.REST_PORT}
+        return {**ports, entrance(spec): settings.MAIN_PORT}
+
+    async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> ReplicationCluster:
+        """Put the servers on a fresh lab, start Pgpool-II, and return once writes go through it."""
+        passwords = credentials.generate(
+            lab.folder, (*users(spec), settings.PCP_USER, settings.AGENT_USER, rest.REST_USER)
+        )
+        balancers = settings.balancers(spec)
+        names = ", ".join(balancer.name for balancer in balancers)
+        if reason := missing(*(tool for tool in TOOLS if tool not in spec.bin), image=spec.image):
+            if "pgpool" in spec.bin:
+                raise UnavailableError(reason, hint="put the folder of your build's programs on PATH")
+            progress(f"left out: {names}, because {reason}; the servers come up without it")
+            alone = StreamingCluster(lab, spec, passwords)
+            await start_servers(alone, progress)
+            return alone
+        for balancer in balancers:
+            await lab.add_host(balancer.name, balancer.address, power=False)
+        cluster = PgpoolCluster(lab, spec, passwords)
+        await start_servers(cluster, progress, (NODE_AGENT, BALANCER_AGENT))
+        await cluster.write_files()
+        progress(f"starting {names}")
+        for host in cluster.balancers.hosts:
+            await host.power_on()
+        await asyncio.gather(
+            *(cluster.start_node(balancer.name) for balancer in balancers),
+            *(cluster.start_agent(node.name) for node in spec.nodes),
+            _set_up_recovery(cluster),
+        )
+        ports = dict(self.ports(spec))
+        if address := spec.virtual_address():
+            name = entrance(spec)
+            await lab.publish(name, address, ports.pop(name), spec.ports.get(name))
+        for balancer in balancers:
+            await publish(lab, spec, ports, balancer)
+        if reason := rest.unavailable():
+            progress(f"left out: the REST API of {names}, because {reason}")
+        return cluster
+
+    async def complete(self, cluster: ReplicationCluster, progress: Progress) -> None:
+        """Wait until every standby streams, Pgpool-II leads to all of them, and its watchdog is on guard."""
+        await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
+        if isinstance(cluster, PgpoolCluster) and rest.unavailable() is None:
+            for host in cluster.balancers.hosts:
+                unmet = partial(_rest_missing, cluster.lab, host)
+                await wait_for_with_logs(unmet, REST_TIMEOUT_S, "the REST API", cluster, [host.name])
+
+
+def _illegal_watchdog(spec: ClusterSpec) -> str | None:
+    several = settings.uses_watchdog(spec)
+    asked = text(spec.pgpool.get("use_watchdog", several)).lower() in ("on", "true", "yes", "1")
+    if several and not asked:
+        return "several Pgpool-II without their watchdog would each fail over alone: pgpool.use_watchdog=on"
+    if not several and (asked or spec.pgpool.keys() & {"delegate_ip", "delegate_IP"}):
+        return "a watchdog with its delegate_ip needs several Pgpool-II: the preset pgpool-watchdog has three"
+    if several and spec.tls:
+        return "Pgpool-II's watchdog has no TLS: tls=off"
+    if several and spec.runtime == "docker":
+        return "the virtual address of Pgpool-II's watchdog is not set up for containers: runtime=netns"
+    return None
+
+
+def _illegal_lease(spec: ClusterSpec) -> str | None:
+    given = str(spec.pgpool.get(settings.LEASE, 0))
+    if not given.isdecimal() or 0 < int(given) < lease.LEASE_S_MIN:
+        return f"pgpool.{settings.LEASE} must be 0, or whole seconds from {lease.LEASE_S_MIN} on; got {given}"
+    if int(given) and "failover_command" in spec.pgpool:
+        return f"only our own failover command waits for pgpool.{settings.LEASE}: leave pgpool.failover_command out"
+    return None
+
+
+async def _set_up_recovery(cluster: PgpoolCluster) -> None:
+    """Create the functions of online recovery, unless the person brings a script and the extension."""
+    if "recovery_1st_stage_command" not in cluster.spec.pgpool:
+        primary = cluster.spec.primary().name
+        connection = await cluster.connect(
+            primary, database=recovery.DATABASE, timeout_s=scaled(SQL_TIMEOUT_S)
+        )
+        async with connection:
+            await connection.execute(recovery.FUNCTIONS)
+
+
+async def _rest_missing(lab: Lab, host: Host) -> str:
+    """Return "" once a balancer's REST API answers: without a token, by refusing."""
+    try:
+        answer = await http.request(
+            http.Secured(lab),
+            (host.address, settings.REST_PORT),
+            "GET",
+            "/api/v1/status",
+            timeout_s=ANSWER_TIMEOUT_S,
+        )
+    except OSError as error:
+        return f"no answer ({error})"
+    return "" if answer.status == 401 else f"it says {answer.status}"
+
+
+SYSTEM: Final = PgpoolSystem()

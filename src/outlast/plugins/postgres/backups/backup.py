@@ -1,0 +1,313 @@
+"""pgBackRest for the servers of a lab: an archive of WAL, backups, and what is restored from both.
+
+One repository a lab, below the lab's own folder and so on none of its nodes' disks. Every server pushes its WAL there,
+whoever manages it, because the specification's parameters say so: no system has code of its own for it. What is
+restored becomes a server apart, on a host of its own, which archives nothing. Source: pgBackRest's configuration and
+command references.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from functools import cache
+from pathlib import Path
+from typing import Any, Final, Literal
+
+from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
+from outlast.errors import ClusterError, ConfigError, UnavailableError
+from outlast.hosts.base import Completed, Host, Lab, Program
+from outlast.plugins.postgres.backups.backup_options import global_section, refused_backup
+from outlast.plugins.postgres.builds.install import find, installed
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID, SUPERUSER
+from outlast.plugins.postgres.servers.server import PostgresServer, quote
+from outlast.systems.base import Cluster, HasPrimary
+from outlast.systems.builds import postgres_of, postgres_origin
+from outlast.systems.programs import postgres_package_hint, program, self_description
+from outlast.systems.wait import wait_for
+
+PROGRAM: Final = "pgbackrest"
+STANZA: Final = "main"
+FOLDER: Final = "backups"
+ARCHIVE_TIMEOUT: Final = "60s"
+"""An idle cluster's last writes are in the archive after this long."""
+
+STANZA_TIMEOUT_S: Final = 60.0
+PREPARE_TIMEOUT_S: Final = 60.0
+COMMAND_TIMEOUT_S: Final = 600.0
+_ASK_TIMEOUT_S: Final = 30.0
+_FIRST_WITH: Final[Mapping[int, tuple[int, int]]] = {
+    13: (2, 30),
+    14: (2, 35),
+    15: (2, 41),
+    16: (2, 48),
+    17: (2, 54),
+    18: (2, 57),
+}
+"""The pgBackRest that first reads a PostgreSQL's control file. Source: its release notes."""
+
+_SEGMENT_END: Final = re.compile(r"ERROR: \[\d+\]: (?P<words>.*)", re.DOTALL)
+
+Kind = Literal["full", "diff", "incr"]
+
+
+@dataclass(frozen=True, slots=True)
+class Backup:
+    """A backup in the repository. kind: full, diff or incr. started, stopped: wall time. size_bytes: of the database,
+    stored_bytes: what this one takes in the repository. wal_start, wal_stop: the segments it cannot do without."""
+
+    label: str
+    kind: str
+    started: datetime
+    stopped: datetime
+    size_bytes: int
+    stored_bytes: int
+    wal_start: str
+    wal_stop: str
+
+
+@dataclass(frozen=True, slots=True)
+class RecoveryTarget:
+    """What to restore to. kind: ``latest``, the archive's end; ``time``, value as ISO 8601 with its zone: whatever was
+    committed by then; ``name``, a restore point's."""
+
+    kind: Literal["latest", "time", "name"]
+    value: str = ""
+
+    def __str__(self) -> str:
+        return "the end of the archive" if self.kind == "latest" else self.value
+
+    @property
+    def at(self) -> datetime | None:
+        """The moment, of a time."""
+        return datetime.fromisoformat(self.value) if self.kind == "time" else None
+
+
+def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
+    """Return a cluster whose servers archive to the repository of the lab in folder, a person's own parameters last.
+
+    Without a version it gets the newest that pgBackRest here can read. Raises UnavailableError where backups cannot be
+    made, ConfigError for settings that prevent them. Nothing is changed without backup=on.
+    """
+    if not spec.backup:
+        return spec
+    if spec.system in WITHOUT_SERVERS:
+        raise UnavailableError(f"backup=on needs PostgreSQL, which {spec.system} has not")
+    image = spec.image
+    origin = postgres_origin(spec)
+    version = spec.version or (None if isinstance(origin, Path) else _newest(image, tls=spec.tls))
+    if (install := find(version, origin)).major not in _majors(image):
+        raise UnavailableError(
+            f"pgBackRest {'.'.join(map(str, _version(image)))} cannot read PostgreSQL {install.major}",
+            hint=f"leave version out, or choose one of {', '.join(map(str, _majors(image)))}",
+        )
+    if reason := refused_backup(spec):
+        raise ConfigError(reason)
+    told = {
+        "archive_mode": "on",
+        "archive_command": archive_command(folder, image),
+        "archive_timeout": ARCHIVE_TIMEOUT,
+        **spec.postgresql.parameters,
+    }
+    return replace(spec, version=version, postgresql=replace(spec.postgresql, parameters=told))
+
+
+def archive_command(folder: Path, image: str | None = None) -> str:
+    """Return the archive_command of every server of a lab: a host's name says where its data are.
+
+    Patroni runs it too, from elsewhere than the data directory: so nothing in it depends on where it runs.
+    """
+    argv = (program(PROGRAM, image), f"--config={config(folder)}", f"--stanza={STANZA}")
+    data = f'{shlex.quote(f"--pg1-path={folder}/hosts/")}"$(uname -n)"/data'
+    return " ".join((*map(shlex.quote, argv), data)).replace("%", "%%") + " archive-push %p"
+
+
+def config(folder: Path) -> Path:
+    """Return where pgBackRest's configuration of a lab is."""
+    return folder / FOLDER / "pgbackrest.conf"
+
+
+def write_config(spec: ClusterSpec, folder: Path) -> None:
+    """Write pgBackRest's configuration of a lab, and make the place for its repository."""
+    path = config(folder)
+    repository = path.parent / "repository"
+    repository.mkdir(parents=True, exist_ok=True, mode=0o700)
+    path.write_text(f"{global_section(spec, repository)}[{STANZA}]\npg1-user={SUPERUSER}\n")
+
+
+class Repository:
+    """The backups and the archive of a lab."""
+
+    def __init__(self, lab: Lab) -> None:
+        self._lab = lab
+
+    async def prepare(self, server: PostgresServer) -> None:
+        """Make the stanza, from a primary that runs; safe to call again. Raises ClusterError."""
+        await self._on(server, "the archive could not be made", "stanza-create", *_socket(server))
+
+    async def back_up(self, server: PostgresServer, kind: Kind) -> Backup:
+        """Back a primary up and return the backup, which is whole: its WAL is in the archive. Raises ClusterError."""
+        await self._on(
+            server,
+            f"the backup of {server.host.name} failed",
+            "backup",
+            f"--type={kind}",
+            *_socket(server),
+            timeout_s=COMMAND_TIMEOUT_S,
+        )
+        return (await self.backups())[-1]
+
+    async def restore(self, server: PostgresServer, backup: Backup, target: RecoveryTarget) -> None:
+        """Put a backup in place of a stopped server's data, to be recovered to target at its start.
+
+        Raises ClusterError. Nothing of what the server then writes is archived.
+        """
+        options = [f"--set={backup.label}", "--archive-mode=off", "--target-timeline=latest"]
+        if (at := target.at) is not None:
+            options += ["--type=time", f"--target={at.astimezone(UTC):%Y-%m-%d %H:%M:%S.%f}+00"]
+        elif target.kind == "name":
+            options += ["--type=name", f"--target={target.value}"]
+        if target.kind != "latest":
+            options += ["--target-action=promote"]
+        server.data.mkdir(mode=0o700, exist_ok=True)
+        failed = f"the restore of {backup.label} to {server.host.name} failed"
+        await self._on(server, failed, "restore", *options, timeout_s=COMMAND_TIMEOUT_S)
+        # The backup's own settings are another server's; these outrank whatever ALTER SYSTEM had left in them.
+        settings = {"archive_mode": "off", "synchronous_standby_names": "", "primary_conninfo": ""}
+        with (server.data / "postgresql.auto.conf").open("a") as file:
+            file.writelines(f"{key} = {quote(value)}\n" for key, value in settings.items())
+
+    async def backups(self) -> tuple[Backup, ...]:
+        """Return all backups, oldest first. Raises ClusterError."""
+        (stanza,) = await self._info()
+        return tuple(_backup(entry) for entry in stanza.get("backup", ()) if not entry.get("error"))
+
+    async def archived(self) -> tuple[str, str] | None:
+        """Return the first and the last WAL segment of the archive; None while it has none. Raises ClusterError."""
+        (stanza,) = await self._info()
+        ranges = [(entry["min"], entry["max"]) for entry in stanza.get("archive", ()) if entry.get("min")]
+        return ranges[-1] if ranges else None
+
+    def files_of(self, segment: str) -> list[Path]:
+        """Return the files of the archive that hold a WAL segment: one, or none."""
+        archive = config(self._lab.folder).parent / "repository" / "archive" / STANZA
+        return list(archive.glob(f"*/*/{segment}-*"))
+
+    async def _info(self) -> list[dict[str, Any]]:
+        argv = [*_words(self._lab), "info", "--output=json"]
+        done = await self._lab.run(
+            Program(PROGRAM, argv, "pgbackrest.log", uid=POSTGRES_UID), timeout_s=_ASK_TIMEOUT_S
+        )
+        _check(done, "the repository cannot be read")
+        stanzas: list[dict[str, Any]] = json.loads(done.stdout)
+        return stanzas
+
+    async def _on(
+        self, server: PostgresServer, failed: str, *arguments: str, timeout_s: float = STANZA_TIMEOUT_S
+    ) -> None:
+        argv = [*_words(self._lab), f"--pg1-path={server.data}", *arguments]
+        env = {"PGPASSFILE": str(server.passfile)}
+        try:
+            done = await server.host.run(
+                Program(PROGRAM, argv, "log/pgbackrest.log", env=env, uid=POSTGRES_UID), timeout_s=timeout_s
+            )
+        except TimeoutError as error:
+            raise ClusterError(f"{failed}: it did not end in {timeout_s:g} s") from error
+        _check(done, failed)
+
+
+async def prepare_archive(cluster: Cluster) -> None:
+    """Make the repository of a lab whose primary runs; nothing without backup=on. Raises ClusterError."""
+    if not cluster.spec.backup:
+        return
+    repository = Repository(cluster.lab)
+
+    async def unmet() -> str:
+        try:
+            await repository.prepare(await primary_server(cluster))
+        except ClusterError as error:  # its manager may just be taking the server over
+            return error.message
+        return ""
+
+    write_config(cluster.spec, cluster.lab.folder)
+    await wait_for(unmet, PREPARE_TIMEOUT_S, "the archive to be made")
+
+
+async def primary_server(cluster: Cluster) -> PostgresServer:
+    """Return the server that takes writes. Raises ClusterError while there is none."""
+    assert isinstance(cluster, HasPrimary)
+    name = await cluster.primary()
+    if name is None:
+        raise ClusterError("no node accepts writes, so nothing can be backed up", hint="outlast status")
+    return PostgresServer(cluster.lab.hosts[name], postgres_of(cluster.spec))
+
+
+def node_command(lab: Lab, host: Host) -> str:
+    """Return pgBackRest with its options for a node, as a manager's shell takes it; the verb is to follow."""
+    return shlex.join([*_words(lab), f"--pg1-path={host.folder / 'data'}"])
+
+
+def _words(lab: Lab) -> list[str]:
+    image = next((host.image for host in lab.hosts.values()), None)
+    return [program(PROGRAM, image), f"--config={config(lab.folder)}", f"--stanza={STANZA}"]
+
+
+def _socket(server: PostgresServer) -> list[str]:
+    """Return where a running server listens, as its lock file says: managers put it in different places."""
+    try:
+        place = (server.data / "postmaster.pid").read_text().splitlines()[4]
+    except (OSError, IndexError) as error:
+        raise ClusterError(f"PostgreSQL does not run on {server.host.name}") from error
+    return [f"--pg1-socket-path={place.split(',')[0]}"]
+
+
+def _check(done: Completed, failed: str) -> None:
+    if done.code != 0:
+        said = (done.stderr or done.stdout).strip()
+        match = _SEGMENT_END.search(said)
+        raise ClusterError(f"{failed}: {' '.join((match['words'] if match else said).split())}")
+
+
+def _backup(entry: dict[str, Any]) -> Backup:
+    """Return a backup from what ``pgbackrest info`` says of it."""
+    return Backup(
+        entry["label"],
+        entry["type"],
+        datetime.fromtimestamp(entry["timestamp"]["start"], UTC),
+        datetime.fromtimestamp(entry["timestamp"]["stop"], UTC),
+        entry["info"]["size"],
+        entry["info"]["repository"]["delta"],
+        entry["archive"]["start"],
+        entry["archive"]["stop"],
+    )
+
+
+@cache
+def _version(image: str | None) -> tuple[int, ...]:
+    """Return pgBackRest's version. Raises UnavailableError when it is not installed."""
+    said = self_description(program(PROGRAM, image), "version", image)
+    return tuple(map(int, re.findall(r"\d+", said)[:2]))
+
+
+def _majors(image: str | None) -> list[int]:
+    """Return the PostgreSQL versions that the installed pgBackRest can read, newest first."""
+    return [major for major, first in sorted(_FIRST_WITH.items(), reverse=True) if _version(image) >= first]
+
+
+def _newest(image: str | None, *, tls: bool) -> int:
+    there = [
+        install.major
+        for install in installed(image)
+        if install.major in _majors(image) and (not tls or install.has_tls)
+    ]
+    if not there:
+        raise UnavailableError(
+            f"pgBackRest {'.'.join(map(str, _version(image)))} can read PostgreSQL "
+            f"{', '.join(map(str, _majors(image)))}, and none of these is installed",
+            hint=postgres_package_hint(),
+        )
+    return max(there)

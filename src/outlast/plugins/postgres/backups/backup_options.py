@@ -1,0 +1,93 @@
+"""The options in a lab's pgbackrest.conf, and whether pgBackRest would make backups with them."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import tempfile
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.pace import scaled
+from outlast.plugins.postgres.backups.pgbackrest import pgbackrest_options
+from outlast.plugins.postgres.servers.settings import text
+from outlast.systems.programs import missing, program
+
+ANSWER_TIMEOUT_S: Final = 10.0
+_COMMANDS: Final = ("backup", "restore", "archive-push", "archive-get")
+_COMPLAINT: Final = re.compile(r"ERROR: \[\d+\]: (.*)|WARN: (configuration file contains .*)")
+
+
+def global_options(spec: ClusterSpec, repository: Path) -> dict[str, str]:
+    """Return the options of the section ``global``, the stated ones last."""
+    return {
+        "repo1-path": str(repository),
+        "repo1-bundle": "y",  # many small files of one database cost one file, not one each
+        "repo1-retention-full": "100",  # a lab is short, so every backup stays
+        "compress-type": "lz4",
+        "start-fast": "y",
+        "archive-timeout": "10",
+        "log-level-console": "off",
+        "log-level-file": "off",
+        "log-level-stderr": "warn",
+        "lock-path": "/tmp/pgbackrest",
+        "spool-path": "/tmp/pgbackrest",
+        **pgbackrest_options(spec.pgbackrest),
+    }
+
+
+def global_section(spec: ClusterSpec, repository: Path) -> str:
+    """Return the section ``global`` of pgbackrest.conf."""
+    return "[global]\n" + "".join(
+        f"{name}={value}\n" for name, value in global_options(spec, repository).items()
+    )
+
+
+def refused_backup(spec: ClusterSpec) -> str | None:
+    """Return why pgBackRest would make no backup of a cluster with backup=on, None if it would."""
+    if not spec.backup:
+        return None
+    stated = pgbackrest_options(spec.pgbackrest)
+    mode = text(spec.postgresql.parameters.get("archive_mode", "on")).lower()
+    if stated.get("archive-check") != "n":
+        if mode == "always" and stated.get("archive-mode-check") != "n":
+            return (
+                "pgBackRest makes no backup with postgresql.parameters.archive_mode=always; "
+                "to allow it, set pgbackrest.archive-mode-check=off"
+            )
+        if mode in ("off", "false", "no", "0"):
+            return "pgBackRest makes no backup with postgresql.parameters.archive_mode=off; remove it"
+    if not stated or spec.image or missing("pgbackrest"):
+        return None
+    return _complaint(global_section(spec, Path("/repository")))
+
+
+@cache
+def _complaint(section: str) -> str | None:
+    """Ask for each command's help: pgBackRest then checks that command's options, and touches nothing."""
+    with tempfile.NamedTemporaryFile("w", suffix=".conf") as file:
+        file.write(section)
+        file.flush()
+        for command in _COMMANDS:
+            options = (
+                f"--config={file.name}",
+                "--log-level-console=warn",
+                "--stanza=main",
+                "--pg1-path=/data",
+            )
+            try:
+                done = subprocess.run(
+                    [program("pgbackrest"), *options, "help", command],
+                    capture_output=True,
+                    text=True,
+                    errors="replace",
+                    timeout=scaled(ANSWER_TIMEOUT_S),
+                    check=False,
+                )
+            except (OSError, subprocess.TimeoutExpired):
+                return None
+            if found := _COMPLAINT.search(done.stderr + done.stdout):
+                return f"pgBackRest refuses the options in pgbackrest: {found[1] or found[2]}"
+    return None

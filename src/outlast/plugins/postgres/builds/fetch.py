@@ -1,0 +1,107 @@
+"""Fetches a PostgreSQL build from conda-forge into the cache.
+
+A build is assembled in a hidden directory, tried, and renamed into place, so it is either complete or absent. The
+download runs in a child process (conda_download.py), because py-rattler's threads cannot be cancelled.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import shutil
+import sys
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from outlast import extras
+from outlast.errors import ConfigError, UnavailableError
+from outlast.files import exclusive_lock
+from outlast.pace import scaled
+from outlast.plugins.postgres.builds.install import (
+    FETCHED,
+    OLDEST_MAJOR,
+    PostgresInstall,
+    fetched_folder,
+    installed,
+)
+
+FETCH_TIMEOUT_S: Final = 900.0
+_STAGING: Final = ".partial-"
+
+
+def fetched(version: str) -> PostgresInstall | None:
+    """Return the newest fetched build of a version such as ``17`` or ``17.4``, or None."""
+    installed.cache_clear()  # another process may have fetched it
+    return next(
+        (build for build in installed() if build.source == FETCHED and build.is_version(version)), None
+    )
+
+
+async def fetch(version: str, progress: Callable[[str], None]) -> PostgresInstall:
+    """Return the fetched build of a version such as ``17`` or ``17.4``, downloading it if there is none yet.
+
+    Raises:
+        ConfigError: The version is malformed or too old.
+        UnavailableError: The extra is missing, or the download failed. Nothing is left behind.
+    """
+    if not re.fullmatch(r"[1-9][0-9]?(\.(0|[1-9][0-9]?))?", version):
+        raise ConfigError(f"{version!r} is not a PostgreSQL version", hint="write it like 17 or 17.4")
+    if int(version.partition(".")[0]) < OLDEST_MAJOR:
+        raise ConfigError(f"PostgreSQL {version} is too old: labs run {OLDEST_MAJOR} and newer")
+    if build := fetched(version):
+        return build
+    extras.require("fetch")
+    folder = fetched_folder()
+    folder.mkdir(exist_ok=True)
+    progress(f"fetching PostgreSQL {version} from conda-forge")
+    busy = f"another process is still fetching PostgreSQL into {folder}"
+    async with exclusive_lock(folder / ".lock", FETCH_TIMEOUT_S, busy):
+        if build := fetched(version):
+            return build
+        for abandoned in folder.glob(f"{_STAGING}*"):
+            shutil.rmtree(abandoned, ignore_errors=True)
+        staging = Path(tempfile.mkdtemp(prefix=_STAGING, dir=folder))
+        try:
+            exact = await _download(version, staging)
+            if not installed(staging / exact / "bin"):
+                raise UnavailableError(
+                    f"conda-forge's PostgreSQL {exact} does not run on this machine",
+                    hint="it needs glibc, and a cache (OUTLAST_CACHE) that is not mounted noexec",
+                )
+            shutil.rmtree(folder / exact, ignore_errors=True)  # a damaged build, which fetched() passed over
+            (staging / exact).rename(folder / exact)
+        finally:
+            shutil.rmtree(staging, ignore_errors=True)
+    installed.cache_clear()
+    return PostgresInstall(exact, folder / exact / "bin", FETCHED)
+
+
+async def _download(version: str, staging: Path) -> str:
+    """Install a build in a directory of staging that is named after its exact version, and return that name."""
+    timeout_s = scaled(FETCH_TIMEOUT_S)
+    process = await asyncio.create_subprocess_exec(
+        *(sys.executable, "-P", "-m", "outlast.plugins.postgres.builds.conda_download"),
+        *(version, str(staging), str(round(timeout_s))),
+        stdin=asyncio.subprocess.DEVNULL,
+        stdout=asyncio.subprocess.PIPE,
+        stderr=asyncio.subprocess.PIPE,
+        start_new_session=True,  # Ctrl-C is for this process, which then ends the child
+    )
+    try:
+        out, err = await asyncio.wait_for(process.communicate(), timeout_s)
+    except TimeoutError:
+        out, err = b"", f"the download did not finish within {timeout_s:.0f} s".encode()
+    finally:
+        if process.returncode is None:
+            process.kill()
+            await process.wait()
+    if process.returncode == 0 and out:
+        return out.decode().strip()
+    reason, _, hint = err.decode(errors="replace").strip().partition("\n")
+    raise UnavailableError(
+        f"cannot fetch PostgreSQL {version} from conda-forge: "
+        + (reason or f"the download ended with status {process.returncode}"),
+        hint=hint or None,
+    )

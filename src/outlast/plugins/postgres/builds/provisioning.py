@@ -1,0 +1,64 @@
+"""Provides the PostgreSQL that a cluster needs before its lab is made, fetching it if the user agrees."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from outlast import extras
+from outlast.config import ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.plugins.postgres.builds.fetch import fetch, fetched
+from outlast.plugins.postgres.builds.fetch_consent import VARIABLE, may_fetch
+from outlast.plugins.postgres.builds.install import CONTRIB, FETCHED, NEWEST_MAJOR, OLDEST_MAJOR
+from outlast.systems.base import Progress
+from outlast.systems.builds import postgres_of, preloaded_libraries
+
+_PLAIN_SYSTEMS: Final = ("patroni", "streaming", "pgpool")
+"""Systems that need no extension of their own in the server: conda-forge has neither pg_auto_failover nor repmgr."""
+
+
+async def provide_postgres(spec: ClusterSpec, progress: Progress) -> ClusterSpec:
+    """Fetch the cluster's PostgreSQL if the machine lacks it, and return the cluster to bring up.
+
+    What a download would not solve is left to the system's own checks.
+
+    Raises:
+        UnavailableError: A download is needed and was not allowed, or failed.
+    """
+    if spec.system not in _PLAIN_SYSTEMS or spec.image or "postgres" in spec.bin:
+        return spec
+    if (need := _need(spec)) is not None and fetched(need[0]) is None:
+        version, lack = need
+        if error := extras.missing("fetch"):
+            command = f"{error.hint} && outlast install postgresql {version}"
+            raise UnavailableError(f"{lack}; to fetch one from conda-forge: {command}")
+        if not await may_fetch(f"{lack}. Fetch PostgreSQL {version} from conda-forge (about 40 MB)?"):
+            raise UnavailableError(
+                f"{lack}; to fetch one from conda-forge: outlast install postgresql {version}",
+                hint=f"or let Outlast fetch what a cluster needs: add --fetch, or set {VARIABLE}=yes",
+            )
+        await fetch(version, progress)
+    if spec.version is None and not spec.backup and (install := postgres_of(spec)).source == FETCHED:
+        return replace(
+            spec, version=install.major
+        )  # a later download must not change a running lab's version
+    return spec
+
+
+def _need(spec: ClusterSpec) -> tuple[str, str] | None:
+    """Return the version to fetch and what the machine lacks, or None if a download is needless or of no use."""
+    libraries = preloaded_libraries(spec)
+    try:
+        install = postgres_of(spec)
+    except UnavailableError:
+        major = spec.version or NEWEST_MAJOR
+        wanted = f"PostgreSQL {spec.version}" if spec.version else "PostgreSQL"
+        lack = f"this machine has no {wanted}{' built with OpenSSL, which tls=on needs' if spec.tls else ''}"
+    else:
+        lacking = [name for name in libraries if not install.has_library(name)]
+        if not lacking or not CONTRIB.issuperset(libraries):
+            return None
+        major = install.major
+        lack = f"PostgreSQL {install.version} ({install.source}) has no library {', '.join(lacking)}"
+    return (str(major), lack) if major >= OLDEST_MAJOR else None

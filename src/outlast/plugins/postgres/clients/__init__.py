@@ -1,0 +1,1 @@
+"""The worker processes that drive SQL workloads, and their final read."""

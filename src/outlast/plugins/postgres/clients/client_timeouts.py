@@ -1,0 +1,75 @@
+"""Gives a workload's clients the timeouts that a drill states, or refuses those that they cannot honour."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+from outlast.config import WorkloadSpec
+from outlast.config.timeouts import KEEPALIVES, Timeouts
+from outlast.errors import ConfigError
+from outlast.plugins.attached.spec import LOCAL, AttachedSpec
+from outlast.workloads import WORKLOADS
+from outlast.workloads.base import Consumed, OwnProgram, ProgramKit
+from outlast.workloads.config import WorkerConfig
+from outlast.workloads.protocol_client import Routed
+
+_LIBPQ_CONNECT_LEAST_S: Final = 2
+"""libpq before version 17 raises a shorter connect_timeout to this."""
+
+
+def check_timeouts(spec: WorkloadSpec) -> None:
+    """Raise ConfigError for a stated timeout that the workload's clients would not honour."""
+    for name, seconds in spec.timeouts.items():
+        if reason := _refusal(WORKLOADS[spec.name], name, seconds):
+            raise ConfigError(f"cannot be set: {reason}", key=f"workload.{spec.name}.timeouts.{name}")
+
+
+def check_relayed(spec: WorkloadSpec, attached: AttachedSpec) -> None:
+    """Raise ConfigError for a stated timeout of connections that a relay on another machine makes for the clients."""
+    if all(machine == LOCAL for machine in attached.client_machines):
+        return
+    for name in spec.timeouts:
+        if name != "query":
+            raise ConfigError(
+                "cannot be set: these clients connect through a relay on another machine, which has its own",
+                key=f"workload.{spec.name}.timeouts.{name}",
+            )
+
+
+def _refusal(workload: object, name: str, seconds: float | None) -> str:
+    if isinstance(workload, ProgramKit):
+        return "each driver's own timeouts are under test; choose a set-up with `only`"
+    if isinstance(workload, Routed):
+        return "this workload does not use libpq, and its protocol's timeouts are fixed"
+    if isinstance(workload, Consumed):
+        return "the consumer of this workload has fixed timeouts; add the workload append for a writer's"
+    if not isinstance(workload, OwnProgram) or seconds is None:
+        return ""
+    if name != "connect":
+        return "a program gets only connect from Outlast, as PGCONNECT_TIMEOUT; set the others in the program"
+    if seconds < _LIBPQ_CONNECT_LEAST_S or seconds != int(seconds):
+        return f"libpq takes whole seconds from {_LIBPQ_CONNECT_LEAST_S}"
+    return ""
+
+
+def with_timeouts(config: WorkerConfig, timeouts: Timeouts) -> WorkerConfig:
+    """Return a worker's config with the stated timeouts, in its own deadlines and in its connection string."""
+    if not timeouts:
+        return config
+    libpq: dict[str, int | None] = {}
+    for name, given in timeouts.items():
+        seconds = given or 0.0
+        if name == "query":
+            config = replace(config, query_timeout_s=seconds)
+        elif name == "connect":
+            config = replace(config, connect_timeout_s=seconds)
+            libpq["connect_timeout"] = max(1, round(seconds)) if seconds else 0  # only programs read it
+        elif name in KEEPALIVES:
+            libpq[name] = int(seconds) or None
+        else:
+            config = replace(config, tcp_user_timeout_s=seconds)
+            libpq[name] = round(seconds * 1000)
+    return replace(config, dsn=make_conninfo("", **{**conninfo_to_dict(config.dsn), **libpq}))

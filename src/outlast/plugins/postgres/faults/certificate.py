@@ -1,0 +1,171 @@
+"""PostgreSQL is given another certificate and reloaded.
+
+TLS checks a certificate once, in the handshake: open sessions go on, and the trouble begins when they reconnect.
+Source: PostgreSQL manual, "SSL Server File Usage"; OpenSSL's x509_vfy.h for the codes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import signal
+import ssl
+from abc import abstractmethod
+from collections.abc import Mapping
+from datetime import UTC, datetime, timedelta
+from typing import Final
+
+from outlast.errors import ConfigError, HostError
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param
+from outlast.faults.scope import Scope
+from outlast.files import write_atomic
+from outlast.history.history import JSON, Ending
+from outlast.hosts.base import Host, Lab
+from outlast.hosts.certificates import AUTHORITY_PEM, HOST_PEM, POSTGRES_PEM, TRUSTED, Authority
+from outlast.pace import scaled
+from outlast.plugins.postgres.routes import pgbouncer
+from outlast.plugins.postgres.servers.dsn import SSL_REQUEST
+from outlast.plugins.postgres.servers.server import postmaster_pids
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast.systems.base import Cluster
+
+HANDSHAKE_TIMEOUT_S: Final = 2.0
+
+
+class CertificateFault(Fault):
+    """verify_codes: with one of which a client that trusts the lab's first authority refuses the server."""
+
+    mechanism = Mechanism.CERTIFICATE
+    verify_codes: tuple[int, ...]
+    scope = Scope.SERVERS
+
+    def available(self, cluster: Cluster) -> str | None:
+        """Needs a lab with certificates."""
+        return None if cluster.spec.tls else "the cluster has no certificates: --set tls=on"
+
+    @abstractmethod
+    def certificate(self, authority: Authority, host: Host) -> bytes:
+        """Return the key and certificate that a server gets."""
+
+    async def issuer(self, lab: Lab, injection: Injection) -> Authority:
+        """Return the authority that signs them."""
+        return Authority.load(lab.folder)
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Refuse a target without a server."""
+        for target in targets:
+            if not (cluster.lab.hosts[target].folder / "data/PG_VERSION").exists():
+                raise ConfigError(f"{target} has no PostgreSQL server", hint="choose a node")
+        return Injection(self.name, targets, params)
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Replace the certificates."""
+        authority = await self.issuer(cluster.lab, injection)
+        for target in injection.targets:
+            host = cluster.lab.hosts[target]
+            await _install(host, self.certificate(authority, host))
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Shake hands with each server."""
+        seen = []
+        for target in injection.targets:
+            refusal = await _refusal(cluster.lab, cluster.lab.hosts[target])
+            seen.append(f"{target}: {refusal.verify_message if refusal else 'its certificate is valid'}")
+            if refusal is None or refusal.verify_code not in self.verify_codes:
+                return Effect(False, seen[-1])
+        return Effect(True, "; ".join(seen))
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Compare the files. Refused handshakes of Outlast's own would fill the server's log."""
+        host = cluster.lab.hosts[injection.targets[0]]
+        is_back = await host.get(POSTGRES_PEM) == await host.get(HOST_PEM)
+        return End(Ending.LEAKED, f"{host.name} has its own certificate again") if is_back else None
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Give each server its host's certificate back."""
+        for target in injection.targets:
+            host = cluster.lab.hosts[target]
+            await _install(host, await host.get(HOST_PEM))
+
+
+class CertExpired(CertificateFault):
+    """Nobody renewed it."""
+
+    name = "cert_expired"
+    about = "a server's certificate has expired: open sessions go on, and no new one can verify it"
+    verify_codes = (10,)
+
+    def certificate(self, authority: Authority, host: Host) -> bytes:
+        """Return one that ended yesterday."""
+        return authority.issue_for(host, expires=datetime.now(UTC) - timedelta(days=1))
+
+
+class CertWrongName(CertificateFault):
+    """Another machine's was deployed."""
+
+    name = "cert_wrong_name"
+    about = "a server has a valid certificate for another host, which only verify-full refuses"
+    verify_codes = (64,)
+
+    def certificate(self, authority: Authority, host: Host) -> bytes:
+        """Return one for a name that nobody has (RFC 2606)."""
+        return authority.issue("elsewhere.invalid")
+
+
+class CaRotated(CertificateFault):
+    """Harmless in the right order: first everyone trusts the new authority, then servers change to it."""
+
+    name = "ca_rotated"
+    about = "servers get certificates of a new authority"
+    params = (Param("trusted", True, "", "whether all hosts and clients are given the new authority first"),)
+    on = "all"
+    verify_codes = (19, 20)  # an unknown issuer, with its certificate in the chain or without
+
+    def certificate(self, authority: Authority, host: Host) -> bytes:
+        """Return a sound one."""
+        return authority.issue_for(host)
+
+    async def issuer(self, lab: Lab, injection: Injection) -> Authority:
+        """Return a new authority, after handing it out if it is to be trusted. It stays trusted when healed."""
+        new = Authority(Authority.load(lab.folder).aliases)
+        if injection.params["trusted"]:
+            bundle = (lab.folder / TRUSTED).read_bytes() + new.certificate
+            write_atomic(lab.folder / TRUSTED, bundle.decode())
+            for host in list(lab.hosts.values()):
+                await host.put(TRUSTED, bundle)
+                if host.is_on:  # libpq and Pgpool-II read the file for every connection
+                    await host.signal(signal.SIGHUP, name=pgbouncer.PROCESS)
+        return new
+
+
+async def _install(host: Host, pem: bytes) -> None:
+    await host.put(POSTGRES_PEM, pem)
+    if host.is_on and (pids := await postmaster_pids(host, host.folder / "data")):
+        await host.signal(signal.SIGHUP, pids=pids)
+
+
+async def _refusal(lab: Lab, host: Host) -> ssl.SSLCertVerificationError | None:
+    """Return why a server's certificate is refused, None when it is not. Raises HostError without an answer."""
+    context = ssl.create_default_context(cafile=lab.folder / AUTHORITY_PEM)
+    timeout_s = scaled(HANDSHAKE_TIMEOUT_S)
+    try:
+        async with asyncio.timeout(timeout_s):
+            reader, writer = await asyncio.open_connection(
+                sock=await lab.dial(host.address, POSTGRES_PORT, timeout_s)
+            )
+            try:
+                writer.write(SSL_REQUEST)
+                await reader.read(1)
+                await writer.start_tls(context, server_hostname=host.address)
+            finally:
+                writer.transport.abort()
+    except ssl.SSLCertVerificationError as refusal:
+        return refusal
+    except OSError as error:
+        raise HostError(f"{host.name} does not answer a TLS handshake: {error!r}") from error
+    return None
+
+
+FAULTS: Final[tuple[Fault, ...]] = (CertExpired(), CertWrongName(), CaRotated())

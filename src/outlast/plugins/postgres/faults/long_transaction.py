@@ -1,0 +1,92 @@
+"""A transaction that nobody ends: it holds back the horizon, so that nothing dead since can be cleaned up."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.errors import HostError
+from outlast.faults.base import Effect, End, Fault, Injection
+from outlast.faults.scope import Scope
+from outlast.history.history import JSON, Ending
+from outlast.hosts.base import Program
+from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
+from outlast.plugins.postgres.servers.seed import SUPERUSER
+from outlast.systems.base import Cluster
+from outlast.systems.builds import postgres_of
+from outlast.systems.credentials import PASSFILE
+
+_HOLDER: Final = """
+SELECT pid, backend_xid IS NOT NULL AND backend_xmin IS NOT NULL FROM pg_stat_activity WHERE application_name = %s
+"""
+
+
+class LongTransaction(SqlFault):
+    """psql on the server's own host, in a transaction with an id and a snapshot."""
+
+    name = "long_transaction"
+    probe_s = 1.0
+    about = "a transaction with a snapshot stays open, and vacuum can clean nothing that died since"
+    hold = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT txid_current(); SELECT pg_sleep(86400)"
+    scope = Scope.PRIMARY
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Name it."""
+        return Injection(self.name, targets, params, {"application": f"fault:{rng.getrandbits(32):08x}"})
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Open it."""
+        for target in injection.targets:
+            host = cluster.lab.hosts[target]
+            where = (
+                f"host=127.0.0.1 dbname={cluster.spec.database} user={SUPERUSER}"
+                f" application_name={injection.details['application']}"
+            )
+            await host.spawn(
+                Program(
+                    "psql",
+                    [
+                        postgres_of(cluster.spec).program("psql"),
+                        "-X",
+                        where,
+                        "-c",
+                        self.hold,
+                    ],
+                    "log/fault.log",
+                    env={"PGPASSFILE": str(host.folder / PASSFILE)},
+                )
+            )
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Look whether it has an id and a snapshot."""
+        for target in injection.targets:
+            holders = await rows(cluster, target, _HOLDER, (str(injection.details["application"]),))
+            if not any(holds for _pid, holds in holders):
+                return Effect(False, f"{target}: the transaction is not open")
+        return Effect(True, f"a transaction is open on {', '.join(injection.targets)}")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The server may end the transaction: by a timeout, a recovery conflict or a restart."""
+        effect = await self.effective(cluster, injection)
+        return End(Ending.RECOVERED, effect.words) if effect.bit is False else None
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """End it; a server that is down has ended it already."""
+        for target in injection.targets:
+            try:
+                await rows(
+                    cluster,
+                    target,
+                    "SELECT pg_terminate_backend(pid, 2000) FROM pg_stat_activity WHERE application_name = %s",
+                    (str(injection.details["application"]),),
+                )
+            except HostError:
+                host = cluster.lab.hosts[target]
+                if host.is_on and any(process.name == "psql" for process in await host.processes()):
+                    raise
+
+
+FAULTS: Final[tuple[Fault, ...]] = (LongTransaction(),)

@@ -1,0 +1,171 @@
+"""A page on disk that is not what was written: one bit flipped, or the second half of a write missing.
+
+On the disk only: what the server holds in memory stays as it is, until it reads the page again or writes it over. Data
+checksums find it then. Source: PostgreSQL manual, "Data Checksums".
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import ConfigError, HostError
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, of_target
+from outlast.history.history import JSON, Ending
+from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
+from outlast.systems.base import Cluster
+
+PAGE_BYTES: Final = 8192
+HEADER_BYTES: Final = 24
+ROW_END_BYTES: Final = 8
+"""Rows fill a page from its end, so its last bytes are the last column of its first row."""
+_TABLE: Final = f"""
+SELECT relid::regclass::text, pg_relation_filepath(relid) FROM pg_stat_user_tables
+WHERE pg_relation_size(relid) > {PAGE_BYTES} ORDER BY pg_relation_size(relid) DESC, relname LIMIT 1
+"""
+_DATA: Final = "SELECT pg_relation_filepath('pg_catalog.pg_depend')"
+_WAL: Final = """
+SELECT 'pg_wal/' || name FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$' ORDER BY modification DESC, name DESC LIMIT 1
+"""
+
+
+class PageDamage(SqlFault):
+    """Write to the file behind the server's back; it bit when the file holds what was not there before."""
+
+    mechanism = Mechanism.FILE
+    params = (
+        Param(
+            "file",
+            "data",
+            "",
+            "data: a page of a catalog; table: the first row of the largest table; wal: of the newest segment",
+        ),
+    )
+    on = "one-standby"
+
+    def __init__(self, name: str, about: str, *, torn: bool) -> None:
+        self.name = name
+        self.about = about
+        self._torn = torn
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse an unknown file."""
+        if params["file"] not in ("data", "table", "wal"):
+            raise ConfigError(f"file must be data, table or wal, got {params['file']!r}")
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Choose a page, read it, and decide what it becomes."""
+        chosen: dict[str, JSON] = {}
+        for target in targets:
+            is_table = params["file"] == "table"
+            if is_table:
+                name = await _settled_table(cluster, target)
+            else:
+                (name,) = await one_row(cluster, target, _DATA if params["file"] == "data" else _WAL)
+            path = cluster.lab.hosts[target].folder / "data" / name
+            place, before = _some_page(path, rng, first=is_table)
+            damaged = bytearray(before)
+            if self._torn:
+                damaged[PAGE_BYTES // 2 :] = bytes(PAGE_BYTES // 2)
+            else:
+                start = PAGE_BYTES - ROW_END_BYTES if is_table else HEADER_BYTES
+                bit = rng.randrange(start * 8, PAGE_BYTES * 8)
+                damaged[bit // 8] ^= 1 << bit % 8
+            chosen[target] = {"path": str(path), "at": place, "before": before.hex(), "after": damaged.hex()}
+        return Injection(self.name, targets, params, {"pages": chosen})
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Write the damaged pages."""
+        for target in injection.targets:
+            page = _page(injection, target)
+            _write(page, "after")
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Read them back."""
+        damaged = []
+        for target in injection.targets:
+            page = _page(injection, target)
+            damaged.append(f"{target}: {Path(page['path']).name} at byte {page['at']}")
+            if _read(page) != bytes.fromhex(page["after"]):
+                return Effect(False, f"{damaged[-1]} is not damaged")
+        return Effect(True, f"damaged on disk: {'; '.join(damaged)}")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The server may write the page again."""
+        effect = await self.effective(cluster, injection)
+        return (
+            End(Ending.RECOVERED, f"{injection.targets[0]} has overwritten the page")
+            if effect.bit is False
+            else None
+        )
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Put back what was there, unless the server has written the page since or the file has gone."""
+        for target in injection.targets:
+            page = _page(injection, target)
+            if _read(page) == bytes.fromhex(page["after"]):
+                _write(page, "before")
+
+
+async def _settled_table(cluster: Cluster, target: str) -> str:
+    """Return the file of the application's largest table, once the server has no reason to write its first page again.
+
+    That page is full, a read has set its hint bits, and a checkpoint has written it. Raises HostError.
+    """
+    database = cluster.spec.database
+    found = await rows(cluster, target, _TABLE, database=database)
+    if not found:
+        raise HostError(f"{target}: no table of {database} has filled its first page yet")
+    table, file = found[0]
+    await rows(cluster, target, f"SELECT FROM {table} WHERE ctid < '(1,0)'", database=database)
+    await rows(cluster, target, "CHECKPOINT")
+    return str(file)
+
+
+def _some_page(path: Path, rng: random.Random, *, first: bool) -> tuple[int, bytes]:
+    """Return the place and bytes of any page, or the first, whose second half holds something."""
+    try:
+        with path.open("rb") as file:
+            pages = path.stat().st_size // PAGE_BYTES
+            for number in range(pages) if first else rng.sample(range(pages), pages):
+                file.seek(number * PAGE_BYTES)
+                page = file.read(PAGE_BYTES)
+                if any(page[PAGE_BYTES // 2 :]):
+                    return number * PAGE_BYTES, page
+    except OSError as error:
+        raise HostError(f"{path} cannot be read: {error.strerror}") from error
+    raise HostError(f"{path} holds no page with anything in its second half")
+
+
+def _page(injection: Injection, target: str) -> dict[str, str]:
+    page = of_target(injection, "pages", target)
+    assert isinstance(page, Mapping)
+    return {key: str(value) for key, value in page.items()}
+
+
+def _read(page: Mapping[str, str]) -> bytes:
+    try:
+        with Path(page["path"]).open("rb") as file:
+            file.seek(int(page["at"]))
+            return file.read(PAGE_BYTES)
+    except OSError:
+        return b""
+
+
+def _write(page: Mapping[str, str], key: str) -> None:
+    try:
+        with Path(page["path"]).open("r+b") as file:
+            file.seek(int(page["at"]))
+            file.write(bytes.fromhex(page[key]))
+    except OSError as error:
+        raise HostError(f"{page['path']} cannot be written: {error.strerror}") from error
+
+
+FAULTS: Final[tuple[Fault, ...]] = (
+    PageDamage("bit_flip", "one bit of a page on disk is not what was written", torn=False),
+    PageDamage("torn_page", "the second half of a page never reached the disk", torn=True),
+)

@@ -1,0 +1,67 @@
+"""A transaction on a standby holds a lock that replay needs, and replay waits for max_standby_streaming_delay.
+
+Source: PostgreSQL manual, "Hot Standby", Handling Query Conflicts.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final
+
+from outlast.errors import HostError
+from outlast.faults.base import Effect, Fault, Injection
+from outlast.faults.scope import Scope
+from outlast.plugins.postgres.faults.long_transaction import LongTransaction
+from outlast.plugins.postgres.faults.sql_fault import rows
+from outlast.systems.base import Cluster
+from outlast.systems.wait import wait_for
+
+LOCK_TIMEOUT_S: Final = 5.0
+_TABLE: Final = "information_schema.sql_parts"
+"""Every database has it and no application uses it, so there is nothing to create or to clean up."""
+_EXCLUSIVE: Final = f"BEGIN; SET LOCAL synchronous_commit = local; LOCK TABLE {_TABLE}; COMMIT"
+_ASLEEP: Final = "SELECT pid FROM pg_stat_activity WHERE application_name = %s AND wait_event = 'PgSleep'"
+_BLOCKING: Final = """
+SELECT pid FROM pg_stat_activity JOIN pg_locks USING (pid) WHERE application_name = %s AND relation IN (
+    SELECT relation FROM pg_stat_activity JOIN pg_locks USING (pid) WHERE backend_type = 'startup' AND NOT granted
+)
+"""
+"""pg_blocking_pids does not see the startup process."""
+
+
+class RecoveryConflict(LongTransaction):
+    """It bit when the standby's startup process waits for our transaction."""
+
+    name = "recovery_conflict"
+    about = "an open transaction on a standby blocks replay until the server cancels it"
+    on = "one-standby"
+    hold = f"BEGIN; LOCK TABLE {_TABLE} IN ACCESS SHARE MODE; SELECT pg_sleep(86400)"
+    scope = Scope.STANDBY
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Lock the table on the standbys, then on the primary, as DDL would."""
+        primary = (await cluster.view()).primary
+        if primary is None or primary in injection.targets:
+            raise HostError(f"{self.name} needs standbys of a running primary", hint="aim it at one-standby")
+        await super().act(cluster, injection)
+        await wait_for(
+            partial(_without_row, cluster, injection, _ASLEEP), LOCK_TIMEOUT_S, f"a lock on {_TABLE}"
+        )
+        await rows(cluster, primary, _EXCLUSIVE, database=cluster.spec.database)
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Ask who blocks replay."""
+        if spared := await _without_row(cluster, injection, _BLOCKING):
+            return Effect(False, f"replay on {spared} does not wait for our transaction")
+        return Effect(True, f"replay on {', '.join(injection.targets)} waits for our transaction")
+
+
+async def _without_row(cluster: Cluster, injection: Injection, query: str) -> str:
+    """Name the targets on which a query about our session returns nothing."""
+    session = (injection.details["application"],)
+    return ", ".join(
+        [target for target in injection.targets if not await rows(cluster, target, query, session)]
+    )
+
+
+FAULTS: Final[tuple[Fault, ...]] = (RecoveryConflict(),)

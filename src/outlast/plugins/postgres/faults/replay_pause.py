@@ -1,0 +1,171 @@
+"""A standby that receives WAL and does not replay it: what it shows grows old.
+
+Patroni resumes a paused replay in its next loop, and a few milliseconds are enough for the standby to catch up. So the
+fault pauses replay and then stops the startup process, which holds no lock while it is paused. A session keeps asking
+for the pause, so that the server goes on reporting it. An agent lets the process continue for a promotion or a
+shutdown, which end a real pause too. Both outlive the tool.
+"""
+
+from __future__ import annotations
+
+import random
+import signal
+from collections.abc import Mapping
+from functools import partial
+from typing import Final
+
+import psycopg
+
+from outlast.errors import HostError
+from outlast.faults.base import Effect, End, Fault, Injection, of_target, pids_of
+from outlast.faults.process.agent_fault import LOG, agents, end_agent
+from outlast.faults.scope import Scope
+from outlast.history.history import JSON, Ending
+from outlast.hosts.base import Host, Program
+from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
+from outlast.systems.base import Cluster, HasServers
+from outlast.systems.wait import wait_for
+
+AGAIN_S: Final = 0.05
+END_TIMEOUT_S: Final = 5.0
+PAUSE_TIMEOUT_S: Final = 10.0
+
+_REPLAY: Final = """
+SELECT pg_last_wal_replay_lsn()::text, (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup')
+"""
+"""The position, and the startup process: NULL on a primary."""
+_STATE: Final = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() ELSE 'primary' END"
+_PREPARE: Final = (
+    "SELECT set_config('application_name', %s, false), set_config('statement_timeout', '0', false)"
+)
+_HOLD: Final = (
+    f"DO $$ BEGIN LOOP PERFORM pg_wal_replay_pause(); PERFORM pg_sleep({AGAIN_S}); END LOOP; END $$"
+)
+_END: Final = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = %s"
+
+
+class ReplayPause(SqlFault):
+    """It holds for as long as the standby's replay position stays where it was."""
+
+    name = "replay_pause"
+    about = "a standby keeps receiving WAL but replays none of it, even if its manager resumes replay"
+    on = "one-standby"
+    probe_s = 1.0
+    scope = Scope.STANDBY
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Only a standby replays. Find its startup process, and name the session and the agent."""
+        startup: dict[str, JSON] = {}
+        for target in targets:
+            (state,) = await one_row(cluster, target, _STATE)
+            if state != "not paused":
+                raise HostError(f"{target}: replay cannot be paused, it is {state}")
+            startup[target] = [(await one_row(cluster, target, _REPLAY))[1]]
+        details: dict[str, JSON] = {"session": f"fault:pause{rng.getrandbits(16):04x}", "startup": startup}
+        return Injection(self.name, targets, params, details)
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Pause replay, and stop the startup process while it is paused."""
+        name = str(injection.details["session"])
+        for target in injection.targets:
+            pids = pids_of(injection, "startup", target)
+            await _hold(cluster, target, name)
+            argv = ["outlast.faults.process.host_agents:guard_replay", *map(str, pids)]
+            await cluster.lab.hosts[target].spawn(Program(name, argv, LOG, module=True, host_time=False))
+            await wait_for(
+                partial(_stop_if_paused, cluster, target, pids),
+                PAUSE_TIMEOUT_S,
+                f"replay on {target} to pause",
+            )
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """The startup process is stopped. Note the replay position, which must not move from now on."""
+        positions: dict[str, JSON] = {}
+        for target in injection.targets:
+            positions[target], pid = await one_row(cluster, target, _REPLAY)
+            if not await _is_stopped(cluster.lab.hosts[target], pid):
+                return Effect(False, f"{target} is replaying")
+        evidence = "; ".join(f"{target}: replay stands at {lsn}" for target, lsn in positions.items())
+        return Effect(True, evidence, {"replayed": positions})
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Compare the replay position with the one at the start."""
+        (target,) = injection.targets
+        position, pid = await one_row(cluster, target, _REPLAY)
+        if pid not in pids_of(injection, "startup", target):
+            return End(Ending.RECOVERED, f"{target} was {'promoted' if pid is None else 'restarted'}")
+        before = of_target(injection, "replayed", target)
+        if position == before:
+            return None
+        if not await agents(cluster.lab.hosts[target], str(injection.details["session"])):
+            return End(Ending.RECOVERED, f"{target} resumed replay for a promotion or a shutdown")
+        return End(Ending.LEAKED, f"{target} replayed from {before} to {position}")
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Let the process continue, end the session and resume replay, unless the server is down or promoted."""
+        session = str(injection.details["session"])
+        for target in injection.targets:
+            host = cluster.lab.hosts[target]
+            if not host.is_on:
+                continue
+            await end_agent(host, session)
+            await host.signal(signal.SIGCONT, pids=pids_of(injection, "startup", target))
+
+            async def left(target: str = target) -> str:
+                return ", ".join(str(row) for row in await rows(cluster, target, _END, (session,)))
+
+            try:
+                await wait_for(left, END_TIMEOUT_S, f"the session {session} on {target} to end")
+                (state,) = await one_row(cluster, target, _STATE)
+            except HostError:
+                if await _is_running(host, pids_of(injection, "startup", target)):
+                    raise  # it does not answer, and is still paused
+                continue  # it is down, and comes up replaying
+            if state.startswith("pause"):
+                await rows(cluster, target, "SELECT pg_wal_replay_resume()")
+
+
+async def _hold(cluster: Cluster, node: str, session: str) -> None:
+    """Start a session that pauses replay for ever, and leave it. Raises HostError."""
+    assert isinstance(cluster, HasServers)
+    try:
+        connection = await cluster.connect(node)
+        try:
+            await connection.execute(_PREPARE, (session,))
+            # Sent and not waited for: a server looks for its client only when it has something to say to it.
+            connection.pgconn.send_query(_HOLD.encode())
+            if connection.pgconn.flush():
+                raise HostError(f"{node}: it takes no statement")
+        finally:
+            await connection.close()
+    except (psycopg.Error, OSError, TimeoutError) as error:
+        raise SqlError(node, error) from error
+
+
+async def _stop_if_paused(cluster: Cluster, node: str, pids: list[int]) -> str:
+    """Stop the startup process if it is paused, and return ""; otherwise return the state of replay."""
+    host = cluster.lab.hosts[node]
+    (state,) = await one_row(cluster, node, _STATE)
+    if state == "paused":
+        await host.signal(signal.SIGSTOP, pids=pids)
+        (state,) = await one_row(cluster, node, _STATE)
+        if state == "paused":
+            return ""
+        await host.signal(signal.SIGCONT, pids=pids)  # it was resumed just then, and may hold a lock
+    return str(state)
+
+
+async def _is_stopped(host: Host, pid: int | None) -> bool:
+    return any(process.pid == pid and process.state in "Tt" for process in await host.processes())
+
+
+async def _is_running(host: Host, pids: list[int]) -> bool:
+    return any(
+        process.pid in pids and process.name == "postgres" and process.state != "Z"
+        for process in await host.processes()
+    )
+
+
+FAULTS: Final[tuple[Fault, ...]] = (ReplayPause(),)

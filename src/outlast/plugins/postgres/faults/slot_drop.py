@@ -1,0 +1,125 @@
+"""A replication slot is dropped under the standby that uses it: WAL it still needs may go."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.errors import HostError
+from outlast.faults.base import Effect, End, Fault, Injection, of_target
+from outlast.faults.scope import Scope
+from outlast.history.history import JSON, Ending
+from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
+from outlast.systems import operator_log
+from outlast.systems.base import Cluster
+from outlast.systems.wait import wait_for
+
+DROP_TIMEOUT_S: Final = 5.0
+UNDEFINED_OBJECT: Final = "42704"
+DUPLICATE_OBJECT: Final = "42710"
+"""Source: PostgreSQL manual, "PostgreSQL Error Codes"."""
+
+_SLOT: Final = "SELECT 1 FROM pg_replication_slots WHERE slot_name = %s"
+_SLOTS: Final = """
+SELECT slot_name, active_pid FROM pg_replication_slots WHERE slot_type = 'physical' AND active ORDER BY slot_name
+"""
+# A slot in use cannot be dropped: its sender is ended first, and comes back within half a second.
+_DROP: Final = """
+SELECT pg_terminate_backend(active_pid, 1000) FROM pg_replication_slots WHERE slot_name = %s AND active
+"""
+
+
+class SlotDrop(SqlFault):
+    """One slot in use on each target. It bit when it is gone, or made again and used by another sender."""
+
+    name = "slot_drop"
+    about = "the replication slot of a standby is dropped on its primary"
+    lasts = False
+    probe_s = 1.0
+    scope = Scope.PRIMARY
+
+    def available(self, cluster: Cluster) -> str | None:
+        """Needs a standby, whose slot it drops."""
+        alone = (
+            "a single node has no replication slot: --set nodes=3" if len(cluster.spec.nodes) < 2 else None
+        )
+        return super().available(cluster) or alone
+
+    def scope_in(self, cluster: Cluster) -> Scope:
+        """With cascading replication, standbys have slots too."""
+        spec = cluster.spec
+        cascades = spec.standby_cluster or any("replicatefrom" in node.tags for node in spec.nodes)
+        return Scope.NODES if cascades else self.scope
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Choose one of the slots in use. Raises HostError where there is none."""
+        chosen: dict[str, JSON] = {}
+        for target in targets:
+            slots = await rows(cluster, target, _SLOTS)
+            if not slots:
+                raise HostError(f"{target} has no replication slot in use")
+            slot, sender = rng.choice(slots)
+            chosen[target] = {"slot": slot, "sender": sender}
+        return Injection(self.name, targets, params, {"slots": chosen})
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """End the sender and drop the slot before another takes it. Raises ClusterError when none of it works."""
+        for target in injection.targets:
+            slot, _sender = _slot(injection, target)
+
+            async def still(target: str = target, slot: str = slot) -> str:
+                await rows(cluster, target, _DROP, (slot,))
+                try:
+                    await rows(cluster, target, "SELECT pg_drop_replication_slot(%s)", (slot,))
+                except SqlError as error:
+                    return "" if error.sqlstate == UNDEFINED_OBJECT else error.message
+                return ""
+
+            await wait_for(still, DROP_TIMEOUT_S, f"slot {slot} on {target} to be dropped")
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Look who uses it."""
+        evidence = []
+        for target in injection.targets:
+            slot, sender = _slot(injection, target)
+            now = dict(await rows(cluster, target, _SLOTS))
+            if now.get(slot) == sender:
+                return Effect(False, f"{target}: slot {slot} serves the same sender as before")
+            evidence.append(f"{target}: slot {slot} {'serves another sender' if slot in now else 'is gone'}")
+        return Effect(True, "; ".join(evidence))
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """The manager has created the slot again."""
+        (target,) = injection.targets
+        slot, _sender = _slot(injection, target)
+        is_back = await rows(cluster, target, _SLOT, (slot,))
+        return End(Ending.RECOVERED, f"slot {slot} on {target} was created again") if is_back else None
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Make the slot again where nobody has and the server is still a primary."""
+        folder = cluster.lab.folder
+        if not operator_log.allows(folder, "create_slot"):
+            return
+        for target in injection.targets:
+            slot, _sender = _slot(injection, target)
+            try:
+                (standby,) = await one_row(cluster, target, "SELECT pg_is_in_recovery()")
+                there = await rows(cluster, target, _SLOT, (slot,))
+                if not standby and not there:
+                    await rows(cluster, target, "SELECT pg_create_physical_replication_slot(%s)", (slot,))
+                    operator_log.record(folder, "create_slot", target, f"created the slot {slot} again")
+            except SqlError as error:
+                if error.sqlstate != DUPLICATE_OBJECT and cluster.lab.hosts[target].is_on:
+                    raise
+
+
+def _slot(injection: Injection, target: str) -> tuple[str, int]:
+    entry = of_target(injection, "slots", target)
+    assert isinstance(entry, Mapping)
+    return str(entry["slot"]), int(str(entry["sender"]))
+
+
+FAULTS: Final[tuple[Fault, ...]] = (SlotDrop(),)

@@ -1,0 +1,97 @@
+"""A burst of WAL and a checkpoint, as after a bulk load: old segments that nothing retains are removed."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.errors import ConfigError
+from outlast.faults.base import Effect, Fault, Injection, Param, number, of_target
+from outlast.faults.disk.disk_full import free_bytes
+from outlast.faults.scope import Scope
+from outlast.history.history import JSON
+from outlast.pace import scaled
+from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
+from outlast.systems.base import Cluster
+
+COUNT_MAX: Final = 64
+SEGMENT_BYTES: Final = 16 * 1024 * 1024
+PAUSE_S: Final = 0.5
+TIMEOUT_S: Final = 20.0
+# A switch does nothing in an empty segment. The message needs no commit, so it waits for no standby.
+_SWITCH: Final = (
+    "SELECT pg_logical_emit_message(false, 'outlast', 'x'), pg_switch_wal() FROM generate_series(1, %s)"
+)
+_REDO_SEGMENT: Final = """
+SELECT div(redo_lsn - '0/0', bytes_per_wal_segment)::bigint FROM pg_control_checkpoint(), pg_control_init()
+"""
+
+
+class WalBurst(SqlFault):
+    """It bit when the last checkpoint has moved on by that many segments, or when pg_wal ran out of room first."""
+
+    name = "wal_burst"
+    about = "a primary fills WAL segments and checkpoints, so old WAL that nothing retains is removed"
+    params = (
+        Param("segments", 4, "", "how many to fill before a checkpoint"),
+        Param("rounds", 1, "", "how often, half a second apart"),
+    )
+    lasts = False
+    scope = Scope.PRIMARY
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """Refuse counts that are not whole or too large."""
+        for name in ("segments", "rounds"):
+            if number(params, name, least=1) not in range(COUNT_MAX + 1):
+                raise ConfigError(f"{name} must be a whole number up to {COUNT_MAX}, got {params[name]}")
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Note the segment of each target's last checkpoint."""
+        before: dict[str, JSON] = {}
+        for target in targets:
+            (before[target],) = await one_row(cluster, target, _REDO_SEGMENT)
+        return Injection(self.name, targets, params, {"before": before})
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Switch segments, then checkpoint."""
+        segments = int(number(injection.params, "segments"))
+        for target in injection.targets:
+            try:
+                for turn in range(int(number(injection.params, "rounds"))):
+                    await asyncio.sleep(PAUSE_S if turn else 0)
+                    await rows(cluster, target, _SWITCH, (segments,), timeout_s=scaled(TIMEOUT_S))
+                    await rows(cluster, target, "CHECKPOINT", timeout_s=scaled(TIMEOUT_S))
+            except SqlError:
+                if not _is_full(cluster, target):
+                    raise
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Ask where the last checkpoint is now."""
+        evidence = []
+        for target in injection.targets:
+            if _is_full(cluster, target):
+                evidence.append(f"{target}: pg_wal has no room for another segment")
+                continue
+            (now,) = await one_row(cluster, target, _REDO_SEGMENT)
+            moved = now - of_target(injection, "before", target)
+            evidence.append(f"{target}: the last checkpoint is {moved} segments further on")
+            if moved < number(injection.params, "segments") * number(injection.params, "rounds"):
+                return Effect(False, evidence[-1])
+        return Effect(True, "; ".join(evidence))
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """What was removed stays removed."""
+
+
+def _is_full(cluster: Cluster, target: str) -> bool:
+    try:
+        return free_bytes(cluster.lab.hosts[target].folder / "data/pg_wal") < SEGMENT_BYTES
+    except OSError:
+        return False
+
+
+FAULTS: Final[tuple[Fault, ...]] = (WalBurst(),)

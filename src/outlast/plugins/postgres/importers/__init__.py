@@ -1,0 +1,1 @@
+"""Reads a user's configuration files as a PostgreSQL cluster."""

@@ -1,0 +1,177 @@
+"""PostgreSQL's parameters and pg_hba lines as people have them: which hold in a lab, and why others cannot."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.importers.base import At, is_secret, shown
+from outlast.config.importers.walk import switch
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
+
+BUFFERS_MAX_MB: Final = 512
+"""shared_buffers of each server: all servers of a lab share one machine."""
+
+_OURS: Final = "the lab decides where its servers listen and where their files are"
+_MANAGED: Final = "the cluster manager sets it"
+_TLS: Final = "the lab does not have your certificates; tls=on generates some"
+_LEFT: Final[Mapping[str, str]] = {
+    **dict.fromkeys(
+        (
+            *("listen_addresses", "port", "data_directory", "hba_file", "ident_file", "config_file"),
+            *(
+                "unix_socket_directories",
+                "unix_socket_directory",
+                "unix_socket_group",
+                "unix_socket_permissions",
+            ),
+            *("external_pid_file", "stats_temp_directory", "dynamic_library_path", "include", "include_dir"),
+            *("include_if_exists", "bonjour", "krb_server_keyfile"),
+        ),
+        _OURS,
+    ),
+    **dict.fromkeys(
+        (
+            *("cluster_name", "primary_conninfo", "primary_slot_name", "synchronous_standby_names"),
+            *("standby_mode", "trigger_file", "promote_trigger_file", "recovery_target_timeline"),
+        ),
+        _MANAGED,
+    ),
+    **dict.fromkeys(
+        ("restore_command", "archive_cleanup_command", "recovery_end_command"),
+        "its program is not in the lab; backup=on adds an archive",
+    ),
+}
+_TRIVIAL_COMMAND: Final = re.compile(r"\s*(cd \.|:|true|/bin/true|/usr/bin/true|exit 0)\s*")
+_SIZE: Final = re.compile(r"\s*(\d+)\s*(kB|MB|GB|TB)?\s*")
+_MB: Final = {"kB": 1 / 1024, "MB": 1.0, "GB": 1024.0, "TB": 1024.0**2, None: 8 / 1024}
+_METHODS: Final = ("trust", "md5", "scram-sha-256", "password")
+
+
+def take_parameters(draft: Draft, parameters: Mapping[str, JsonValue], at_of: Callable[[str], At]) -> None:
+    """Put parameters of postgresql.conf into a draft. at_of: where each is written."""
+    archives = switch(parameters.get("archive_mode")) in (True, "always")
+    command = str(parameters.get("archive_command") or "")
+    archives_nowhere = archives and _TRIVIAL_COMMAND.fullmatch(command) is not None
+    for name, value in parameters.items():
+        at = at_of(name)
+        name = name.lower()
+        if isinstance(value, list):
+            value = ",".join(map(str, value))
+        if value is None or isinstance(value, dict):
+            draft.leave_out(at, "it is empty")
+        elif reason := _why_not(name, value, archives_nowhere):
+            draft.leave_out(at, reason)
+        elif name == "fsync":
+            draft.take(at, ("fsync",), switch(value) is not False)
+        else:
+            own, why = _fitting(name, value)
+            to = "wal_keep_size" if name == "wal_keep_segments" else name
+            draft.take(at, ("postgresql", "parameters", to), own, why=why)
+
+
+def _why_not(name: str, value: JsonValue, archives_nowhere: bool) -> str:
+    """Return why a parameter has no place in a lab, "" when it has."""
+    if name in _LEFT:
+        return _LEFT[name]
+    if name.startswith("recovery_"):
+        return _MANAGED
+    if name.startswith(("ssl", "krb_", "gss_")):
+        return "" if name == "ssl" and switch(value) is False else _TLS
+    if name in ("archive_mode", "archive_command", "archive_library") and not archives_nowhere:
+        if name == "archive_mode" and switch(value) is False:
+            return ""
+        return "its archive is not in the lab; backup=on adds one"
+    if is_secret(name) and name != "password_encryption":
+        return "a password: the lab generates its own"
+    if "{{" in str(value):
+        return "a template that only Ansible can fill in"
+    if name == "log_directory" and str(value).startswith("/"):
+        return "an absolute path, where the lab's servers may not write"
+    if name == "log_destination" and str(value) != "stderr":
+        return "the lab reads the log from stderr"
+    if name.startswith("lc_"):
+        return "the lab's databases have the locale C"
+    return ""
+
+
+def _fitting(name: str, value: str | int | float | bool) -> tuple[JsonValue, str]:
+    """Return the value a lab's server gets, and why where it is another."""
+    if name == "wal_keep_segments" and str(value).isdecimal():
+        return f"{int(value) * 16}MB", f"PostgreSQL 13 made it of wal_keep_segments {value}, 16 MB each"
+    if name == "huge_pages" and switch(value) is True:
+        return "try", "a server without huge pages would not start"
+    size = _SIZE.fullmatch(str(value)) if name == "shared_buffers" else None
+    if size is not None and int(size[1]) * _MB[size[2]] > BUFFERS_MAX_MB:
+        return f"{BUFFERS_MAX_MB}MB", f"instead of {shown(value)}: all nodes share this machine"
+    return value, ""
+
+
+def take_hba(draft: Draft, lines: Iterable[tuple[At, str]], replicator: str = REPLICATOR) -> None:
+    """Put pg_hba lines into a draft. replicator: what the files call the role that replicates."""
+    kept: list[JsonValue] = []
+    before, first = draft.settings.get(("postgresql", "pg_hba"), ([], None))
+    known = before if isinstance(before, list) else []
+    for at, line in lines:
+        text = " ".join(line.split("#", 1)[0].split())
+        if not text or text in kept:
+            continue
+        if text in known:
+            draft.accept(at, "as the other nodes have it")
+            kept.append(text)
+            continue
+        fields = text.split(" ")
+        if reason := _why_no_hba(fields):
+            draft.leave_out(at, reason)
+            continue
+        if replicator not in (REPLICATOR, SUPERUSER) and fields[2:3] == [replicator]:
+            fields[2] = REPLICATOR
+            text = " ".join(fields)
+            draft.change(at, f"{text}; the lab's role for replication is {REPLICATOR}")
+        else:
+            draft.accept(at, f"postgresql.pg_hba: {shown(text)}")
+        kept.append(text)
+    if kept and first is None:
+        draft.settings["postgresql", "pg_hba"] = (kept, at)
+    elif more := [line for line in kept if line not in known]:
+        draft.settings["postgresql", "pg_hba"] = ([*known, *more], first or at)
+
+
+def _why_no_hba(fields: list[str]) -> str:
+    """Return why a pg_hba line has no place in a lab, "" when it has."""
+    kind = fields[0]
+    if any("{{" in word for word in fields):
+        return "a template that only Ansible can fill in"
+    if kind.startswith("include") or kind not in (
+        "local",
+        "host",
+        "hostssl",
+        "hostnossl",
+        "hostgssenc",
+        "hostnogssenc",
+    ):
+        return "it refers to another file"
+    if kind in ("hostssl", "hostgssenc"):
+        return "without TLS it matches nobody; tls=on turns TLS on, and the lab's own rules allow it"
+    place = 3 if kind == "local" else 4
+    if kind != "local" and re.fullmatch(r"[0-9.]+", "".join(fields[4:5])) and "/" not in fields[3]:
+        place = 5  # an address and its mask
+    method = "".join(fields[place : place + 1])
+    if method not in _METHODS:
+        return f"it would keep out the lab's own roles, which log in with passwords ({method or 'no method'})"
+    return ""
+
+
+def why_no_user(draft: Draft, name: str) -> str:
+    """Return why a role cannot be the application's in the lab, "" when it can."""
+    if not re.fullmatch(r"[A-Za-z0-9](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9])?", name):
+        return "a role in a lab has a name of letters, digits, - and _"
+    if name in (SUPERUSER, REPLICATOR, "public", "none") or name.startswith("pg_"):
+        return "every lab has that role"
+    if ("user",) in draft.settings and draft.settings["user",][0] != name:
+        return f"a lab has one role for the application, {draft.settings['user',][0]}"
+    return ""

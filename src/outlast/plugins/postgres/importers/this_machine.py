@@ -1,0 +1,58 @@
+"""What this machine has, as an import of people's configurations asks it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+from outlast.errors import UnavailableError
+from outlast.plugins.pgpool.refusals import refusals as refusals_of_pgpool
+from outlast.plugins.postgres.builds.install import CONTRIB, PostgresInstall, find, installed
+from outlast.plugins.postgres.routes import pgbouncer
+from outlast.plugins.postgres.servers.parameter_check import has_libraries, refusals
+
+
+class ThisMachine:
+    """Asks the programs that are installed; of what is not there it says nothing."""
+
+    def major(self, wanted: int | None) -> int | None:
+        """Return the major version that would run where wanted is asked for; None when there is none such."""
+        install = _found(wanted)
+        return None if install is None else install.major
+
+    def with_libraries(self, libraries: tuple[str, ...]) -> int | None:
+        """Return the newest major version that has the most of these libraries, None when none has any."""
+        counts = [
+            (sum(has_libraries(install, [name]) for name in libraries), install.major)
+            for install in installed()
+        ]
+        most, major = max(counts, default=(0, 0))
+        return major if most else None
+
+    def lacking(self, major: int | None, libraries: tuple[str, ...]) -> tuple[str, ...]:
+        """Return which of these libraries to preload a version lacks, here or in a build that can be fetched."""
+        install = _found(major, libraries)
+        here = tuple(name for name in libraries if install is None or not has_libraries(install, [name]))
+        if major is None:
+            return here
+        return min(here, tuple(name for name in libraries if Path(name).name not in CONTRIB), key=len)
+
+    def refused(self, major: int | None, parameters: Mapping[str, str]) -> Mapping[str, str]:
+        """Return what PostgreSQL of a version says against parameters, by name."""
+        install = _found(major)
+        return {} if install is None else refusals(install, parameters)
+
+    def refused_by_pgpool(self, parameters: Mapping[str, str]) -> Mapping[str, str]:
+        """Return what the installed Pgpool-II says against settings, by name."""
+        return refusals_of_pgpool(parameters)
+
+    def refused_by_pgbouncer(self, parameters: Mapping[str, str]) -> Mapping[str, str]:
+        """Return what the installed PgBouncer says against settings, by name."""
+        return pgbouncer.refusals(parameters)
+
+
+def _found(major: int | None, libraries: tuple[str, ...] = ()) -> PostgresInstall | None:
+    try:
+        return find(major, libraries=libraries)
+    except UnavailableError:
+        return None

@@ -1,0 +1,1 @@
+"""How clients find the primary: libpq, HAProxy and PgBouncer."""

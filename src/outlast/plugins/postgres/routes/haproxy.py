@@ -1,0 +1,292 @@
+"""HAProxy on a host of its own: one port that leads to the primary, one to the standbys.
+
+It asks each node over HTTP whether it is what the port is for, twice a second, and ends the sessions of a node that is
+not any more: a client whose connection to a dead or demoted node stays open would wait for it.
+Source: HAProxy configuration manual, "option httpchk" and "server and default-server options".
+"""
+
+from __future__ import annotations
+
+import csv
+import functools
+import json
+import subprocess
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from ipaddress import IPv4Address, IPv4Network
+from typing import Final
+
+from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec, NodeSpec, ServiceSpec, preferred_nodes
+from outlast.errors import ClusterError
+from outlast.hosts import certificates
+from outlast.hosts.base import Host, Program, PublishedPort
+from outlast.pace import scaled
+from outlast.plugins.postgres.routes.haproxy_spec import HaproxySpec
+from outlast.plugins.postgres.routes.health import CheckedNode, HealthConfig
+from outlast.plugins.postgres.servers.answering import answers_query
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID
+from outlast.plugins.postgres.servers.server import last_lines
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast.routes.base import services_of, view
+from outlast.systems import http
+from outlast.systems.base import Cluster, HasHealthChecks, HealthCheck, Role, RouteView
+from outlast.systems.credentials import PASSFILE
+from outlast.systems.programs import missing, program, self_description
+from outlast.systems.wait import wait_for
+
+WRITE_PORT: Final = 5000
+READ_PORT: Final = 5001
+STATS_PORT: Final = 7000
+PROCESS: Final = "haproxy"
+HEALTH_PROCESS: Final = "health"
+START_TIMEOUT_S: Final = 15.0
+ANSWER_TIMEOUT_S: Final = 10.0
+LOOK_TIMEOUT_S: Final = 1.0
+
+METRICS_RULE: Final = "http-request use-service prometheus-exporter if { path /metrics }"
+_ROLE_PORTS: Final = {Role.PRIMARY: WRITE_PORT, Role.STANDBY: READ_PORT}
+_SECTIONS: Final = {Role.PRIMARY: "write", Role.STANDBY: "read"}
+_FIRST_HEALTH_PORT: Final = 20_000
+_HEALTH_PORTS: Final = 10_000
+_UNKNOWN: Final = ("", "INI")
+
+
+class HaproxyRoute:
+    """Through every HAProxy of the spec, in turn when there are several."""
+
+    kind = "haproxy"
+    services: tuple[str, ...] = ("haproxy",)
+    prepared = True
+
+    def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
+        """Return the route over the write port and the one over the read port."""
+        services = services_of(spec, self.kind)
+        if not services:
+            return ()
+        names = {Role.PRIMARY: services[0].name, Role.STANDBY: f"{services[0].name}/read"}
+        return tuple(
+            view(
+                self.kind,
+                role,
+                [(service.address, port) for service in services],
+                spec,
+                published.get(names[role]),
+            )
+            for role, port in _ROLE_PORTS.items()
+        )
+
+
+class HaproxyService:
+    """The program. For a system whose nodes have no health check, a second one asks them for it."""
+
+    kind = "haproxy"
+    role = Role.BALANCER
+    ports: Mapping[str, int] = {"": WRITE_PORT, "read": READ_PORT, "stats": STATS_PORT}
+    processes: tuple[str, ...] = (HEALTH_PROCESS, PROCESS)
+    logs: Mapping[str, str] = {"haproxy": "log/haproxy.log", "health": "log/health.log"}
+
+    def available(self, spec: ClusterSpec) -> str | None:
+        """Needs the program, and PostgreSQL servers to lead to."""
+        if spec.system in WITHOUT_SERVERS:
+            return f"{spec.system} has no PostgreSQL servers to lead to"
+        return missing("haproxy", image=spec.image)
+
+    async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
+        """Start what does not run, and wait until HAProxy has checked every node once."""
+        host = cluster.lab.hosts[service.name]
+        running = {process.name for process in await host.processes() if process.state != "Z"}
+        if not isinstance(cluster, HasHealthChecks):
+            await self._start_health(cluster, host, is_running=HEALTH_PROCESS in running)
+        if PROCESS not in running:
+            await self._start_haproxy(cluster, service, ())
+        await self._serving(cluster, service)
+
+    async def refresh(self, cluster: Cluster, service: ServiceSpec) -> None:
+        """Start a new HAProxy that takes the ports over; the old one ends with its last session, or after 3 s, because
+        it checks no node any more."""
+        host = cluster.lab.hosts[service.name]
+        old = [
+            str(process.pid)
+            for process in await host.processes()
+            if process.name == PROCESS and process.state != "Z"
+        ]
+        if not isinstance(cluster, HasHealthChecks):
+            await self._start_health(cluster, host, is_running=True)
+        await self._start_haproxy(cluster, service, ("-sf", *old) if old else ())
+        await self._serving(cluster, service)
+
+    async def _start_haproxy(self, cluster: Cluster, service: ServiceSpec, more: Sequence[str]) -> None:
+        host = cluster.lab.hosts[service.name]
+        config = await host.put("haproxy.cfg", haproxy_config(cluster, service).encode())
+        argv = [program("haproxy", host.image), "-db", "-f", str(config), *more]
+        await host.spawn(Program(PROCESS, argv, self.logs["haproxy"], uid=POSTGRES_UID))
+
+    async def _serving(self, cluster: Cluster, service: ServiceSpec) -> None:
+        host = cluster.lab.hosts[service.name]
+        try:
+            await wait_for(lambda: _unchecked(cluster, service), START_TIMEOUT_S, f"{service.name} to serve")
+        except ClusterError as error:
+            log_end = last_lines(host.folder / self.logs["haproxy"])
+            raise ClusterError(error.message + (f"\n{log_end}" if log_end else "")) from error
+
+    async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
+        """Return whether a query through it is answered, by the primary or, while there is none, by a standby."""
+        database = cluster.spec.database
+        return await answers_query(cluster, [(service.name, database), (f"{service.name}/read", database)])
+
+    async def _start_health(self, cluster: Cluster, host: Host, *, is_running: bool) -> None:
+        """Write down which nodes are asked; the program reads that again whenever it has changed."""
+        await host.put(PASSFILE, cluster.credentials.passfile.read_bytes())
+        spec = cluster.spec
+        config = HealthConfig(
+            tuple(
+                CheckedNode(node.name, node.address, POSTGRES_PORT, _health_port(spec, node))
+                for node in spec.nodes
+            ),
+            spec.database,
+            spec.user,
+            str(host.folder / PASSFILE),
+        )
+        path = await host.put("health.json", json.dumps(config.to_document()).encode())
+        if is_running:
+            return
+        argv = ["outlast.plugins.postgres.routes.health:main", str(path)]
+        await host.spawn(Program(HEALTH_PROCESS, argv, self.logs["health"], uid=POSTGRES_UID, module=True))
+
+
+def haproxy_config(cluster: Cluster, service: ServiceSpec) -> str:
+    """Return haproxy.cfg for a service of a cluster."""
+    checks = {
+        role: cluster.health_check(role) if isinstance(cluster, HasHealthChecks) else None
+        for role in _SECTIONS
+    }
+    return config_text(cluster.spec, service, checks, metrics=has_metrics(cluster.spec.image))
+
+
+def refusal(spec: ClusterSpec) -> str | None:
+    """Return what HAProxy says against a cluster's settings of it, None when it takes them, or is not there."""
+    services = services_of(spec, "haproxy")
+    if not services or spec.image or missing("haproxy"):
+        return None
+    plain = replace(spec, tls=False)  # there are no certificates yet
+    text = config_text(plain, services[0], dict.fromkeys(_SECTIONS), metrics=has_metrics())
+    done = subprocess.run(
+        [program("haproxy"), "-c", "-f", "/dev/stdin"],
+        input=text,
+        capture_output=True,
+        text=True,
+        timeout=scaled(ANSWER_TIMEOUT_S),
+        check=False,
+    )
+    if done.returncode == 0:
+        return None
+    said = [line.split(" : ", 1)[-1] for line in done.stderr.splitlines() if "[ALERT]" in line]
+    return f"HAProxy refuses haproxy: {'; '.join(said[:2]) or done.stderr.strip()}"
+
+
+def config_text(
+    spec: ClusterSpec, service: ServiceSpec, checks: Mapping[Role, HealthCheck | None], *, metrics: bool
+) -> str:
+    """Return haproxy.cfg. checks: what the nodes' manager is asked, by role; None where our own program is asked.
+    metrics: whether this HAProxy has its Prometheus exporter."""
+    own = spec.haproxy
+    paths = {Role.PRIMARY: own.write_check, Role.STANDBY: own.read_check}
+    verified = f" check-ssl verify required ca-file {certificates.TRUSTED}" if spec.tls else ""
+    certificate = f" ssl crt {certificates.HOST_PEM}" if spec.tls else ""
+    listeners = {}
+    for role, section in _SECTIONS.items():
+        check = checks[role]
+        lines = [
+            f"listen {section}",
+            f"    bind {service.address}:{_ROLE_PORTS[role]}",
+            f"    balance {own.balance}",
+            f"    option httpchk OPTIONS {paths[role] or check.path if check else f'/{role}'}",
+            "    http-check expect status 200",
+        ]
+        if role is Role.STANDBY:  # reads are better served by the primary than not at all
+            lines.append("    use_backend fallback if { nbsrv(read) eq 0 }")
+        preferred = preferred_nodes(spec) if role is Role.STANDBY else ()
+        if preferred:  # or only the first standby of the other zones would get their reads
+            lines.append("    option allbackups")
+        for node in spec.nodes:
+            backup = " backup" if preferred and node not in preferred else ""
+            asked = (
+                f"port {check.port}{verified}" if check else f"addr 127.0.0.1 port {_health_port(spec, node)}"
+            )
+            lines.append(f"    server {node.name} {node.address}:{POSTGRES_PORT} check {asked}{backup}")
+        listeners[role] = "\n".join(lines)
+    # More connections than the machine lets a program open would end HAProxy at its start.
+    relaxed = "\n    no strict-limits" if own.maxconn > HaproxySpec().maxconn else ""
+    followers = "\n".join(
+        f"    server {node.name} {node.address}:{POSTGRES_PORT} track write/{node.name}"
+        for node in spec.nodes
+    )
+    return f"""global
+    maxconn {own.maxconn}
+    hard-stop-after 3s{relaxed}
+    log stdout format iso daemon notice
+defaults
+    mode tcp
+    log global
+    retries {own.retries}
+    timeout connect {own.timeout_connect}
+    timeout check {own.timeout_check}
+    timeout queue {own.timeout_queue}
+    timeout client {own.timeout_client}
+    timeout server {own.timeout_server}
+    default-server {_server_defaults(own)}
+listen stats
+    mode http
+    bind {service.address}:{STATS_PORT}{certificate}
+    {METRICS_RULE if metrics else ""}
+    stats enable
+    stats uri /
+{listeners[Role.PRIMARY]}
+{listeners[Role.STANDBY]}
+backend fallback
+{followers}
+"""
+
+
+def _server_defaults(own: HaproxySpec) -> str:
+    options = f"inter {own.inter} fastinter {own.fastinter} downinter {own.downinter} fall {own.fall} rise {own.rise}"
+    if own.server_maxconn is not None:
+        options += f" maxconn {own.server_maxconn}"
+    return options + (" on-marked-down shutdown-sessions" if own.shutdown_sessions else "")
+
+
+@functools.cache
+def has_metrics(image: str | None = None) -> bool:
+    """Return whether this HAProxy was built with its Prometheus exporter; without, it refuses a rule that names it."""
+    if missing("haproxy", image=image):
+        return False
+    return "prometheus-exporter" in self_description(program("haproxy", image), "-vv", image)
+
+
+def _health_port(spec: ClusterSpec, node: NodeSpec) -> int:
+    """Return where a node is asked about: by its address, which stays when others come and go."""
+    offset = int(IPv4Address(node.address)) - int(IPv4Network(spec.subnet).network_address)
+    return _FIRST_HEALTH_PORT + offset % _HEALTH_PORTS
+
+
+async def server_states(cluster: Cluster, service: ServiceSpec) -> dict[tuple[str, str], tuple[str, str]]:
+    """Return (status, check status) by (section, node), as HAProxy's statistics say them. Raises OSError."""
+    answer = await http.request(
+        http.Secured(cluster.lab), (service.address, STATS_PORT), "GET", "/;csv", timeout_s=LOOK_TIMEOUT_S
+    )
+    rows = csv.DictReader(str(answer.body).removeprefix("# ").splitlines())
+    return {
+        (row["pxname"], row["svname"]): (row["status"], row["check_status"].removeprefix("* "))
+        for row in rows
+        if row["svname"] not in ("FRONTEND", "BACKEND") and row["pxname"] in _SECTIONS.values()
+    }
+
+
+async def _unchecked(cluster: Cluster, service: ServiceSpec) -> str:
+    """Return "" once every node was checked: until then HAProxy takes each for what is asked for."""
+    try:
+        states = await server_states(cluster, service)
+    except OSError as error:
+        return f"its statistics do not answer ({error})"
+    waiting = [f"{section}/{node}" for (section, node), (_, check) in states.items() if check in _UNKNOWN]
+    return f"{', '.join(waiting)} not checked yet" if waiting else ""

@@ -1,0 +1,187 @@
+"""PgBouncer in transaction mode, on a host of its own, through HAProxy: few connections to servers for many clients.
+
+A client's connection survives a failover; what it had open does not. A statement that was prepared on one server
+connection is not on the next, so clients that come this way prepare none. Source: PgBouncer's manual, "Features".
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import subprocess
+import tempfile
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec, ServiceSpec
+from outlast.errors import ClusterError
+from outlast.hosts import certificates
+from outlast.hosts.base import Program, PublishedPort
+from outlast.pace import scaled
+from outlast.plugins.postgres.routes.haproxy import READ_PORT, WRITE_PORT
+from outlast.plugins.postgres.servers.answering import answers_query
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID
+from outlast.plugins.postgres.servers.server import last_lines
+from outlast.plugins.postgres.servers.settings import text
+from outlast.routes.base import services_of, view
+from outlast.systems.base import Cluster, Role, RouteView
+from outlast.systems.programs import missing, program
+from outlast.systems.wait import wait_for
+
+CLIENT_PORT: Final = 6432
+READ_SUFFIX: Final = "_read"
+PROCESS: Final = "pgbouncer"
+START_TIMEOUT_S: Final = 10.0
+ANSWER_TIMEOUT_S: Final = 5.0
+LOOK_TIMEOUT_S: Final = 1.0
+_TLS: Final = {
+    "client_tls_sslmode": "require",
+    "client_tls_cert_file": certificates.HOST_PEM,
+    "client_tls_key_file": certificates.HOST_PEM,
+    "client_tls_ca_file": certificates.TRUSTED,  # it checks any certificate that a client shows
+    "server_tls_sslmode": "verify-full",
+    "server_tls_ca_file": certificates.TRUSTED,
+}
+_WIRING: Final = ("listen_addr", "listen_port", "unix_socket_dir", "auth_type", "auth_file")
+_REFUSED: Final = re.compile(r"unknown parameter: pgbouncer/(\S+)|invalid value \".*\" for parameter (\S+)")
+
+
+class PgbouncerRoute:
+    """Through every PgBouncer of the spec. Reads have a database of their own: the name with ``_read`` after it."""
+
+    kind = "pgbouncer"
+    services: tuple[str, ...] = ("haproxy", "pgbouncer")
+    prepared = False
+
+    def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
+        """Return the route to each role; both lead over one port."""
+        services = services_of(spec, self.kind)
+        if not services or not services_of(spec, "haproxy"):
+            return ()
+        hosts = [(service.address, CLIENT_PORT) for service in services]
+        port = published.get(services[0].name)
+        return (
+            view(self.kind, Role.PRIMARY, hosts, spec, port),
+            view(self.kind, Role.STANDBY, hosts, spec, port, spec.database + READ_SUFFIX),
+        )
+
+
+class PgbouncerService:
+    """The program."""
+
+    kind = "pgbouncer"
+    role = Role.BALANCER
+    ports: Mapping[str, int] = {"": CLIENT_PORT}
+    processes: tuple[str, ...] = (PROCESS,)
+    logs: Mapping[str, str] = {"pgbouncer": "log/pgbouncer.log"}
+
+    def available(self, spec: ClusterSpec) -> str | None:
+        """Needs the program, and an HAProxy that knows the primary."""
+        if not services_of(spec, "haproxy"):
+            return "it leads through HAProxy, and the cluster has none: add {name: haproxy, kind: haproxy} to services"
+        return missing("pgbouncer", image=spec.image)
+
+    async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
+        """Start it where it does not run, and wait until it accepts connections."""
+        host = cluster.lab.hosts[service.name]
+        if PROCESS not in {process.name for process in await host.processes() if process.state != "Z"}:
+            spec = cluster.spec
+            passwords = {spec.user: cluster.credentials.password(spec.user)}
+            users = await host.put("userlist.txt", userlist(passwords).encode())
+            config = await host.put("pgbouncer.ini", pgbouncer_config(spec, service, str(users)).encode())
+            argv = [program("pgbouncer", host.image), str(config)]
+            await host.spawn(Program(PROCESS, argv, self.logs["pgbouncer"], uid=POSTGRES_UID))
+
+        async def deaf() -> str:  # its port is not published yet, so no query can be asked
+            try:
+                (await cluster.lab.dial(service.address, CLIENT_PORT, LOOK_TIMEOUT_S)).close()
+            except OSError:
+                return "it accepts no connection"
+            return ""
+
+        try:
+            await wait_for(deaf, START_TIMEOUT_S, f"{service.name} to serve")
+        except ClusterError as error:
+            said = last_lines(host.folder / self.logs["pgbouncer"])
+            raise ClusterError(error.message + (f"\n{said}" if said else "")) from error
+
+    async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
+        """Return whether a query through it is answered, by the primary or, while there is none, by a standby."""
+        database = cluster.spec.database
+        return await answers_query(
+            cluster, [(service.name, database), (service.name, database + READ_SUFFIX)]
+        )
+
+
+def pgbouncer_config(spec: ClusterSpec, service: ServiceSpec, users: str) -> str:
+    """Return pgbouncer.ini. users: the path of the file with the users' passwords."""
+    hosts = ",".join(balancer.address for balancer in services_of(spec, "haproxy"))
+    settings = {
+        "pool_mode": "transaction",
+        "max_client_conn": "1000",
+        "default_pool_size": "20",
+        "server_connect_timeout": "3",
+        "server_login_retry": "0.2",
+        "query_wait_timeout": "20",
+        "tcp_user_timeout": "3000",
+        "ignore_startup_parameters": "extra_float_digits,options",
+        "log_connections": "0",
+        "log_disconnections": "0",
+        **(_TLS if spec.tls else {}),
+        **{name: text(value) for name, value in spec.pgbouncer.items()},
+        "listen_addr": service.address,
+        "listen_port": str(CLIENT_PORT),
+        "unix_socket_dir": "",
+        "auth_type": "scram-sha-256",
+        "auth_file": users,
+    }
+    lines = "\n".join(f"{name} = {value}" for name, value in settings.items())
+    return f"""[databases]
+{spec.database}{READ_SUFFIX} = host={hosts} port={READ_PORT} dbname={spec.database}
+* = host={hosts} port={WRITE_PORT}
+[pgbouncer]
+{lines}
+"""
+
+
+def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
+    """Return what the installed PgBouncer says against settings, by name; {} when it takes all, or is missing.
+
+    It has no option for that: it reads its file first of all, and this file gives it nowhere to listen.
+    """
+    if wired := {
+        name: "cannot be set: Outlast sets PgBouncer's address and logins"
+        for name in parameters
+        if name in _WIRING
+    }:
+        return wired | refusals({name: value for name, value in parameters.items() if name not in wired})
+    if not parameters or missing("pgbouncer"):
+        return {}
+    with tempfile.TemporaryDirectory() as folder:
+        file = Path(folder, "pgbouncer.ini")
+        nowhere = {**parameters, "listen_addr": "", "unix_socket_dir": ""}
+        text = "".join(f"{name} = {value}\n" for name, value in nowhere.items())
+        file.write_text(f"[databases]\n[pgbouncer]\n{text}")
+        with contextlib.suppress(OSError, subprocess.TimeoutExpired):
+            done = subprocess.run(
+                [program("pgbouncer"), str(file)],
+                capture_output=True,
+                text=True,
+                errors="replace",
+                timeout=scaled(ANSWER_TIMEOUT_S),
+                check=False,
+            )
+            matches = [_REFUSED.search(line) for line in done.stderr.splitlines()]
+            said = {(match[1] or match[2]): match[0] for match in reversed(matches) if match is not None}
+            return {name: f"PgBouncer says: {text}" for name, text in said.items() if name in parameters}
+    return {}
+
+
+def userlist(passwords: Mapping[str, str]) -> str:
+    """Return PgBouncer's file of users. Passwords in clear: it must log in to the servers with them."""
+    return "".join(f"{_quoted(user)} {_quoted(word)}\n" for user, word in passwords.items())
+
+
+def _quoted(text: str) -> str:
+    return '"' + text.replace('"', '""') + '"'

@@ -1,0 +1,118 @@
+"""The data that a cluster starts from: copies of one seed, and the roles that its first primary gets.
+
+All servers start from copies of one stopped server, so a standby can follow the primary from its first byte and
+needs no base backup.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+
+from outlast.config.cluster import ClusterSpec
+from outlast.hosts.base import Lab
+from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.plugins.postgres.servers.scram import verifier
+from outlast.plugins.postgres.servers.seed import (
+    SUPERUSER,
+    cached_seed,
+    copy_seed,
+    make_seed,
+    run_single_user,
+)
+from outlast.plugins.postgres.servers.server import PostgresServer
+from outlast.plugins.postgres.servers.settings import REPLICATOR
+from outlast.plugins.postgres.servers.views import Connection, standby_views
+from outlast.plugins.postgres.servers.wal_disk import move_wal
+from outlast.systems.credentials import Credentials
+
+
+async def not_streaming(connection: Connection, standbys: Iterable[str]) -> str:
+    """Return "" once every standby streams, else the first that does not."""
+    states = {standby.name: standby.state for standby in await standby_views(connection)}
+    return next((f"{name} is {states.get(name)}" for name in standbys if states.get(name) != "streaming"), "")
+
+
+async def make_data(
+    lab: Lab,
+    spec: ClusterSpec,
+    passwords: Credentials,
+    servers: Mapping[str, PostgresServer],
+    timeout_s: float,
+    *,
+    roles: Sequence[str] = (),
+) -> None:
+    """Give every node its copy of the seed; the primary's is first, so that roles are made during the others'.
+
+    roles: further SQL statements that make roles, run with the others. Raises ClusterError.
+    """
+    primary = servers[spec.primary().name]
+    seed = await the_seed(lab, spec, primary.install)
+    await copy_seed(lab, seed, primary.data)
+    others = (server.data for server in servers.values() if server is not primary)
+    await asyncio.gather(
+        _create_roles(lab, spec, passwords, primary, timeout_s, roles),
+        *(copy_seed(lab, seed, data) for data in others),
+    )
+    for node in spec.nodes:
+        if spec.wal_disks and node.name in servers:
+            await asyncio.to_thread(move_wal, lab, node.name, servers[node.name].data)
+
+
+async def make_empty_data(
+    lab: Lab, spec: ClusterSpec, passwords: Credentials, server: PostgresServer, timeout_s: float
+) -> None:
+    """Give a server without data the cluster's roles and an empty database, in its version. Raises ClusterError."""
+    await copy_seed(lab, await the_seed(lab, spec, server.install), server.data)
+    await _create_roles(lab, spec, passwords, server, timeout_s, ())
+
+
+async def the_seed(lab: Lab, spec: ClusterSpec, install: PostgresInstall) -> Path:
+    """Return the seed for an install, made in the lab when the cache has none."""
+    return cached_seed(install, checksums=spec.checksums) or await make_seed(
+        lab, install, checksums=spec.checksums
+    )
+
+
+async def _create_roles(
+    lab: Lab,
+    spec: ClusterSpec,
+    passwords: Credentials,
+    server: PostgresServer,
+    timeout_s: float,
+    roles: Sequence[str],
+) -> None:
+    """Give the superuser its password, make the other roles and the database, before any server listens.
+
+    In single-user mode: no window in which a password is not asked for, and none in argv.
+    """
+    there = spec.database == SUPERUSER  # a database of that name is there always
+    how = (
+        f"ALTER DATABASE {SUPERUSER} OWNER TO"
+        if there
+        else f"CREATE DATABASE {identifier(spec.database)} OWNER"
+    )
+    statements = [
+        f"ALTER ROLE {SUPERUSER} {password(passwords, SUPERUSER)}",
+        f"CREATE ROLE {REPLICATOR} REPLICATION LOGIN {password(passwords, REPLICATOR)}",
+        f"CREATE ROLE {identifier(spec.user)} LOGIN {password(passwords, spec.user)} IN ROLE pg_monitor",
+        f"{how} {identifier(spec.user)}",
+        *roles,
+    ]
+    await run_single_user(lab, server.install, server.data, statements, timeout_s)
+
+
+def password(passwords: Credentials, user: str) -> str:
+    """Return the clause that gives a role its password, which is not in it."""
+    return f"PASSWORD {literal(verifier(passwords.password(user)))}"
+
+
+def literal(text: str) -> str:
+    """Return text as an SQL string."""
+    return "'" + text.replace("'", "''") + "'"
+
+
+def identifier(text: str) -> str:
+    """Return text as an SQL name."""
+    return '"' + text.replace('"', '""') + '"'

@@ -1,0 +1,341 @@
+"""A look at a PostgreSQL cluster that we did not make: who is what, how far behind, and what a failover now would cost.
+
+Nothing is written and nothing is broken. Each server that the connection string names is asked, and those that
+replication leads to, as far as they answer; the others are shown as their primary sees them. Passwords come from the
+environment or a passfile, as libpq takes them, and are never part of what is printed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from outlast.errors import ClusterError
+from outlast.plugins.postgres.servers.failover_cost import WAITED_FOR, ExpectedLoss, best, failovers
+from outlast.plugins.postgres.servers.inspection import SeenSlot, SeenStandby, Survey
+from outlast.plugins.postgres.servers.sighting import SERVERS_MAX, ServerSighting, ask, is_local, servers_of
+from outlast.systems.base import ClusterView, NodeView, Role
+
+RATE_LOOK_S: Final = 0.5
+RETAINED_BYTES_MAX: Final = 1024**3
+HIDDEN: Final = "not shown to this user"
+
+
+@dataclass(frozen=True, slots=True)
+class ForeignCluster:
+    """A cluster that is not ours. asked: host:port of each server of the connection string.
+
+    failover: the best that could happen; failovers: what each standby would lose. remarks: what is or will be trouble.
+    """
+
+    asked: tuple[str, ...]
+    ready: bool
+    missing: str
+    primary: str | None
+    nodes: tuple[NodeView, ...]
+    versions: Mapping[str, str]
+    slots: tuple[SeenSlot, ...]
+    settings: Mapping[str, str]
+    wal_bytes_per_s: float | None
+    failover: ExpectedLoss
+    failovers: tuple[ExpectedLoss, ...]
+    remarks: tuple[str, ...]
+
+
+async def look(dsn: str) -> ForeignCluster:
+    """Look at the cluster behind a libpq connection string, which may name several hosts.
+
+    Bounded: some seconds a server, all at once. Raises ConfigError for a string that is none or holds a password,
+    ClusterError when no server answers, with each one's reason.
+    """
+    hosts = servers_of(dsn)
+    seen = list(await asyncio.gather(*(ask(host) for host in hosts)))
+    seen += await _follow(seen, hosts)
+    if all(sighting.survey is None for sighting in seen):
+        reasons = "; ".join(f"{sighting.place}: {sighting.error}" for sighting in seen)
+        raise ClusterError(
+            f"no server answers: {reasons}", hint="passwords come from PGPASSFILE, ~/.pgpass or PGPASSWORD"
+        )
+    later = await _later(seen, hosts)
+    return describe(tuple(f"{host['host']}:{host['port']}" for host in hosts), seen, later)
+
+
+def describe(asked: tuple[str, ...], seen: Sequence[ServerSighting], later: Survey | None) -> ForeignCluster:
+    """Return what the servers' own words amount to. later: the primary, RATE_LOOK_S after. Pure."""
+    answered = [(sighting, sighting.survey) for sighting in seen if sighting.survey is not None]
+    primaries = [(sighting, facts) for sighting, facts in answered if not facts.view.in_recovery]
+    newest = max(primaries, key=lambda pair: (pair[1].view.timeline, pair[1].view.lsn), default=None)
+    nodes = _nodes(seen, newest)
+    remarks = [*_remarks(answered, primaries)]
+    rate: float | None = None
+    remarks += [
+        f"{sighting.place} does not answer: {sighting.error}" for sighting in seen if sighting.survey is None
+    ]
+    if newest is None:
+        follows = {facts.upstream for _one, facts in answered if facts.upstream}
+        where = ", ".join(f"{host}:{port}" for host, port in sorted(follows))
+        why = "no primary was reached" + (f"; the standbys follow {where}" if where else "")
+        losses: tuple[ExpectedLoss, ...] = ()
+        loss, missing = ExpectedLoss(None, None, None, False, why), why
+    else:
+        now = newest[1]
+        if later is not None:
+            rate = round(max(0, later.view.lsn - now.view.lsn) / RATE_LOOK_S, 1)
+        losses = failovers([now, later] if later is not None else [now], rate)
+        loss = best(newest[1], losses)
+        missing = _missing(nodes, [sighting.place for sighting, _found in primaries])
+    source = newest[1] if newest else answered[0][1] if answered else None
+    return ForeignCluster(
+        asked=asked,
+        ready=not missing,
+        missing=missing,
+        primary=_name(newest[0], newest[1]) if newest else None,
+        nodes=nodes,
+        versions={_name(sighting, facts): facts.version for sighting, facts in answered},
+        slots=source.slots if source else (),
+        settings=source.settings if source else {},
+        wal_bytes_per_s=rate,
+        failover=loss,
+        failovers=losses,
+        remarks=tuple(remarks),
+    )
+
+
+def as_view(cluster: ForeignCluster, members: Collection[str] | None = None) -> ClusterView:
+    """Return what a look amounts to for any user, to whom servers may not tell how they replicate.
+
+    A standby that was asked and answers is well as far as can be seen. One of which a primary only says that there is
+    one is left out: it is one of those that were asked, or a stranger; nothing can be waited for that is never shown.
+    members: the names of those that count, None for all.
+    """
+    nodes = tuple(
+        replace(node, healthy=True) if node.state == HIDDEN else node
+        for node in cluster.nodes
+        if (node.port or node.state != HIDDEN) and (members is None or node.name in members)
+    )
+    leaders = sum(node.role is Role.PRIMARY for node in nodes)
+    late = next((f"{node.name} is {node.state}" for node in nodes if not node.healthy), "")
+    missing = late if leaders == 1 else cluster.missing
+    return ClusterView(not missing, cluster.primary, nodes, missing)
+
+
+def _missing(nodes: Sequence[NodeView], primaries: Sequence[str]) -> str:
+    if len(primaries) > 1:
+        return f"several servers accept writes: {', '.join(primaries)}"
+    for node in nodes:
+        if not node.healthy:
+            return f"{node.name} is {node.state}"
+    return ""
+
+
+def _nodes(
+    seen: Sequence[ServerSighting], newest: tuple[ServerSighting, Survey] | None
+) -> tuple[NodeView, ...]:
+    """Return every server that was asked, and every standby that only its primary shows."""
+    left = list(newest[1].standbys) if newest else []
+    nodes: dict[str, NodeView] = {}
+    for sighting in seen:
+        if sighting.survey is None:
+            name = sighting.name or sighting.place
+            nodes[name] = NodeView(
+                name, Role.STANDBY, sighting.host, sighting.port, None, "unreachable", False
+            )
+            continue
+        standby = _told_of(sighting, sighting.survey, left)
+        if standby is not None:
+            left.remove(standby)
+        name = _name(sighting, sighting.survey)
+        if not sighting.name and standby is not None and standby.name not in nodes:
+            name = standby.name
+        name = sighting.place if name in nodes else name
+        nodes[name] = _reached(name, sighting, sighting.survey, standby, newest)
+    for standby in left:
+        if standby.name not in nodes:
+            nodes[standby.name] = _only_told(standby, newest)
+    return tuple(nodes.values())
+
+
+def _told_of(sighting: ServerSighting, facts: Survey, told: Sequence[SeenStandby]) -> SeenStandby | None:
+    """Return what its primary says of a server: known by its slot, else by its name or address when only one has it."""
+    if not facts.view.in_recovery:
+        return None
+    for matches in (
+        [standby for standby in told if standby.slot is not None and standby.slot == facts.slot],
+        [standby for standby in told if standby.name == facts.calls_itself],
+        [standby for standby in told if standby.address == sighting.host],
+    ):
+        if len(matches) == 1:
+            return matches[0]
+    return None
+
+
+def _reached(
+    name: str,
+    sighting: ServerSighting,
+    facts: Survey,
+    told: SeenStandby | None,
+    newest: tuple[ServerSighting, Survey] | None,
+) -> NodeView:
+    if not facts.view.in_recovery:
+        state, healthy = "running", newest is not None and facts is newest[1]
+        role = Role.PRIMARY
+    else:
+        role = Role.STANDBY
+        own = "streaming" if facts.upstream else "not streaming" if facts.sees_all else HIDDEN
+        state = (told.state if told else None) or own
+        state = "replay paused" if facts.paused else state
+        healthy = state == "streaming"
+    lag = newest[1].view.lsn - facts.view.lsn if newest and role is Role.STANDBY else None
+    return NodeView(
+        name,
+        role,
+        sighting.host,
+        sighting.port,
+        None,
+        state,
+        healthy,
+        timeline=facts.view.timeline,
+        lsn=facts.view.lsn,
+        write_lag_s=told.write_lag_s if told else None,
+        flush_lag_s=told.flush_lag_s if told else None,
+        replay_lag_s=told.replay_lag_s if told else None,
+        lag_bytes=None if lag is None else max(0, lag),
+        sync=told.sync if told else None,
+        slot_active=told.slot is not None if told else None,
+    )
+
+
+def _only_told(standby: SeenStandby, newest: tuple[ServerSighting, Survey] | None) -> NodeView:
+    lag = newest[1].view.lsn - standby.replayed if newest and standby.replayed is not None else None
+    return NodeView(
+        standby.name,
+        Role.STANDBY,
+        standby.address or "",
+        0,
+        None,
+        standby.state or HIDDEN,
+        standby.state == "streaming",
+        lsn=standby.replayed,
+        write_lag_s=standby.write_lag_s,
+        flush_lag_s=standby.flush_lag_s,
+        replay_lag_s=standby.replay_lag_s,
+        lag_bytes=None if lag is None else max(0, lag),
+        sync=standby.sync,
+        slot_active=standby.slot is not None,
+    )
+
+
+def _name(sighting: ServerSighting, facts: Survey) -> str:
+    """Return what a server is called: as it is known, a standby else by the name it gives its primary, or its place."""
+    if sighting.name:
+        return sighting.name
+    # Who is not shown everything sees the name of the cluster instead, which its servers may have in common.
+    own = facts.calls_itself if facts.view.in_recovery and facts.sees_all else None
+    return own or sighting.place
+
+
+def _remarks(
+    answered: Sequence[tuple[ServerSighting, Survey]], primaries: Sequence[tuple[ServerSighting, Survey]]
+) -> list[str]:
+    remarks = []
+    if len({facts.system_id for _one, facts in answered}) > 1:
+        remarks.append("the servers belong to different clusters: their system identifiers differ")
+    if len(primaries) > 1:
+        remarks.append(
+            "several servers accept writes: " + ", ".join(sighting.place for sighting, _found in primaries)
+        )
+    for sighting, facts in answered:
+        remarks += [f"{sighting.place}: {remark}" for remark in _of_settings(facts)]
+        if not facts.sees_all:
+            remarks.append(f"{sighting.place}: this user is not shown everything: GRANT pg_monitor TO it")
+        for slot in facts.slots:
+            if slot.wal_status in ("unreserved", "lost"):
+                remarks.append(
+                    f"{sighting.place}: the slot {slot.name} is {slot.wal_status}: its standby must be copied anew"
+                )
+            elif not slot.active and (slot.retained_bytes or 0) > RETAINED_BYTES_MAX:
+                held = f"{(slot.retained_bytes or 0) // 1024**2} MiB of WAL"
+                remarks.append(f"{sighting.place}: nobody uses the slot {slot.name}, which holds back {held}")
+    return remarks
+
+
+def _of_settings(facts: Survey) -> list[str]:
+    setting = facts.settings.get
+    remarks = []
+    if setting("fsync") == "off":
+        remarks.append("fsync = off: a power loss can destroy the database")
+    if setting("full_page_writes") == "off":
+        remarks.append("full_page_writes = off: a power loss can leave torn pages")
+    if setting("data_checksums") == "off" and setting("wal_log_hints") == "off":
+        remarks.append(
+            "neither data checksums nor wal_log_hints: pg_rewind cannot bring a former primary back"
+        )
+    if setting("recovery_min_apply_delay") not in (None, "0"):
+        remarks.append(
+            f"recovery_min_apply_delay = {setting('recovery_min_apply_delay')}: it replays late on purpose"
+        )
+    if setting("wal_level") == "minimal":
+        remarks.append("wal_level = minimal: nothing can be replicated")
+    idle = ", ".join(slot.name for slot in facts.slots if not slot.active)
+    if setting("max_slot_wal_keep_size") == "-1" and idle and not facts.view.in_recovery:
+        remarks.append(
+            f"max_slot_wal_keep_size = -1, and nobody uses {idle}: its WAL is kept until the disk is full"
+        )
+    names = setting("synchronous_standby_names")
+    if names and not facts.view.in_recovery and facts.sees_all:
+        waited_for = [standby.name for standby in facts.standbys if standby.sync in WAITED_FOR]
+        if not waited_for:
+            remarks.append(f"commits wait for {names}, and no such standby is connected: writes hang")
+        elif len(waited_for) == len(facts.standbys):
+            remarks.append(
+                f"commits wait for {', '.join(waited_for)}, and no other standby could take its place"
+            )
+    return remarks
+
+
+async def _follow(seen: Sequence[ServerSighting], hosts: Sequence[Mapping[str, str]]) -> list[ServerSighting]:
+    """Ask the servers that replication leads to, where their addresses can mean the same here as there.
+
+    A cluster reached over this machine's own loopback is behind a forwarded port: its addresses are not ours to call.
+    A password is never sent in clear to an address that was only told, and an answer from another cluster is ignored.
+    """
+    if all(is_local(host["host"]) for host in hosts):
+        return []
+    known = {(sighting.host, sighting.port) for sighting in seen}
+    known |= {(str(host.get("hostaddr")), int(host["port"])) for host in hosts}
+    systems = {sighting.survey.system_id for sighting in seen if sighting.survey}
+    wanted: dict[tuple[str, int], None] = {}
+    for sighting in seen:
+        if sighting.survey is None:
+            continue
+        places = [(standby.address, sighting.port) for standby in sighting.survey.standbys if standby.address]
+        for place in (*places, *([sighting.survey.upstream] if sighting.survey.upstream else [])):
+            if place not in known and not is_local(place[0]):
+                wanted[place] = None
+    common = {key: value for key, value in hosts[0].items() if key not in ("host", "hostaddr", "port")}
+    asked = [
+        ask({**common, "host": host, "port": str(port), "require_auth": "!password"})
+        for host, port in list(wanted)[:SERVERS_MAX]
+    ]
+    sightings = await asyncio.gather(*asked)
+    return [
+        sighting
+        for sighting in sightings
+        if sighting.survey is not None and sighting.survey.system_id in systems
+    ]
+
+
+async def _later(seen: Sequence[ServerSighting], hosts: Sequence[Mapping[str, str]]) -> Survey | None:
+    """Return the primary a moment later: how fast it writes, and whether a standby was only caught at a good time."""
+    primary = next(
+        (sighting for sighting in seen if sighting.survey and not sighting.survey.view.in_recovery), None
+    )
+    params = next(
+        (host for host in hosts if primary and f"{host['host']}:{host['port']}" == primary.place), None
+    )
+    if params is None:
+        return None
+    await asyncio.sleep(RATE_LOOK_S)
+    return (await ask(params)).survey

@@ -1,0 +1,128 @@
+"""Whether a PostgreSQL would start with the parameters of a cluster, asked of the program itself before there is a lab.
+
+Source: PostgreSQL manual, "postgres", option -C; "Shared Library Preloading".
+"""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import tempfile
+from collections.abc import Callable, Iterable, Mapping
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import UnavailableError
+from outlast.pace import scaled
+from outlast.plugins.postgres.builds.install import BUILD, CONTRIB, Origin, PostgresInstall, installed
+from outlast.plugins.postgres.servers.server import quote
+from outlast.plugins.postgres.servers.settings import server_parameters
+from outlast.systems.builds import PRELOADS, postgres_of, postgres_origin
+
+ANSWER_TIMEOUT_S: Final = 20.0
+_NAMED: Final = re.compile(r"parameter \"([^\"]+)\"")
+_PLACE: Final = re.compile(r" in file \"[^\"]*\" line \d+")
+
+
+def refused_parameters(
+    spec: ClusterSpec, find_install: Callable[[int | None, Origin], PostgresInstall] | None = None
+) -> str | None:
+    """Return why the PostgreSQL that spec asks for would not start with its parameters, None when it would.
+
+    find_install: finds the one that will run, by its major version and origin. None, too, where it is not installed:
+    then there is nobody to ask. The first time costs some 20 ms.
+    """
+    try:
+        install = find_install(spec.version, postgres_origin(spec)) if find_install else postgres_of(spec)
+    except UnavailableError:
+        return None
+    parameters = server_parameters(spec)
+    if missing := _missing_libraries(parameters, install):
+        return missing
+    # server_parameters are sound; what a person wrote is in doubt. An image's server will say so when it starts.
+    return (
+        _refusal(install, tuple(parameters.items()))
+        if spec.postgresql.parameters and not spec.image
+        else None
+    )
+
+
+def _missing_libraries(parameters: Mapping[str, str], install: PostgresInstall) -> str | None:
+    """Say which libraries are preloaded and not there, and which PostgreSQL has them."""
+    for setting in PRELOADS:
+        wanted = [
+            name.strip().strip("\"'") for name in parameters.get(setting, "").split(",") if name.strip()
+        ]
+        if lacking := [name for name in wanted if not has_libraries(install, [name])]:
+            others = [other for other in installed(install.image) if has_libraries(other, wanted)]
+            offer = ", ".join(f"version={other.major} ({other.source})" for other in others)
+            can_fetch = CONTRIB.issuperset(wanted) and not install.image and install.source != BUILD
+            return (
+                f"PostgreSQL {install.version} ({install.source}) has no library {', '.join(lacking)}, which "
+                f"postgresql.parameters.{setting} names; "
+                + (
+                    f"outlast install postgresql {install.major} fetches a build that has it; "
+                    if can_fetch
+                    else ""
+                )
+                + (f"what has all of them: {offer}" if offer else "no PostgreSQL found here has all of them")
+            )
+    return None
+
+
+def has_libraries(install: PostgresInstall, names: Iterable[str]) -> bool:
+    """Return whether a PostgreSQL has all of these libraries to preload."""
+    return all(install.has_library(Path(name).name) for name in names)
+
+
+def refusals(install: PostgresInstall, parameters: Mapping[str, str]) -> dict[str, str]:
+    """Return what a PostgreSQL says against parameters, by name, as far as it names them; {} when it takes all."""
+    left, refused = dict(parameters), dict[str, str]()
+    while left and (reasons := _reasons(install, tuple(left.items()))):
+        named = {
+            name[1]: f"PostgreSQL {install.version} says: {reason}"
+            for reason in reasons
+            if (name := _NAMED.search(reason)) is not None and name[1] in left
+        }
+        if not named:
+            break
+        refused |= named
+        left = {name: value for name, value in left.items() if name not in named}
+    return refused
+
+
+def _refusal(install: PostgresInstall, parameters: tuple[tuple[str, str], ...]) -> str | None:
+    reasons = _reasons(install, parameters)
+    return (
+        f"PostgreSQL {install.version} refuses postgresql.parameters: {'; '.join(reasons)}"
+        if reasons
+        else None
+    )
+
+
+@cache
+def _reasons(install: PostgresInstall, parameters: tuple[tuple[str, str], ...]) -> tuple[str, ...]:
+    """Return what ``postgres`` says of a configuration file with these parameters, () when it takes them."""
+    with tempfile.TemporaryDirectory() as folder:
+        lines = [f"{name} = {quote(value)}\n" for name, value in parameters]
+        Path(folder, "postgresql.conf").write_text("".join(lines))
+        Path(folder, "postgresql.auto.conf").touch()
+        try:
+            answer = subprocess.run(
+                [install.program("postgres"), "-C", "port", "-D", folder],
+                capture_output=True,
+                text=True,
+                errors="replace",
+                env={"LC_ALL": "C"},
+                timeout=scaled(ANSWER_TIMEOUT_S),
+                check=False,
+            )
+        except (OSError, subprocess.TimeoutExpired):
+            return ()  # it cannot be asked; the bring-up will say
+    if answer.returncode == 0:
+        return ()
+    said = [line.partition(":  ")[2] for line in answer.stderr.splitlines() if ":  " in line]
+    reasons = dict.fromkeys(_PLACE.sub("", reason) for reason in said if "contains errors" not in reason)
+    return tuple(reasons) or (answer.stderr.strip(),)

@@ -1,0 +1,224 @@
+"""PostgreSQL settings of a cluster that runs: checked by PostgreSQL itself, rolled out, taken back when one fails."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import Final, Protocol
+
+import psycopg
+
+from outlast.clusters.lookup import keep_spec
+from outlast.clusters.operation import WHOLE_TIMEOUT_S, one_operator, restart_all
+from outlast.config.cluster import with_parameters
+from outlast.errors import ClusterError, ConfigError, UnavailableError
+from outlast.hosts.base import Program
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID, cached_seed
+from outlast.plugins.postgres.servers.views import settings_of
+from outlast.systems.base import Cluster, Configurable, HasServers, Progress
+from outlast.systems.builds import postgres_of
+from outlast.systems.wait import wait_for, wait_until_ready
+
+CHECK_TIMEOUT_S: Final = 20.0
+SEEN_TIMEOUT_S: Final = 30.0
+NEEDED_BY_STANDBYS: Final = frozenset(
+    (
+        "max_connections",
+        "max_locks_per_transaction",
+        "max_prepared_transactions",
+        "max_wal_senders",
+        "max_worker_processes",
+    )
+)
+"""Limits that a standby open for reads needs at least as high as its primary."""
+
+_NAME: Final = re.compile(r"[a-z][a-z0-9_]*(\.[a-z][a-z0-9_]*)?")
+
+MANAGED: Final = frozenset(
+    (
+        "archive_cleanup_command",
+        "cluster_name",
+        "config_file",
+        "data_directory",
+        "external_pid_file",
+        "hba_file",
+        "hot_standby",
+        "ident_file",
+        "listen_addresses",
+        "port",
+        "primary_conninfo",
+        "primary_slot_name",
+        "promote_trigger_file",
+        "recovery_target_timeline",
+        "restore_command",
+        "synchronous_standby_names",
+        "unix_socket_directories",
+    )
+)
+"""Parameters that the manager or the lab sets for itself on each node."""
+
+
+async def set_parameters(cluster: Cluster, parameters: Mapping[str, str], progress: Progress) -> list[str]:
+    """Change PostgreSQL parameters on every node and return the nodes that restarted for it, in order.
+
+    Values are checked by PostgreSQL itself before anything is touched. Only nodes that need it restart, one after
+    another; when one does not come back, the old values return. Raises ConfigError, UnavailableError, ClusterError.
+    """
+    if not isinstance(cluster, Configurable) or not isinstance(cluster, HasServers):
+        raise UnavailableError(f"the settings of {cluster.spec.system} cannot be changed while it runs")
+    wanted = await _checked(cluster, parameters)
+    with one_operator(cluster):
+        await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
+        contexts = await _contexts(cluster, list(wanted))
+        before = await _raw(cluster, list(wanted))
+        progress(", ".join(f"{name} = {value}" for name, value in parameters.items()))
+        try:
+            restarted = await _change(cluster, parameters, contexts, progress)
+        except ClusterError as error:
+            progress("going back to the old values")
+            await _go_back(cluster, before, contexts, progress)
+            raise ClusterError(f"{error.message}; the old values are back", hint=error.hint) from error
+        cluster.spec = with_parameters(cluster.spec, parameters)
+        keep_spec(cluster)
+    return restarted
+
+
+async def _change(
+    cluster: _Served, parameters: Mapping[str, str], contexts: Mapping[str, str], progress: Progress
+) -> list[str]:
+    """Give every node these parameters and restart those that need it. Raises ClusterError when one can't.
+
+    A standby that is open for reads needs at least its primary's limits: higher ones are for standbys first, lower ones
+    for the primary. Source: PostgreSQL manual, "Hot Standby", Administrator's Overview.
+    """
+    wanted = await _checked(cluster, parameters)
+    async with await cluster.connect(await _any_node(cluster)) as connection:
+        now = await settings_of(connection, list(wanted))
+    lower = [name for name in NEEDED_BY_STANDBYS & wanted.keys() if int(wanted[name]) < int(now[name])]
+    restarted: list[str] = []
+    for names, primary_first in (([name for name in wanted if name not in lower], False), (lower, True)):
+        if not names:
+            continue
+        await cluster.set_parameters({name: parameters[name] for name in names})
+        step = {name: wanted[name] for name in names}
+        at_once = {name: value for name, value in step.items() if contexts.get(name) != "postmaster"}
+        await wait_for(
+            partial(_not_yet, cluster, at_once), SEEN_TIMEOUT_S, "the servers to read the settings"
+        )
+        if late := await _late(cluster, step):
+            restarted += await restart_all(cluster, late, progress, primary_first=primary_first)
+        if reason := await _not_yet(cluster, step):
+            raise ClusterError(f"the settings did not take effect: {reason}")
+    return restarted
+
+
+async def _go_back(
+    cluster: _Served, before: Mapping[str, str], contexts: Mapping[str, str], progress: Progress
+) -> None:
+    """Give every node its old parameters, also one that did not come back with the new ones."""
+    await cluster.set_parameters(before)
+    view = await cluster.view()
+    for node in cluster.spec.nodes:
+        if view.node(node.name).lsn is None and cluster.lab.hosts[node.name].is_on:
+            await cluster.start_node(node.name)  # its manager may be at it already
+    await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
+    await _change(cluster, before, contexts, progress)
+
+
+class _Served(Cluster, HasServers, Configurable, Protocol):
+    pass
+
+
+async def _checked(cluster: Cluster, parameters: Mapping[str, str]) -> dict[str, str]:
+    """Return parameters in their base units, as PostgreSQL itself reads them. Raises ConfigError.
+
+    Asked with ``postgres -C`` on a data directory that nobody uses; it starts no server.
+    """
+    spec = cluster.spec
+    install = postgres_of(spec)
+    seed = cached_seed(install, checksums=spec.checksums)
+    values = {}
+    for name, value in parameters.items():
+        if not _NAME.fullmatch(name):
+            raise ConfigError(f"{name!r} is no PostgreSQL parameter", hint="outlast psql -- -c 'show all'")
+        if name in MANAGED:
+            raise ConfigError(f"{name} is set by the cluster's manager and the lab, on each node")
+        if seed is None:
+            values[name] = value
+            continue
+        argv = [install.program("postgres"), "-C", name, "-D", str(seed), "-c", f"{name}={value}"]
+        done = await cluster.lab.run(
+            Program("postgres", argv, "check.log", uid=POSTGRES_UID), timeout_s=CHECK_TIMEOUT_S
+        )
+        if done.code != 0:
+            said = done.stderr.strip().splitlines()
+            raise ConfigError(f"{name}={value}: {_words(said)}", hint=_hint(said))
+        values[name] = done.stdout.strip()
+    return values
+
+
+def _words(lines: Sequence[str]) -> str:
+    line = next(
+        (line for line in lines if "FATAL:" in line or "ERROR:" in line), lines[0] if lines else "refused"
+    )
+    return re.sub(r"^.*?(FATAL|ERROR):\s*", "", line)
+
+
+def _hint(lines: Sequence[str]) -> str | None:
+    return next((line.split("HINT:", 1)[1].strip() for line in lines if "HINT:" in line), None)
+
+
+async def _contexts(cluster: _Served, names: Sequence[str]) -> dict[str, str]:
+    """Return what a change of each needs (``postmaster``: a restart). Raises ConfigError for an unknown one."""
+    primary = await _any_node(cluster)
+    async with await cluster.connect(primary) as connection:
+        rows = await connection.execute(
+            "SELECT name, context FROM pg_settings WHERE name = ANY(%s)", (list(names),)
+        )
+        contexts: dict[str, str] = dict(await rows.fetchall())
+    for name in names:
+        if name not in contexts and "." not in name:
+            raise ConfigError(f"there is no PostgreSQL parameter {name}")
+        if contexts.get(name) == "internal":
+            raise ConfigError(f"{name} cannot be changed: it is decided when a database is made")
+    return contexts
+
+
+async def _raw(cluster: _Served, names: Sequence[str]) -> dict[str, str]:
+    """Return the values now, as SHOW prints them."""
+    values = {}
+    async with await cluster.connect(await _any_node(cluster)) as connection:
+        for name in names:
+            row = await (await connection.execute("SELECT current_setting(%s, true)", (name,))).fetchone()
+            values[name] = str(row[0]) if row and row[0] is not None else ""
+    return values
+
+
+async def _any_node(cluster: _Served) -> str:
+    primary = (await cluster.view()).primary
+    if primary is None:
+        raise ClusterError("no node accepts writes", hint="outlast status")
+    return primary
+
+
+async def _late(cluster: _Served, wanted: Mapping[str, str]) -> list[str]:
+    """Return the nodes that run and use another value than the wanted."""
+    view = await cluster.view()
+    late = []
+    for node in cluster.spec.nodes:
+        if view.node(node.name).lsn is None:
+            continue
+        try:
+            async with await cluster.connect(node.name) as connection:
+                now = await settings_of(connection, list(wanted))
+        except (psycopg.Error, OSError, TimeoutError):
+            continue
+        if any(now.get(name, value) != value for name, value in wanted.items()):
+            late.append(node.name)
+    return late
+
+
+async def _not_yet(cluster: _Served, wanted: Mapping[str, str]) -> str:
+    late = await _late(cluster, wanted)
+    return f"{', '.join(late)} use other values" if late else ""

@@ -1,0 +1,125 @@
+"""One PostgreSQL server that is not ours: found in a connection string, and asked what it is."""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+import os
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+from outlast.errors import ConfigError
+from outlast.plugins.postgres.servers.dsn import per_host
+from outlast.plugins.postgres.servers.inspection import Survey, survey
+
+CONNECT_TIMEOUT_S: Final = 3
+LOOK_TIMEOUT_S: Final = 10.0
+SERVERS_MAX: Final = 32
+
+
+@dataclass(frozen=True, slots=True)
+class ServerSighting:
+    """A server that was asked: where, and what it showed, or why it did not. name: what it is known by, or ""."""
+
+    host: str
+    port: int
+    survey: Survey | None
+    error: str = ""
+    name: str = ""
+
+    @property
+    def place(self) -> str:
+        """host:port."""
+        return f"{self.host}:{self.port}"
+
+
+def servers_of(dsn: str, key: str = "--dsn") -> list[dict[str, str]]:
+    """Return one set of connection parameters a host of a connection string, its service's among them.
+
+    key: where it was given, for errors. Raises ConfigError; never with the string itself.
+    """
+    try:
+        given = {key: str(value) for key, value in conninfo_to_dict(dsn).items() if value is not None}
+    except psycopg.Error:
+        hint = "host=A,B port=5432 dbname=postgres user=U, or postgresql://U@A,B/postgres"
+        raise ConfigError("is not a libpq connection string", key=key, hint=hint) from None
+    if "password" in given:
+        raise ConfigError(
+            "holds a password, which others of this machine could read",
+            key=key,
+            hint="put it into a passfile (PGPASSFILE, ~/.pgpass) or PGPASSWORD",
+        )
+    for name in ("target_session_attrs", "load_balance_hosts"):
+        given.pop(name, None)
+    usual = defaults(given.get("service"))
+    given = {**{name: usual[name] for name in ("host", "port") if name in usual}, **given}
+    given.setdefault("host", "" if "hostaddr" in given else "localhost")
+    given.setdefault("port", "5432")
+    try:
+        hosts = per_host(given)
+    except ValueError as error:
+        raise ConfigError(str(error), key=key) from error
+    if len(hosts) > SERVERS_MAX:
+        raise ConfigError(f"names {len(hosts)} hosts; {SERVERS_MAX} at most", key=key)
+    for host in hosts:
+        if not host.get("port", "").isdecimal():
+            raise ConfigError(f"{host.get('port')!r} is not a port", key=key)
+        host["host"] = host.get("host") or host.get("hostaddr", "")
+    return hosts
+
+
+def defaults(service: str | None = None) -> dict[str, str]:
+    """Return what libpq takes for parameters that are not given: of its environment, or of a service."""
+    before = os.environ.get("PGSERVICE")
+    if service is not None:
+        os.environ["PGSERVICE"] = service  # the only way to have libpq read its service file for us
+    try:
+        options = psycopg.pq.Conninfo.get_defaults()
+    finally:
+        if service is not None:
+            os.environ.pop("PGSERVICE")
+            os.environ.update({} if before is None else {"PGSERVICE": before})
+    return {option.keyword.decode(): option.val.decode() for option in options if option.val}
+
+
+async def ask(params: Mapping[str, str], name: str = "") -> ServerSighting:
+    """Ask a server what it is; its time is bounded, and one that does not answer is a sighting, too."""
+    host, port = params["host"], int(params["port"])
+    settings = {
+        "application_name": "outlast",
+        "connect_timeout": str(CONNECT_TIMEOUT_S),
+        "tcp_user_timeout": "5000",
+        **params,
+    }
+    try:
+        async with asyncio.timeout(LOOK_TIMEOUT_S):
+            connection = await psycopg.AsyncConnection.connect(
+                make_conninfo("", **settings), prepare_threshold=None
+            )
+            try:
+                return ServerSighting(host, port, await survey(connection), name=name)
+            finally:
+                await connection.close()
+    except TimeoutError:
+        return ServerSighting(host, port, None, f"no answer in {LOOK_TIMEOUT_S:g} s", name)
+    except (psycopg.Error, OSError) as error:
+        return ServerSighting(host, port, None, one_line(error), name)
+
+
+def is_local(host: str) -> bool:
+    """Return whether a host is this machine's own: a socket, or its loopback."""
+    if host.startswith("/") or host in ("", "localhost"):
+        return True
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return False
+
+
+def one_line(error: Exception) -> str:
+    """Return an error's message on one line."""
+    return " ".join(str(error).split())

@@ -1,0 +1,27 @@
+"""Suite ``drivers``: each driver's program is built, or skipped with what to install; then all meet each fault."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final
+
+from outlast.checkers.base import Finding
+from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
+from outlast.plugins.postgres.workloads.drivers.kit import KIT, Driver
+from outlast.plugins.postgres.workloads.drivers.load import build_for
+from outlast.plugins.postgres.workloads.drivers.workload import DriversWorkload
+
+TITLE: Final = "Programs in Java, Go, JavaScript, Python and C survive a failover, given the right settings"
+SETTINGS: Final = ("profile=fast",)
+
+
+async def _builds(driver: Driver, stage: Stage) -> list[Finding]:
+    DriversWorkload().check_cluster(stage.cluster.spec, {})
+    tools, _ = await build_for(driver, stage.cluster.lab.hosts[stage.cluster.spec.nodes[0].name])
+    return [expect("toolchain", True, tools.version)]
+
+
+CHECKS: Final = tuple(
+    SuiteCheck(driver.name, f"{driver.language} program on {driver.title}", partial(_builds, driver))
+    for driver in KIT
+)

@@ -1,0 +1,177 @@
+"""Suite ``sites``: its drills, and for each a layout or setting that does not survive it. See docs/zones.md."""
+
+from __future__ import annotations
+
+import statistics
+from collections.abc import Sequence
+from functools import partial
+from typing import Final
+
+import psycopg
+
+from outlast.checkers.base import Finding
+from outlast.errors import ClusterError
+from outlast.experiments.suites import toolkit
+from outlast.experiments.suites.expected import Case, Expected
+from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
+from outlast.hosts.base import Program
+from outlast.pace import scaled
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID
+from outlast.plugins.postgres.servers.server import NODE_SETTING
+from outlast.routes.registry import route
+from outlast.systems.base import HasServers, Role
+from outlast.systems.builds import postgres_of
+from outlast.systems.credentials import PASSFILE
+from outlast.systems.wait import wait_for
+
+TITLE: Final = "A cluster survives the loss of a site, and of the link between two sites"
+
+DELAYS_MS: Final = (10, 25, 50)
+"""One way: across a region, a continent, an ocean."""
+COMMITS: Final = 31
+READS: Final = 4
+"""In a row, each on a new connection, so that a balancer which takes standbys in turn shows them all."""
+_A, _B, _C = "pg-node-1", "pg-node-2", "pg-node-3"
+
+
+async def _commit_s(stage: Stage, synchronous_commit: str) -> float:
+    """Return the median time of a commit on the first primary. Raises ClusterError."""
+    cluster = stage.cluster
+    assert isinstance(cluster, HasServers)
+    try:
+        async with await cluster.connect(_A, timeout_s=scaled(toolkit.STATEMENT_TIMEOUT_S)) as connection:
+            await connection.execute(
+                "SELECT set_config('synchronous_commit', %s, false)", (synchronous_commit,)
+            )
+            commit = partial(connection.execute, "SELECT pg_logical_emit_message(true, 'outlast', '')")
+            return statistics.median([await toolkit.timed(commit) for _ in range(COMMITS)])
+    except psycopg.Error as error:
+        raise ClusterError(f"{_A} does not commit: {error}") from error
+
+
+async def _commit_latency(stage: Stage) -> Sequence[Finding]:
+    usual_s, findings = await _commit_s(stage, "on"), []
+    for delay_ms in DELAYS_MS:
+        async with toolkit.injected(stage, "net_delay", (_A,), peers=_B, delay_ms=delay_ms):
+            remote_s, local_s = await _commit_s(stage, "on"), await _commit_s(stage, "local")
+        trip_s, at = 2 * delay_ms / 1000, f"commit at {delay_ms} ms each way"
+        limit = partial(toolkit.within_limit, unit=" s")
+        findings += [
+            limit(f"waits_at_{delay_ms}ms", remote_s, trip_s, f"synchronous {at}", at_least=True),
+            limit(
+                f"commit_at_{delay_ms}ms_s", remote_s, round(usual_s + 1.5 * trip_s, 3), f"synchronous {at}"
+            ),
+            limit(f"local_at_{delay_ms}ms_s", local_s, round(usual_s + 0.5 * trip_s, 3), f"local {at}"),
+        ]
+    return findings
+
+
+async def _read_at(stage: Stage, kind: str) -> str:
+    """Return the node that answers a client in the lab who reads by a route, or what went wrong."""
+    host, psql = stage.cluster.lab.hosts[_A], postgres_of(stage.cluster.spec).program("psql")
+    argv = [psql, "-XAtc", f"SHOW {NODE_SETTING}", route(stage.cluster, kind, Role.STANDBY).dsn]
+    client = Program("psql", argv, "log/psql.log", {"PGPASSFILE": str(host.folder / PASSFILE)}, POSTGRES_UID)
+    done = await host.run(client, timeout_s=toolkit.STATEMENT_TIMEOUT_S)
+    return (done.stdout + done.stderr).strip()
+
+
+async def _reads_go_to(stage: Stage, name: str, node: str) -> Finding:
+    async def unmet() -> str:
+        for kind in ("libpq", "haproxy"):
+            if others := {await _read_at(stage, kind) for _ in range(READS)} - {node}:
+                return f"by {kind}: {', '.join(sorted(others))}"
+        return ""
+
+    await wait_for(unmet, toolkit.FAILOVER_S_MAX, f"all reads to go to {node}")
+    return expect(name, True, f"by libpq and by HAProxy all reads go to {node}")
+
+
+async def _preferred_zone(stage: Stage) -> Sequence[Finding]:
+    before = await _reads_go_to(stage, "in_zone", _C)
+    async with toolkit.injected(stage, "host_power_off", (_C,)):
+        meanwhile = await _reads_go_to(stage, "zone_lost", _B)
+    await toolkit.whole(stage)
+    return [before, meanwhile, await _reads_go_to(stage, "zone_back", _C)]
+
+
+CHECKS: Final = (
+    SuiteCheck(
+        "commit-latency",
+        "A synchronous commit takes one round trip to the other site, and a local one takes none",
+        _commit_latency,
+        needs=("has-servers",),
+        settings=(
+            "profile=fast",
+            "ports={}",
+            "nodes=2",
+            "sync=on",
+            f"zones={{a: [{_A}], b: [{_B}]}}",
+            "links={}",
+        ),
+    ),
+    SuiteCheck(
+        "preferred-zone",
+        "Reads go to the preferred zone, elsewhere while it is lost, and back again",
+        _preferred_zone,
+        needs=("has-servers",),
+        settings=(
+            "profile=fast",
+            "ports={}",
+            "nodes=3",
+            "services=[{name: haproxy, kind: haproxy}]",
+            f"zones={{a: [{_A}], b: [{_B}], c: [{_C}]}}",
+            "links={}",
+            "prefer_zone=c",
+        ),
+    ),
+)
+
+_MONITORED: Final = (
+    "dataset=null",
+    "ports={}",
+    "nodes=2",
+    "services=[]",
+    f"zones={{a: [{_A}], b: [{_B}], witness: [monitor]}}",
+)
+
+CASES: Final = (
+    Case("zone-lost", "One of three zones loses power", "site-lost", "three-zones"),
+    Case(
+        "site-lost-without-witness",
+        "The lost site held two of the three etcd members",
+        "site-lost",
+        "two-sites-and-witness",
+        (
+            "zones={a: [pg-node-1, etcd-node-1, etcd-node-3], b: [pg-node-2, etcd-node-2]}",
+            "links={a-b: {delay: 5ms}}",
+        ),
+        Expected(("outage", "leader_changes"), "the surviving site has no etcd quorum", must=True),
+    ),
+    Case(
+        "site-link-lost-strict",
+        "The link to the only standby is lost under sync=strict",
+        "site-link-lost",
+        "two-sites-and-witness",
+        ("sync=strict",),
+        Expected(("outage",), "commits wait for the standby for as long as the link is down", must=True),
+    ),
+    Case(
+        "site-link-lost-monitor",
+        "The same link is lost under pg_auto_failover, whose monitor still sees both nodes",
+        "site-link-lost",
+        "pg_auto_failover",
+        _MONITORED,
+        Expected(
+            ("outage",),
+            "the monitor finds both nodes healthy, so commits wait until the link is back",
+            must=True,
+        ),
+    ),
+    Case(
+        "site-link-lost-monitor-control",
+        "The same with sync=off: writes go on, and no standby is promoted",
+        "site-link-lost",
+        "pg_auto_failover",
+        (*_MONITORED, "sync=off"),
+    ),
+)

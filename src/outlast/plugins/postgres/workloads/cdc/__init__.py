@@ -1,0 +1,1 @@
+"""Workload ``cdc``: inserts that a consumer of logical replication follows."""

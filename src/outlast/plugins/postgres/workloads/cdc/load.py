@@ -1,0 +1,129 @@
+"""The consumer of the workload ``cdc`` in a run: it streams before the first write, and catches up after the last."""
+
+from __future__ import annotations
+
+import contextlib
+import signal
+import sys
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import ClusterError, HarnessError
+from outlast.history.changes import StreamBroke, StreamStarted, read_changes
+from outlast.hosts.base import Host, Process, Program
+from outlast.pace import scaled
+from outlast.plugins.patroni.settings import may_lead, member_tags
+from outlast.plugins.postgres.faults.sql_fault import SqlError, rows
+from outlast.plugins.postgres.servers.server import last_lines
+from outlast.plugins.postgres.servers.settings import text
+from outlast.plugins.postgres.workloads.cdc.follower import THE_SLOT
+from outlast.plugins.postgres.workloads.cdc.subscriber_server import SubscriberServer
+from outlast.plugins.postgres.workloads.cdc.workload import SLOT
+from outlast.routes.registry import route
+from outlast.systems.base import Cluster, Role
+from outlast.systems.wait import POLL_S, wait_for, wait_until_ready
+from outlast.workloads.config import WorkerConfig
+
+START_TIMEOUT_S: Final = 20.0
+COPY_TIMEOUT_S: Final = 60.0
+DRAIN_TIMEOUT_S: Final = 15.0
+DROP_TIMEOUT_S: Final = 2.0
+_NAME: Final = "cdc-consumer"
+_LOG: Final = f"log/{_NAME}.log"
+_LOG_SNAPSHOT: Final = "SELECT pg_log_standby_snapshot() WHERE NOT pg_is_in_recovery()"
+
+
+class CdcLoad:
+    """The consumer's process on a client host. folder: the run's, where it records."""
+
+    def __init__(self, cluster: Cluster, host: Host, folder: Path) -> None:
+        self._cluster = cluster
+        self._host = host
+        self._folder = folder
+        self._process: Process | None = None
+        self._subscriber: SubscriberServer | None = None
+        slots = cluster.spec.patroni.get("slots") if cluster.spec.system == "patroni" else None
+        self._is_permanent = isinstance(slots, dict) and SLOT in slots
+
+    async def start(self, module: str, writers: WorkerConfig) -> None:
+        """Start its program with the writers' settings and wait until it streams. Raises ClusterError, HarnessError."""
+        cluster, host = self._cluster, self._host
+        # Patroni restarts each standby to copy the slot, which is no part of the drill.
+        if self._is_permanent:
+            await wait_for(self._without_slot, COPY_TIMEOUT_S, f"Patroni to copy the slot {SLOT}")
+            await wait_until_ready(cluster, COPY_TIMEOUT_S)
+        path = host.folder / f"{_NAME}.json"
+        nodes = {node.address: node.name for node in cluster.spec.nodes}
+        dsn = route(cluster, "libpq", Role.PRIMARY).dsn  # not every pooler carries replication connections
+        config = replace(writers, name=_NAME, dsn=dsn, nodes=nodes, folder=str(self._folder))
+        if config.params["subscriber"]:
+            self._subscriber = SubscriberServer(cluster, host)
+            config = replace(config, target=await self._subscriber.start())
+        config.write(path)
+        argv = [sys.executable, "-m", module, str(path)]
+        self._process = await host.spawn(Program(f"load:{_NAME}", argv, _LOG))
+        try:
+            await wait_for(self._not_streaming, START_TIMEOUT_S, "the cdc consumer to stream")
+        except ClusterError as error:
+            raise HarnessError(error.message) from error
+        is_synced = text(cluster.spec.postgresql.parameters.get("sync_replication_slots")) == "on"
+        if config.params["failover"] and is_synced:
+            await wait_for(self._not_synced, COPY_TIMEOUT_S, f"PostgreSQL to copy the slot {SLOT}")
+
+    async def stop(self) -> None:
+        """Let it catch up, within a bound, and drop a slot that would go on holding WAL back."""
+        process, self._process = self._process, None
+        if process is None:
+            return
+        await self._host.signal(signal.SIGTERM, pids=[process.pid])
+        try:
+            await process.wait(scaled(DRAIN_TIMEOUT_S))
+        except TimeoutError:
+            await self._host.signal(signal.SIGKILL, pids=[process.pid])
+            await process.wait(scaled(DRAIN_TIMEOUT_S))
+        if self._subscriber is not None:
+            await self._subscriber.remove()
+        if not self._is_permanent:
+            with contextlib.suppress(ClusterError):  # a node that is down is for the checks to report
+                await wait_for(self._not_dropped, DROP_TIMEOUT_S, f"the slot {SLOT} to be dropped")
+
+    async def _not_streaming(self) -> str:
+        events = read_changes(self._folder)
+        if any(isinstance(event, StreamStarted) for event in events):
+            return ""
+        assert self._process is not None
+        with contextlib.suppress(TimeoutError):
+            await self._process.wait(POLL_S)
+            raise HarnessError(
+                f"the cdc consumer ended before it streamed:\n{last_lines(self._host.folder / _LOG)}"
+            )
+        errors = [event.message for event in events if isinstance(event, StreamBroke)]
+        return errors[-1] if errors else "it has not connected"
+
+    async def _without_slot(self) -> str:
+        for node in self._cluster.spec.nodes:
+            try:
+                if may_lead(member_tags(node)) and not await rows(
+                    self._cluster, node.name, f"SELECT 1 {THE_SLOT} AND NOT temporary"
+                ):
+                    return f"{node.name} does not have it"
+            except SqlError as error:
+                return error.message
+        return ""
+
+    async def _not_synced(self) -> str:
+        """A copy is temporary, and lost in a promotion, until the slot has passed a snapshot that the standby has."""
+        for node in self._cluster.spec.nodes:
+            with contextlib.suppress(SqlError):
+                await rows(self._cluster, node.name, _LOG_SNAPSHOT)
+        return await self._without_slot()
+
+    async def _not_dropped(self) -> str:
+        trouble = ""
+        for node in self._cluster.spec.nodes:
+            try:
+                await rows(self._cluster, node.name, f"SELECT pg_drop_replication_slot(slot_name) {THE_SLOT}")
+            except SqlError as error:
+                trouble = error.message
+        return trouble

@@ -1,0 +1,128 @@
+"""A subscriber server as consumer: python -m outlast.plugins.postgres.workloads.cdc.subscriber CONFIG.json
+
+PostgreSQL's own apply worker receives the changes. This program is its operator: when the primary goes away it disables
+the subscription, and later points it at the new one, as the manual's "Logical Replication Failover" has it. It records
+what the subscriber's table holds, in order of arrival.
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+import psycopg
+from psycopg import sql
+from psycopg.conninfo import make_conninfo
+
+from outlast.history.changes import RowDelivered, StreamDrained, StreamEvent
+from outlast.pace import scaled
+from outlast.plugins.postgres.servers.seed import SUPERUSER
+from outlast.plugins.postgres.workloads.cdc.follower import (
+    SILENCE_MAX_S,
+    STATUS_EVERY_S,
+    THE_SLOT,
+    CdcFollower,
+    Session,
+    follow,
+)
+from outlast.plugins.postgres.workloads.cdc.workload import PUBLICATION, SLOT
+from outlast.units import format_lsn, parse_lsn
+from outlast.workloads.config import WorkerConfig
+
+SUBSCRIPTION: Final = "outlast_cdc"
+# No key, so that a duplicate is kept for the checker instead of stopping the worker. While the worker applies a commit,
+# its origin stands at the end of the one before.
+_TABLE: Final = """
+CREATE TABLE outlast_cdc (
+    id bigint, arrival bigserial PRIMARY KEY, origin_lsn pg_lsn DEFAULT pg_replication_origin_session_progress(false)
+)
+"""
+_SUBSCRIBE: Final = f"""
+CREATE SUBSCRIPTION {SUBSCRIPTION} CONNECTION {{}} PUBLICATION {PUBLICATION}
+WITH (slot_name = {SLOT}, create_slot = false, copy_data = false, enabled = false)
+"""
+_ORIGIN: Final = "(SELECT roname FROM pg_replication_origin)"
+_ARRIVED: Final = """
+SELECT arrival, id, coalesce(lead(origin_lsn) OVER (ORDER BY arrival), %s::pg_lsn)::text
+FROM outlast_cdc WHERE arrival > %s ORDER BY arrival
+"""
+_END_WORKER: Final = "SELECT pg_terminate_backend(pid) FROM pg_stat_subscription WHERE pid IS NOT NULL"
+
+
+class CdcSubscriber(CdcFollower):
+    """Operates the subscription of a server on this host. The config's target is that server's connection string."""
+
+    has_origin = True
+
+    def __init__(self, config: WorkerConfig, record: Callable[[StreamEvent], object]) -> None:
+        super().__init__(config, record)
+        self._server: Session = psycopg.connect(config.target, passfile=config.passfile, autocommit=True)
+        self._server.execute(_TABLE)
+        self._is_subscribed = False
+        self._arrival = 0
+
+    def _begin(self, primary: Session) -> None:
+        info, server = primary.info, self._server
+        source = make_conninfo(
+            host=info.host, port=info.port, dbname=info.dbname, user=SUPERUSER, passfile=self._config.passfile
+        )
+        if self._is_subscribed:
+            server.execute(sql.SQL(f"ALTER SUBSCRIPTION {SUBSCRIPTION} CONNECTION {{}}").format(source))
+        else:
+            server.execute(sql.SQL(_SUBSCRIBE).format(source))
+            self._is_subscribed = True
+            server.execute(
+                f"SELECT pg_replication_origin_advance({_ORIGIN}, %s)", [format_lsn(self._offset_lsn)]
+            )
+        server.execute(f"ALTER SUBSCRIPTION {SUBSCRIPTION} ENABLE")
+
+    def _stream(self, primary: Session) -> None:
+        try:
+            end_lsn = self._watch(primary)
+        finally:
+            self._disable()
+            self._collect()
+        self._record(StreamDrained(end_lsn))
+
+    def _watch(self, primary: Session) -> int:
+        """Watch the slot until stopped and caught up, and return the position reached. Raises psycopg.Error."""
+        end_lsn, active_at = None, time.monotonic()
+        while end_lsn is None or self._confirmed_lsn < end_lsn:
+            time.sleep(STATUS_EVERY_S)
+            if self._is_stopping and end_lsn is None:
+                end_lsn = self._end_lsn(primary)
+            slot = primary.execute(f"SELECT active, wal_status, confirmed_flush_lsn {THE_SLOT}").fetchone()
+            if slot is None:
+                raise psycopg.errors.UndefinedObject(f"the slot {SLOT} has been dropped")
+            if slot[1] == "lost":
+                raise psycopg.errors.ObjectNotInPrerequisiteState(f"the slot {SLOT} has been invalidated")
+            if slot[0]:
+                active_at, self._confirmed_lsn = time.monotonic(), parse_lsn(slot[2])
+            elif time.monotonic() - active_at > SILENCE_MAX_S:
+                raise psycopg.OperationalError(f"the subscriber did not connect for {SILENCE_MAX_S:g} s")
+        return end_lsn
+
+    def _disable(self) -> None:
+        """Stop the worker, so that no row of this session arrives during the next. Raises TimeoutError."""
+        self._server.execute(f"ALTER SUBSCRIPTION {SUBSCRIPTION} DISABLE")
+        deadline = time.monotonic() + scaled(SILENCE_MAX_S)
+        while self._server.execute(_END_WORKER).fetchall():
+            if time.monotonic() > deadline:
+                raise TimeoutError("the subscriber's apply worker does not stop")
+            time.sleep(STATUS_EVERY_S / 10)
+
+    def _collect(self) -> None:
+        """Record the rows that arrived in this session, and take the origin as the offset."""
+        query = f"SELECT pg_replication_origin_progress({_ORIGIN}, false)::text"
+        ((origin,),) = self._server.execute(query).fetchall()
+        for arrival, value, lsn in self._server.execute(_ARRIVED, [origin, self._arrival]).fetchall():
+            self._record(RowDelivered(value, parse_lsn(lsn)))
+            self._arrival = arrival
+        self._offset_lsn = parse_lsn(origin)
+
+
+if __name__ == "__main__":
+    follow(CdcSubscriber, Path(sys.argv[1]))

@@ -1,0 +1,45 @@
+"""The subscriber server of the workload ``cdc``: an empty PostgreSQL of the cluster's version on the clients' host."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from typing import Final
+
+from outlast.hosts.base import Host
+from outlast.plugins.postgres.servers.bootstrap import make_empty_data
+from outlast.plugins.postgres.servers.seed import SUPERUSER
+from outlast.plugins.postgres.servers.server import SOCKET_DIR, PostgresServer, conninfo
+from outlast.systems.base import Cluster
+from outlast.systems.builds import postgres_of
+
+START_TIMEOUT_S: Final = 30.0
+_PARAMETERS: Final = {
+    "listen_addresses": "",
+    "shared_buffers": "16MB",
+    "wal_receiver_status_interval": "1s",
+    "wal_retrieve_retry_interval": "500ms",
+}
+
+
+class SubscriberServer:
+    """It takes connections on its host's socket alone."""
+
+    def __init__(self, cluster: Cluster, host: Host) -> None:
+        self._cluster = cluster
+        self._server = PostgresServer(host, postgres_of(cluster.spec))
+
+    async def start(self) -> str:
+        """Start it anew and return its connection string. Raises ClusterError."""
+        cluster, server = self._cluster, self._server
+        await self.remove()
+        await make_empty_data(cluster.lab, cluster.spec, cluster.credentials, server, START_TIMEOUT_S)
+        await server.configure(_PARAMETERS, ["local all all scram-sha-256"])
+        await server.start(START_TIMEOUT_S)
+        return conninfo(SOCKET_DIR, server.port, SUPERUSER, dbname=cluster.spec.database)
+
+    async def remove(self) -> None:
+        """Stop it and delete its data; safe to call again. Raises ClusterError."""
+        if await self._server.pids():
+            await self._server.stop(START_TIMEOUT_S, "immediate")
+        await asyncio.to_thread(shutil.rmtree, self._server.data, ignore_errors=True)

@@ -1,0 +1,24 @@
+"""raftlog's defaults. Source: docs/raftlog.md."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.raftlog import settings
+from outlast.systems.defaults import DefaultsTable, RenderedSettings, assignments
+
+RAFTLOG: Final = DefaultsTable(
+    "raftlog",
+    {"profile": "default", "shards": "1", "allow_plaintext": "false", settings.NO_FSYNC: "0"},
+    (settings.NO_FSYNC, "profile"),
+    "cluster|node_id|data_dir|id|kafka|peer|admin|published|published_listen",
+)
+
+
+def rendered(spec: ClusterSpec, _major: int) -> list[RenderedSettings]:
+    """Return the settings of a member."""
+    conf = settings.config(spec, spec.primary(), {node.name: 0 for node in spec.nodes})
+    values = {name: value.strip('"') for name, value in assignments(conf).items()}
+    values[settings.NO_FSYNC] = str(int(not spec.fsync))
+    return [RenderedSettings(RAFTLOG, values, ("shards", settings.NO_FSYNC))]

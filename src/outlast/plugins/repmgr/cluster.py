@@ -1,0 +1,391 @@
+"""A running repmgr cluster: what it shows, and what an operator does to it.
+
+repmgrd promotes a standby and has the others follow. It never restarts a server and never takes a former primary back:
+that is an operator's work, which ``start_node`` does when a fault is healed and ``operate`` does during a drill.
+Source: repmgr documentation, "Automatic failover with repmgrd" and "repmgr node rejoin".
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+import psycopg
+
+from outlast.clock import now_ns, seconds_between
+from outlast.config.cluster import NodeSpec, with_parameters, without_node
+from outlast.errors import ClusterError, HostError
+from outlast.hosts.base import Host
+from outlast.pace import scaled
+from outlast.plugins.postgres.servers import views
+from outlast.plugins.postgres.servers.operations import OperableServers
+from outlast.plugins.postgres.servers.server import PostgresServer, log_file
+from outlast.plugins.postgres.servers.server_group import LOOK_TIMEOUT_S, POSTGRES
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast.plugins.repmgr import settings
+from outlast.plugins.repmgr.member import COMMAND_LOG, DAEMON, DAEMON_LOG, START_TIMEOUT_S, RepmgrMember
+from outlast.plugins.streaming.settings import eligible
+from outlast.systems import maintenance, operator_log
+from outlast.systems.base import ClusterView, NodeView, OutageModel, Progress, Role
+from outlast.systems.builds import postgres_origin
+from outlast.systems.wait import accepted, wait_for, wait_for_with_logs
+
+OPERATOR_LOOK_S: Final = 1.0
+REACH_TIMEOUT_S: Final = 10.0
+
+_STATUS: Final = """
+SELECT coalesce(repmgr.repmgrd_is_running(), false), coalesce(repmgr.repmgrd_is_paused(), false),
+       (SELECT node_name FROM repmgr.nodes WHERE type = 'primary' AND active LIMIT 1)
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class RepmgrStatus:
+    """What a server knows of its repmgrd, and which node its copy of repmgr's records names as the primary."""
+
+    runs: bool
+    paused: bool
+    primary: str | None
+
+
+class RepmgrCluster(OperableServers):
+    """Servers under repmgr, with or without a witness."""
+
+    @property
+    def model(self) -> OutageModel:
+        """What repmgrd's settings promise."""
+        return settings.outage_model(self.spec)
+
+    def member(self, name: str) -> RepmgrMember:
+        """Return a node or the witness."""
+        return RepmgrMember(
+            PostgresServer(self.lab.hosts[name], settings.find(self.spec.version, postgres_origin(self.spec)))
+        )
+
+    def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:
+        """Return the passwords, repmgr.conf and the server's parameters."""
+        return {**super().node_files(node, host), **settings.files(self.spec, node)}
+
+    # looking
+
+    async def view(self) -> ClusterView:
+        """Return what every member shows now, all asked at once. A member without its repmgrd is unhealthy."""
+        looks, statuses = await asyncio.gather(self.look_at_all(), self._statuses())
+        primary = self.newest_primary({name: look[0] for name, look in looks.items()})
+        standbys = {standby.name: standby for standby in looks[primary][1]} if primary else {}
+        nodes = []
+        for node in self.spec.nodes:
+            state = _state(statuses.get(node.name))
+            shown = self.node_view(
+                node, looks[node.name][0], standbys.get(node.name), state, state == "running"
+            )
+            nodes.append(replace(shown, state=state) if state == "unmanaged" else shown)
+        for witness in settings.witnesses(self.spec):
+            state = _state(statuses.get(witness.name))
+            place = (witness.address, POSTGRES_PORT, self.published(witness.name))
+            nodes.append(NodeView(witness.name, Role.MONITOR, *place, state, state == "running"))
+        missing = self.missing(nodes, primary)
+        paused = any(status.paused for status in statuses.values())
+        return ClusterView(not missing, primary, tuple(nodes), missing, paused)
+
+    async def obstacles(self) -> Mapping[str, str]:
+        """Return why repmgrd would not promote a standby."""
+        statuses, primary = await self._statuses(), await self.primary()
+        reasons = {}
+        for node in self.spec.nodes:
+            if node.name == primary:
+                continue
+            if (status := statuses.get(node.name)) is None:
+                reasons[node.name] = "its PostgreSQL does not answer"
+            elif not status.runs or status.paused:
+                reasons[node.name] = f"its repmgrd {'is paused' if status.runs else 'does not run'}"
+            elif settings.priority(node) == 0:
+                reasons[node.name] = "it has the priority 0"
+        return reasons
+
+    def log_files(self, node: str) -> Mapping[str, Path]:
+        """Return a member's logs by name."""
+        folder = self.lab.hosts[node].folder
+        return {DAEMON: folder / DAEMON_LOG, "repmgr": folder / COMMAND_LOG, "postgresql": log_file(folder)}
+
+    def process_names(self, node: str) -> tuple[str, ...]:
+        """Return what process_ids can find on a member."""
+        return (DAEMON, POSTGRES)
+
+    async def _statuses(self) -> dict[str, RepmgrStatus]:
+        """Return the status of every member whose server answers."""
+        statuses = {}
+
+        async def ask(name: str) -> None:
+            with contextlib.suppress(psycopg.Error, OSError, HostError):
+                async with await self.connect(name, database=settings.DATABASE) as connection:
+                    [row] = await views.fetch_within(connection, _STATUS, LOOK_TIMEOUT_S)
+                    statuses[name] = RepmgrStatus(*row)
+
+        await asyncio.gather(*(ask(member.name) for member in self._members_on()))
+        return statuses
+
+    def _members_on(self) -> list[settings.Member]:
+        members: tuple[settings.Member, ...] = (*self.spec.nodes, *settings.witnesses(self.spec))
+        return [member for member in members if (host := self.lab.hosts.get(member.name)) and host.is_on]
+
+    # starting and stopping
+
+    async def start_node(self, node: str) -> None:
+        """Start a member's server and repmgrd. A former primary comes back as a standby, or stays stopped.
+
+        With a ``rejoin_delay``, or with the operator action ``rejoin`` turned off, it starts as the primary that its
+        data say it is, as on a machine that starts PostgreSQL at boot.
+        """
+        await self._start(node, rejoin=self._may_rejoin(node) and not settings.rejoin_delay_s(self.spec))
+
+    def _may_rejoin(self, node: str) -> bool:
+        return operator_log.allows(self.lab.folder, "rejoin", node)
+
+    async def _rejoin(self, node: str, primary: str) -> None:
+        with operator_log.recording(self.lab.folder, "rejoin", node) as steps:
+            steps.append(f"ran repmgr node rejoin --force-rewind to make it a standby of {primary}")
+            if await self.member(node).rejoin(self.address(primary)):
+                steps.append("cloned it, because that failed")
+
+    async def _start(self, node: str, *, rejoin: bool) -> None:
+        if maintenance.is_out(self.lab.hosts[node]):
+            return
+        member = self.member(node)
+        async with member.locked():
+            if any(witness.name == node for witness in settings.witnesses(self.spec)):
+                await member.start_server()
+            elif member.server.is_standby:
+                await self._start_standby(node)
+            elif not rejoin:
+                await member.start_server()
+            elif not await self._start_primary(node):
+                return
+            await member.start_daemon()
+
+    async def _start_standby(self, node: str) -> None:
+        """Start a standby, and have it follow the new primary if there was a failover while it was away."""
+        member = self.member(node)
+        await member.start_server()
+        primary, status = await self.primary(), (await self._statuses()).get(node)
+        if primary in (None, node) or status is None or status.primary == primary:
+            return
+        assert primary is not None
+        if self._may_rejoin(node) and await self._reaches(node, primary):
+            await member.stop()  # pg_rewind cannot recover a standby that was not shut down cleanly
+            await self._rejoin(node, primary)
+
+    async def _start_primary(self, node: str) -> bool:
+        """Start a node whose data are a primary's, as a standby if it was replaced; returns whether it runs."""
+        member = self.member(node)
+        primary = await self.primary()
+        if primary is not None and primary != node and await self._reaches(node, primary):
+            await self._rejoin(node, primary)
+        elif not await member.server.pids():
+            if any(status.primary != node for status in (await self._statuses()).values()):
+                if not member.fence_mark.exists():
+                    detail = "kept the former primary stopped until it can rejoin"
+                    operator_log.record(self.lab.folder, "rejoin", node, detail)
+                member.fence_mark.touch()
+                return False
+            await member.start_server()
+        return True
+
+    async def _reaches(self, node: str, other: str) -> bool:
+        """Return whether a node's host gets an answer from another's server over the lab's network."""
+        try:
+            await self.member(node).server.ask(self.address(other), "SELECT", REACH_TIMEOUT_S)
+        except (ClusterError, TimeoutError):
+            return False
+        return True
+
+    async def operate(self, say: Progress) -> None:
+        """Until cancelled, take back each former primary once it can reach the other nodes and its delay is over."""
+        noticed_ns: dict[str, int] = {}
+        while True:
+            await asyncio.sleep(OPERATOR_LOOK_S)
+            view = await self.view()
+            for node in view.nodes:
+                deposed = node.role is Role.PRIMARY and node.name != view.primary
+                fenced = node.name in self.lab.hosts and self.member(node.name).fence_mark.exists()
+                if not (deposed or fenced) or not self._may_rejoin(node.name):
+                    noticed_ns.pop(node.name, None)
+                    continue
+                waited_s = seconds_between(noticed_ns.setdefault(node.name, now_ns()), now_ns())
+                if waited_s < settings.rejoin_delay_s(self.spec):
+                    continue
+                standbys = (other.name for other in view.nodes if other.lsn is not None)
+                peer = view.primary or next(standbys, None)
+                try:
+                    if peer and self.lab.hosts[node.name].is_on and await self._reaches(node.name, peer):
+                        say(f"{node.name}, a former primary, reaches {peer} again and is taken back")
+                        await self._start(node.name, rejoin=True)
+                except (ClusterError, HostError) as error:
+                    say(f"{node.name} could not be taken back: {error.message}")
+
+    async def stop_node(self, node: str) -> None:
+        """Stop a member's repmgrd and server; nothing where its host is off."""
+        if self.lab.hosts[node].is_on:
+            await self.member(node).stop()
+
+    async def restart(self, node: str) -> None:
+        """Restart a node's server in the role it has, while no repmgrd may take that for a failure."""
+        async with self._paused():
+            with accepted():
+                await self.stop_node(node)
+                await self.start_node(node)
+
+    async def set_paused(self, on: bool) -> None:
+        """Pause or resume every repmgrd whose server answers, by the call that ``repmgr service pause`` makes."""
+        for name in await self._statuses():
+            try:
+                async with await self.connect(
+                    name, database=settings.DATABASE, timeout_s=scaled(5)
+                ) as connection:
+                    await connection.execute("SELECT repmgr.repmgrd_pause(%s)", (on,))
+            except psycopg.Error as error:
+                raise ClusterError(f"repmgrd on {name} could not be paused or resumed: {error}") from error
+
+    @contextlib.asynccontextmanager
+    async def _paused(self) -> AsyncIterator[None]:
+        was_paused = any(status.paused for status in (await self._statuses()).values())
+        await self.set_paused(True)
+        try:
+            yield
+        finally:
+            await self.set_paused(was_paused)
+
+    # leadership
+
+    async def switchover(self, target: str | None) -> str:
+        """Move a healthy primary by the steps of ``repmgr standby switchover``, which itself needs SSH."""
+        view = await self.view()
+        if view.primary is None:
+            raise ClusterError("there is no primary to switch over from", hint="outlast failover")
+        return await self._promote(view, [node for node in view.nodes if node.state == "streaming"], target)
+
+    async def failover(self, target: str | None) -> str:
+        """Stop the primary if there is one and promote target, by default the standby that has replayed most."""
+        view = await self.view()
+        standbys = [node for node in view.nodes if node.role is not Role.PRIMARY and node.lsn is not None]
+        return await self._promote(view, standbys, target)
+
+    async def _promote(self, view: ClusterView, standbys: list[NodeView], target: str | None) -> str:
+        if target is None:
+            ranks = [(node.lsn, settings.priority(self.node(node.name)), node.name) for node in standbys]
+            target = next((name for _lsn, priority, name in sorted(ranks, reverse=True) if priority), None)
+        if target is not None and target == view.primary:
+            raise ClusterError(f"{target} is the primary already")
+        if target is None or all(node.name != target for node in standbys):
+            raise ClusterError(f"{target or 'each standby'} is unfit to be promoted", hint="outlast status")
+        async with self._paused():
+            with accepted():
+                if view.primary is not None:
+                    await self.stop_node(view.primary)  # a fast shutdown sends its standbys all of its WAL
+                try:
+                    await self.member(target).run("standby", "promote")
+                    await asyncio.gather(*(self._follow(node, target) for node in view.nodes))
+                finally:
+                    if view.primary is not None:
+                        await self._start(view.primary, rejoin=True)
+        return target
+
+    async def _follow(self, node: NodeView, primary: str) -> None:
+        """Have a standby or the witness follow a new primary; nothing for one that does not answer."""
+        if (
+            node.name == primary
+            or node.role is Role.PRIMARY
+            or node.state in ("unreachable", maintenance.STATE)
+        ):
+            return
+        member = self.member(node.name)
+        if node.role is Role.MONITOR:
+            await member.run("witness", "register", "--force", "-d", settings.conninfo(self.address(primary)))
+        else:
+            upstream = settings.node_id(self.spec, self.node(primary))
+            await member.run("standby", "follow", f"--upstream-node-id={upstream}")
+
+    # nodes and settings
+
+    async def set_parameters(self, parameters: Mapping[str, str]) -> None:
+        """Write every member's files with these parameters and have the servers that run read them."""
+        self.spec = with_parameters(self.spec, parameters)
+        await self._reconfigure()
+
+    async def _reconfigure(self) -> None:
+        for node in self.spec.nodes:
+            host = await self.make_host(node)
+            server = self.member(node.name).server
+            if host.is_on and await server.pids():
+                await server.reload()
+
+    async def reseed(self, node: str) -> None:
+        """Replace a standby's data by a new clone of the primary."""
+        await self.require_reseedable(node)
+        member = self.member(node)
+        async with member.locked():
+            await member.clone(self.address(await self._the_primary()))
+            await member.start_daemon()
+        await self.wait_until_streaming(node)
+
+    async def add_node(self, node: NodeSpec) -> None:
+        """Make a host for a node, clone the primary to it and register it."""
+        await self.join_host(node)
+        await self.reseed(node.name)
+        await self._reconfigure()
+
+    async def remove_node(self, node: str) -> None:
+        """Stop a standby, unregister it, drop its slot and remove its host."""
+        leaver, primary = self.node(node), await self._the_primary()
+        if node in self.lab.hosts:
+            await self.require_standby(node, "removed", must_be_on=False)
+            if self.spec.sync != "off" and eligible(self.spec, primary) == (node,):
+                raise ClusterError(
+                    f"{node} is the last standby, and sync={self.spec.sync} refuses writes without one",
+                    hint="outlast add-node first",
+                )
+            await self.stop_node(node)
+            await self.lab.remove_host(node)
+
+        async def refused() -> str:
+            """Do what ``repmgr standby unregister`` does, which leaves the slot and fails when it is repeated."""
+            try:
+                async with await self.connect(primary, database=settings.DATABASE) as connection:
+                    await connection.execute("DELETE FROM repmgr.nodes WHERE node_name = %s", (node,))
+                    await connection.execute(
+                        "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = %s",
+                        (settings.slot_name(self.spec, leaver),),
+                    )
+            except psycopg.Error as error:
+                return str(error)
+            return ""
+
+        await wait_for(refused, 2 * START_TIMEOUT_S, f"{primary} to forget {node}")
+        self.spec = without_node(self.spec, node, primary)
+        await self._reconfigure()
+
+    async def require_standby(self, node: str, act: str, *, must_be_on: bool = True) -> Host:
+        """Return a standby's host. Raises ClusterError for the primary, and while there is none."""
+        return self.standby_host(node, act, await self.primary(), must_be_on=must_be_on)
+
+    async def wait_until_streaming(self, node: str) -> None:
+        """Wait until a standby streams and has its repmgrd. Raises ClusterError with its last log lines."""
+
+        async def unmet() -> str:
+            state = (await self.view()).node(node).state
+            return "" if state == "streaming" else f"it is {state}"
+
+        await wait_for_with_logs(unmet, START_TIMEOUT_S, f"{node} to stream", self, [node])
+
+    async def _the_primary(self) -> str:
+        if (primary := await self.primary()) is None:
+            raise ClusterError("no node accepts writes", hint="outlast status")
+        return primary
+
+
+def _state(status: RepmgrStatus | None) -> str:
+    return "unreachable" if status is None else "running" if status.runs else "unmanaged"

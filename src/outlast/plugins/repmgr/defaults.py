@@ -1,0 +1,57 @@
+"""repmgr's defaults. Source: its documentation, "repmgr configuration" and "repmgrd setup and configuration"."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.postgres.servers.defaults import rendered_server, server_table, standby_connection
+from outlast.plugins.postgres.servers.settings import text
+from outlast.plugins.repmgr import settings
+from outlast.systems.defaults import DefaultsTable, RenderedSettings, assignments
+
+_CONNECTION: Final = {
+    "conninfo.tcp_user_timeout": "0",
+    "conninfo.keepalives_idle": "",
+    "conninfo.keepalives_interval": "",
+    "conninfo.keepalives_count": "",
+    "conninfo.keepalives": "1",
+    "conninfo.connect_timeout": str(settings.CONNECT_TIMEOUT_S),
+}
+REPMGR: Final = DefaultsTable(
+    "repmgr",
+    {
+        **{name: text(value) for name, value in settings.DEFAULTS.items()},
+        **_CONNECTION,
+        "failover": "manual",
+        "use_replication_slots": "no",
+        "location": "default",
+        "priority": "100",
+    },
+    (
+        "reconnect_attempts",
+        "reconnect_interval",
+        *_CONNECTION,
+        "monitor_interval_secs",
+        "connection_check_type",
+        "async_query_timeout",
+        "failover",
+        "failover_validation_command",
+        "primary_visibility_consensus",
+        "standby_disconnect_on_failover",
+        "always_promote",
+        *(name for name in settings.DEFAULTS if name.startswith("child_nodes_")),
+    ),
+    r"node_id|node_name|conninfo|data_directory|pg_bindir|pg_ctl_options|replication_user|(promote|follow)_command",
+)
+
+
+def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
+    """Return the settings of repmgr and its servers, as on the first primary."""
+    files = {path: assignments(conf.decode()) for path, conf in settings.files(spec, spec.primary()).items()}
+    options = {f"conninfo.{name}": value for name, value in settings.connection_options(spec).items()}
+    stated = {*spec.repmgr, "location", "priority", *(options if "conninfo" in spec.repmgr else ())}
+    return [
+        RenderedSettings(REPMGR, files[settings.CONF] | options, stated),
+        rendered_server(spec, files[settings.SERVER_CONF] | standby_connection(), server_table(major)),
+    ]

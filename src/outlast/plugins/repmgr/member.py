@@ -1,0 +1,128 @@
+"""One member of a repmgr cluster: its server, its repmgrd, and the ``repmgr`` commands that run on its host."""
+
+from __future__ import annotations
+
+import contextlib
+import signal
+from contextlib import AbstractAsyncContextManager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import ClusterError
+from outlast.files import exclusive_lock
+from outlast.hosts.base import Program
+from outlast.plugins.postgres.servers.seed import POSTGRES_UID
+from outlast.plugins.postgres.servers.server import PostgresServer
+from outlast.plugins.repmgr.settings import CONF, DATABASE, ELECTION_S, FENCED, HOME, conninfo
+from outlast.systems.wait import wait_for
+
+DAEMON: Final = "repmgrd"
+DAEMON_LOG: Final = "log/repmgrd.log"
+COMMAND_LOG: Final = "log/repmgr.log"
+START_TIMEOUT_S: Final = 60.0
+COMMAND_TIMEOUT_S: Final = 300.0
+"""Long enough for a clone of whatever size a lab's database has."""
+
+
+@dataclass(frozen=True, slots=True)
+class RepmgrMember:
+    """A server under repmgr. Every method that acts raises ClusterError with the program's own words."""
+
+    server: PostgresServer
+
+    @property
+    def fence_mark(self) -> Path:
+        """The file that exists while it is a former primary that was stopped until it can rejoin."""
+        return self.server.host.folder / FENCED
+
+    def locked(self) -> AbstractAsyncContextManager[None]:
+        """Be the only one who starts or rebuilds it: a healing and a drill's operator may both want to."""
+        host = self.server.host
+        return exclusive_lock(
+            host.folder / "rebuild.lock", COMMAND_TIMEOUT_S, f"{host.name} is being rebuilt"
+        )
+
+    async def run(self, *arguments: str) -> None:
+        """Run ``repmgr ARGUMENTS`` and keep what it says in the host's log."""
+        host = self.server.host
+        command = f"repmgr {' '.join(arguments[:2])}"
+        try:
+            done = await host.run(await self._program("repmgr", *arguments), timeout_s=COMMAND_TIMEOUT_S)
+        except TimeoutError as error:
+            raise ClusterError(f"{command}: {error}") from error
+        with (host.folder / COMMAND_LOG).open("a") as log:
+            log.write(f"$ {command}\n{done.stdout}{done.stderr}")
+        if done.code != 0:
+            reason = "\n".join(done.stderr.strip().splitlines()[-4:])
+            raise ClusterError(f"{command} failed on {host.name}: {reason}")
+
+    async def start_server(self) -> None:
+        """Start the server as what its data say it is, unless it runs."""
+        if not await self.server.pids():
+            await self.server.start(START_TIMEOUT_S)
+        self.fence_mark.unlink(missing_ok=True)
+
+    async def start_daemon(self) -> None:
+        """Start repmgrd, unless it runs."""
+        if not await self.daemon_pids():
+            process = await self._program(DAEMON, "--daemonize=false", "--no-pid-file")
+            await self.server.host.spawn(process)
+
+    async def daemon_pids(self) -> list[int]:
+        """Return repmgrd's pid in the host's namespace; [] when it does not run."""
+        running = await self.server.host.processes()
+        return [process.pid for process in running if process.name == DAEMON and process.state != "Z"]
+
+    async def stop(self, mode: str = "fast") -> None:
+        """End repmgrd, then stop the server. mode: as in pg_ctl."""
+
+        async def runs() -> str:
+            return "it runs" if await self.daemon_pids() else ""
+
+        if pids := await self.daemon_pids():
+            await self.server.host.signal(signal.SIGKILL, pids=pids)  # on SIGTERM it waits for its primary
+            await wait_for(runs, START_TIMEOUT_S, f"{DAEMON} on {self.server.host.name} to end")
+        if await self.server.pids():
+            await self.server.stop(START_TIMEOUT_S, mode)
+
+    async def rejoin(self, primary: str) -> bool:
+        """Make it a standby of the server at address primary, by a rewind or a clone; returns True for a clone."""
+        await self.stop("immediate")  # a fast shutdown would report commits that still wait as done
+        (self.server.data / "postmaster.pid").unlink(missing_ok=True)
+        await self._wait_until_registered(primary)
+        # Before PostgreSQL 16, pg_rewind sees a promotion only after the next checkpoint.
+        await self.server.ask(primary, "CHECKPOINT", START_TIMEOUT_S)
+        try:
+            await self.run("node", "rejoin", "-d", conninfo(primary), "--force-rewind")
+        except ClusterError:
+            await self.clone(primary)
+            return True
+        self.fence_mark.unlink(missing_ok=True)
+        return False
+
+    async def _wait_until_registered(self, primary: str) -> None:
+        """A promoted server takes writes before repmgr records that; until then a rejoin looks for the old one."""
+        query = "SELECT conninfo FROM repmgr.nodes WHERE type = 'primary' AND active"
+
+        async def unmet() -> str:
+            registered = await self.server.ask(primary, query, START_TIMEOUT_S, database=DATABASE)
+            return "" if registered == conninfo(primary) else "it is not"
+
+        with contextlib.suppress(ClusterError):  # promoted behind its back: then repmgr says so itself
+            await wait_for(unmet, ELECTION_S, f"{primary} to be the registered primary")
+
+    async def clone(self, primary: str) -> None:
+        """Replace its data by a copy of the server at address primary, start it and register it as a standby."""
+        await self.stop("immediate")
+        await self.run("standby", "clone", "-d", conninfo(primary), "--force", "--fast-checkpoint")
+        await self.start_server()
+        await self.run("standby", "register", "--force", "--wait-sync")
+
+    async def _program(self, name: str, *arguments: str) -> Program:
+        """Return one of repmgr's programs, ready to start: HOME is linked, which a host forgets when it is off."""
+        host = self.server.host
+        link = Program("ln", ["ln", "-sfn", str(host.folder), HOME], COMMAND_LOG)
+        await host.run(link, timeout_s=START_TIMEOUT_S)
+        argv = [self.server.install.program(name), "-f", f"{HOME}/{CONF}", *arguments]
+        return Program(name, argv, DAEMON_LOG, {"PGPASSFILE": str(self.server.passfile)}, POSTGRES_UID)

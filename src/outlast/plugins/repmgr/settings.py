@@ -1,0 +1,269 @@
+"""What repmgr and the servers under it are configured with.
+
+Source: repmgr documentation, "repmgr configuration" and "repmgrd setup and configuration".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from ipaddress import IPv4Address, IPv4Network
+from typing import Final
+
+from psycopg import ProgrammingError
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast.config.document import did_you_mean
+from outlast.errors import UnavailableError
+from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, installed
+from outlast.plugins.postgres.servers import settings as servers
+from outlast.plugins.postgres.servers.server import NODE_SETTING, quote
+from outlast.plugins.streaming.promotion import synchronous_standby_names
+from outlast.plugins.streaming.settings import eligible
+from outlast.systems.base import OutageModel
+from outlast.systems.builds import postgres_origin
+from outlast.systems.programs import postgres_package_hint
+
+Member = NodeSpec | ServiceSpec
+"""A node or the witness."""
+
+USER: Final = "repmgr"
+DATABASE: Final = "repmgr"
+HOME: Final = "/run/node"
+"""On each host, a link to its folder: repmgr hands paths to a shell, and a state folder may have any name."""
+CONF: Final = "repmgr.conf"
+SERVER_CONF: Final = "server.conf"
+"""A server's parameters. They lie outside its data directory, which rewinds and clones overwrite."""
+FENCED: Final = "fenced"
+"""The file that marks a former primary which is stopped until it can rejoin."""
+
+CONNECT_TIMEOUT_S: Final = 2
+"""What repmgr itself uses where conninfo has no connect_timeout."""
+CONNECTION_OPTIONS: Final = (
+    f"connect_timeout={CONNECT_TIMEOUT_S} keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=4000"
+)
+"""Without these, a repmgrd that is in a query when its primary vanishes waits until the kernel gives up."""
+_CONNECTION_MAXIMA: Final = {
+    "connect_timeout": 86_400,
+    "keepalives": 1,
+    "keepalives_idle": 32_767,
+    "keepalives_interval": 32_767,
+    "keepalives_count": 127,
+    "tcp_user_timeout": 86_400_000,
+}
+ELECTION_S: Final = 15.0
+"""For the election, the promotion and the standbys' following; each step first tries the lost primary once more."""
+
+DEFAULTS: Final[Mapping[str, int | bool | str]] = {
+    "failover": "automatic",
+    "monitor_interval_secs": 2,
+    "connection_check_type": "ping",
+    "reconnect_attempts": 6,
+    "reconnect_interval": 10,
+    "async_query_timeout": 60,
+    "degraded_monitoring_timeout": -1,
+    "primary_notification_timeout": 60,
+    "primary_visibility_consensus": False,
+    "standby_disconnect_on_failover": False,
+    "sibling_nodes_disconnect_timeout": 30,
+    "always_promote": False,
+    "failover_validation_command": "",
+    "election_rerun_interval": 15,
+    "child_nodes_check_interval": 5,
+    "child_nodes_connected_min_count": -1,
+    "child_nodes_connected_include_witness": False,
+    "child_nodes_disconnect_min_count": -1,
+    "child_nodes_disconnect_timeout": 30,
+    "child_nodes_disconnect_command": "",
+    "event_notification_command": "",
+    "monitoring_history": False,
+    "witness_sync_interval": 15,
+    "log_level": "INFO",
+    "conninfo": "",
+    "rejoin_delay": 0,
+}
+"""What a cluster file may set. The values are repmgr's defaults, except that failover is automatic. ``rejoin_delay``
+is Outlast's own."""
+_FAST: Final = {
+    "monitor_interval_secs": 1,
+    "reconnect_attempts": 2,
+    "reconnect_interval": 2,
+    "child_nodes_check_interval": 1,
+    "child_nodes_disconnect_timeout": 1,
+}
+_FAST_SERVERS: Final = {"wal_sender_timeout": "3s", "wal_receiver_timeout": "3s"}
+_CHOICES: Final = {
+    "failover": ("automatic", "manual"),
+    "connection_check_type": ("ping", "query", "connection"),
+    "log_level": ("DEBUG", "INFO", "NOTICE", "WARNING", "ERROR"),
+}
+
+
+def find(version: int | None, origin: Origin = None) -> PostgresInstall:
+    """Return the newest PostgreSQL that has repmgr, of a major version if one is given. Raises UnavailableError."""
+    for install in installed(origin):
+        if version in (None, install.major) and install.bin_dir / "repmgrd" in install.programs():
+            return install
+    raise UnavailableError(
+        f"repmgr is not installed{f' for PostgreSQL {version}' if version else ''}",
+        hint=postgres_package_hint("-repmgr", version),
+    )
+
+
+def illegal(spec: ClusterSpec) -> str | None:
+    """Return what of spec repmgr would refuse or silently ignore, None when there is nothing."""
+    if spec.watchdog:
+        return (
+            "repmgr has no watchdog: watchdog=off; repmgr.child_nodes_disconnect_command=fence comes closest"
+        )
+    if len(witnesses(spec)) > 1:
+        return "repmgr takes one witness at most"
+    for node in spec.nodes:
+        if unknown := sorted(set(node.tags) - {"location"}):
+            return f"{node.name} has the tag {unknown[0]}; the only tag for repmgr is location"
+    for name, value in spec.repmgr.items():
+        if name not in DEFAULTS:
+            return f"repmgr.{name} cannot be set; {did_you_mean(name, DEFAULTS)}"
+        default = DEFAULTS[name]
+        choices = ("on", "off", "yes", "no") if isinstance(default, bool) else _CHOICES.get(name)
+        if choices and servers.text(value) not in choices:
+            return f"repmgr.{name} must be one of {', '.join(choices)}, got {value}"
+        if type(default) is int and not (type(value) is int and value >= min(default, 1)):
+            return f"repmgr.{name} must be a whole number from {min(default, 1)}, got {value}"
+    return _illegal_conninfo(spec)
+
+
+def _illegal_conninfo(spec: ClusterSpec) -> str | None:
+    try:
+        options = connection_options(spec)
+    except ProgrammingError:  # its message may quote a password
+        return 'repmgr.conninfo must be options of libpq, such as "connect_timeout=2 keepalives_idle=5"'
+    for name, value in options.items():
+        if name not in _CONNECTION_MAXIMA:
+            return (
+                f"repmgr.conninfo cannot have {name}: Outlast sets each node's address, login and TLS; "
+                f"it may have {', '.join(_CONNECTION_MAXIMA)}"
+            )
+        least, most = int(name.startswith("keepalives_")), _CONNECTION_MAXIMA[name]
+        if not (re.fullmatch("[0-9]{1,9}", value) and least <= int(value) <= most):
+            return f"repmgr.conninfo: {name} must be a whole number from {least} to {most}, got {value}"
+    return None
+
+
+def witnesses(spec: ClusterSpec) -> tuple[ServiceSpec, ...]:
+    """Return the cluster's witness, if it has one: a server that takes part in elections and holds no data."""
+    return tuple(service for service in spec.services if service.kind == "witness")
+
+
+def node_id(spec: ClusterSpec, member: Member) -> int:
+    """Return a member's number: the host part of its address, which stays the same when other nodes leave."""
+    return int(IPv4Address(member.address)) - int(IPv4Network(spec.subnet).network_address)
+
+
+def slot_name(spec: ClusterSpec, member: Member) -> str:
+    """Return the replication slot that repmgr expects for a standby."""
+    return f"repmgr_slot_{node_id(spec, member)}"
+
+
+def priority(node: NodeSpec) -> int:
+    """Return a node's priority in elections; with 0 it is never promoted."""
+    if node.role == "read-only":
+        return 0
+    return 100 if node.priority is None else node.priority
+
+
+def connection_options(spec: ClusterSpec) -> dict[str, str]:
+    """Return the options in every node's conninfo. ``repmgr.conninfo`` replaces all of Outlast's."""
+    given = conninfo_to_dict(str(spec.repmgr.get("conninfo", CONNECTION_OPTIONS)))
+    return {name: str(value) for name, value in given.items()}
+
+
+def connect_timeout_s(spec: ClusterSpec) -> int:
+    """Return how long one attempt of repmgrd to connect is expected to take; repmgr's own 2 s if it has no limit."""
+    return int(connection_options(spec).get("connect_timeout", 0)) or CONNECT_TIMEOUT_S
+
+
+def conninfo(address: str, options: str = CONNECTION_OPTIONS) -> str:
+    """Return how repmgr connects to a server."""
+    return f"host={address} user={USER} dbname={DATABASE} {options}".strip()
+
+
+def rejoin_delay_s(spec: ClusterSpec) -> int:
+    """Return for how long a former primary is left to itself before a drill's operator takes it back."""
+    return int(spec.repmgr.get("rejoin_delay", 0))
+
+
+def _chosen(spec: ClusterSpec) -> dict[str, str]:
+    values = {**DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **spec.repmgr}
+    if values["child_nodes_disconnect_command"] == "fence":
+        values["child_nodes_disconnect_command"] = (
+            f"{find(spec.version, postgres_origin(spec)).program('pg_ctl')} "
+            f"stop -D {HOME}/data -m immediate && touch {HOME}/{FENCED}"
+        )
+    return {
+        name: servers.text(value)
+        for name, value in values.items()
+        if name not in ("rejoin_delay", "conninfo")
+    }
+
+
+def timing(spec: ClusterSpec) -> dict[str, int]:
+    """Return monitor_interval_secs, reconnect_attempts and reconnect_interval by name, in this order."""
+    chosen = _chosen(spec)
+    return {
+        name: int(chosen[name])
+        for name in ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
+    }
+
+
+def outage_model(spec: ClusterSpec) -> OutageModel:
+    """Return the longest outage that repmgrd's settings allow after the loss of a primary."""
+    look_s, attempts, pause_s = timing(spec).values()
+    connect_s = connect_timeout_s(spec)
+    return OutageModel(
+        look_s + attempts * (pause_s + connect_s) + ELECTION_S,
+        f"monitor_interval_secs {look_s} + reconnect_attempts {attempts} × (reconnect_interval {pause_s} "
+        f"+ connect_timeout {connect_s}) + {ELECTION_S:g} s",
+    )
+
+
+def files(spec: ClusterSpec, member: Member) -> dict[str, bytes]:
+    """Return a member's configuration files, by path below its host's folder."""
+    contents = {CONF: _repmgr_conf(spec, member), SERVER_CONF: _server_conf(spec, member)}
+    return {
+        path: "".join(f"{name} = {quote(value)}\n" for name, value in values.items()).encode()
+        for path, values in contents.items()
+    }
+
+
+def _repmgr_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
+    install = find(spec.version, postgres_origin(spec))
+    repmgr = f"{install.program('repmgr')} -f {HOME}/{CONF}"
+    # A witness belongs where the primary is: standbys elsewhere promote only while they see that location.
+    placed = member if isinstance(member, NodeSpec) else spec.primary()
+    return {
+        "node_id": str(node_id(spec, member)),
+        "node_name": member.name,
+        "conninfo": conninfo(member.address, make_conninfo("", **connection_options(spec))),
+        "location": str(placed.tags.get("location", "default")),
+        "priority": str(priority(member) if isinstance(member, NodeSpec) else 0),
+        "data_directory": f"{HOME}/data",
+        "pg_bindir": str(install.bin_dir),
+        "pg_ctl_options": f"-l {HOME}/log/postgresql.log",
+        "replication_user": servers.REPLICATOR,
+        "use_replication_slots": "yes",
+        "promote_command": f"{repmgr} standby promote",
+        "follow_command": f"{repmgr} standby follow --upstream-node-id=%n",
+        **_chosen(spec),
+    }
+
+
+def _server_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
+    parameters = {**(_FAST_SERVERS if spec.profile == "fast" else {}), **servers.server_parameters(spec)}
+    libraries = filter(None, ("repmgr", parameters.get("shared_preload_libraries")))
+    parameters |= {"shared_preload_libraries": ",".join(libraries), NODE_SETTING: member.name}
+    if isinstance(member, ServiceSpec):
+        return parameters | {"archive_mode": "off"}
+    standbys = synchronous_standby_names(spec.sync, eligible(spec, member.name))
+    return {"synchronous_standby_names": standbys, **parameters}

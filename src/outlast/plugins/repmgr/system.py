@@ -1,0 +1,135 @@
+"""Brings a repmgr cluster up.
+
+    copies of one seed ─▶ primary registers ─▶ standbys stream and register, the witness too ─▶ repmgrd on each
+
+The standbys start from the same copy as the primary, so none needs a clone.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast.errors import UnavailableError
+from outlast.hosts.base import Lab
+from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming, password
+from outlast.plugins.postgres.servers.parameter_check import refused_parameters
+from outlast.plugins.postgres.servers.seed import SUPERUSER, initdb, run_single_user
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines
+from outlast.plugins.repmgr import settings
+from outlast.plugins.repmgr.cluster import RepmgrCluster
+from outlast.plugins.repmgr.member import RepmgrMember
+from outlast.systems import credentials
+from outlast.systems.base import Progress
+from outlast.systems.builds import postgres_origin
+from outlast.systems.system import publish
+from outlast.systems.wait import wait_for, wait_for_with_logs
+
+TIMEOUT_S: Final = 90.0
+
+
+class RepmgrSystem:
+    """PostgreSQL under repmgr."""
+
+    name = "repmgr"
+    cluster_type = RepmgrCluster
+
+    def illegal(self, spec: ClusterSpec) -> str | None:
+        """Return what of spec no machine can give it, None when it is sound."""
+        return settings.illegal(spec) or refused_parameters(spec, settings.find)
+
+    def available(self, spec: ClusterSpec) -> str | None:
+        """Return why this machine can't run spec, None when it can."""
+        try:
+            settings.find(spec.version, postgres_origin(spec))
+        except UnavailableError as error:
+            return f"{error.message} ({error.hint})"
+        return self.illegal(spec)
+
+    def attach(self, lab: Lab, spec: ClusterSpec) -> RepmgrCluster:
+        """Return the cluster that runs in a lab that was deployed before."""
+        return RepmgrCluster(lab, spec, credentials.load(lab.folder))
+
+    def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
+        """Return what is published, by name: the port on the member's own host."""
+        members: tuple[settings.Member, ...] = (*spec.nodes, *settings.witnesses(spec))
+        return {member.name: POSTGRES_PORT for member in members}
+
+    async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> RepmgrCluster:
+        """Put the cluster on a fresh lab and return once its primary takes writes."""
+        users = (SUPERUSER, REPLICATOR, settings.USER, spec.user)
+        cluster = RepmgrCluster(lab, spec, credentials.generate(lab.folder, users))
+        progress(f"starting {len(spec.nodes)} servers")
+        for node in spec.nodes:
+            await cluster.join_host(node)
+        servers = {node.name: cluster.member(node.name).server for node in spec.nodes}
+        await make_data(lab, spec, cluster.credentials, servers, TIMEOUT_S, roles=_own_database(cluster))
+        primary = await _configured(cluster, spec.primary().name)
+        await primary.start_server()
+        await primary.run("primary", "register")
+        await asyncio.gather(*(_add_standby(cluster, node) for node in spec.nodes if node.role != "primary"))
+        return cluster
+
+    async def complete(self, cluster: RepmgrCluster, progress: Progress) -> None:
+        """Add the witness, start repmgrd on every member and wait until all are whole."""
+        for witness in settings.witnesses(cluster.spec):
+            progress(f"starting {witness.name}")
+            await _add_witness(cluster, witness)
+        names = list(self.ports(cluster.spec))
+        await asyncio.gather(*(cluster.member(name).start_daemon() for name in names))
+
+        async def missing() -> str:
+            return (await cluster.view()).missing
+
+        await wait_for_with_logs(missing, TIMEOUT_S, "the cluster to be whole", cluster, names)
+
+
+def _own_database(cluster: RepmgrCluster) -> list[str]:
+    """Return the statements that make repmgr's role and database."""
+    return [
+        f"CREATE ROLE {settings.USER} SUPERUSER LOGIN {password(cluster.credentials, settings.USER)}",
+        f"CREATE DATABASE {settings.DATABASE} OWNER {settings.USER}",
+    ]
+
+
+async def _configured(cluster: RepmgrCluster, name: str) -> RepmgrMember:
+    member, spec = cluster.member(name), cluster.spec
+    hba = [*hba_lines(spec), f"host replication {settings.USER} {spec.subnet} scram-sha-256"]
+    await member.server.configure({"include": f"../{settings.SERVER_CONF}"}, hba)
+    return member
+
+
+async def _add_standby(cluster: RepmgrCluster, node: NodeSpec) -> None:
+    primary, slot = cluster.spec.primary(), settings.slot_name(cluster.spec, node)
+    standby = await _configured(cluster, node.name)
+    await standby.server.become_standby_of(primary.address, REPLICATOR, slot)
+    async with await cluster.connect(primary.name, timeout_s=TIMEOUT_S) as connection:
+        await connection.execute("SELECT pg_create_physical_replication_slot(%s, true)", (slot,))
+        await standby.start_server()
+        await wait_for(lambda: not_streaming(connection, [node.name]), TIMEOUT_S, f"{node.name} to stream")
+    await standby.run("standby", "register", "--wait-sync")
+
+
+async def _add_witness(cluster: RepmgrCluster, witness: ServiceSpec) -> None:
+    """Start and register the witness. repmgr refuses one with the cluster's system identifier, so it has no seed."""
+    lab, spec = cluster.lab, cluster.spec
+    host = await lab.add_host(witness.name, witness.address)
+    await host.put(credentials.PASSFILE, cluster.credentials.passfile.read_bytes())
+    for path, content in settings.files(spec, witness).items():
+        await host.put(path, content)
+    await publish(lab, spec, SYSTEM.ports(spec), witness)
+    server = cluster.member(witness.name).server
+    await initdb(lab, server.install, server.data, checksums=spec.checksums)
+    statements = [
+        f"ALTER ROLE {SUPERUSER} {password(cluster.credentials, SUPERUSER)}",
+        *_own_database(cluster),
+    ]
+    await run_single_user(lab, server.install, server.data, statements, TIMEOUT_S)
+    member = await _configured(cluster, witness.name)
+    await member.start_server()
+    await member.run("witness", "register", "-d", settings.conninfo(spec.primary().address))
+
+
+SYSTEM: Final = RepmgrSystem()

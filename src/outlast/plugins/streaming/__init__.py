@@ -1,0 +1,8 @@
+"""PostgreSQL streaming replication without a manager: Outlast does what an operator would."""
+
+from outlast.registry import Plugin
+
+PLUGIN = Plugin(
+    systems={"streaming": ".system:SYSTEM"},
+    presets="presets/*.yaml",
+)

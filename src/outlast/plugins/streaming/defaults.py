@@ -1,0 +1,15 @@
+"""The settings of servers without a manager, for the comparison with PostgreSQL's defaults."""
+
+from __future__ import annotations
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.postgres.servers.defaults import rendered_server, server_table, standby_connection
+from outlast.plugins.streaming import settings
+from outlast.systems.defaults import RenderedSettings
+
+
+def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
+    """Return the settings of the servers, as on the first primary."""
+    node = spec.primary()
+    parameters = settings.parameters(spec, node, settings.eligible(spec, node.name))
+    return [rendered_server(spec, parameters | standby_connection(), server_table(major))]

@@ -1,0 +1,213 @@
+"""The registry of everything that can be chosen by name: systems, faults, workloads, checks, drills and so on.
+
+A plugin is a package with a ``Plugin`` that lists its parts. Built-in plugins are named in ``outlast.plugins``; others
+are found through the entry point group ``outlast.plugins``. A part is imported when it is first used, and entry
+points are read only for a listing or for a name that no built-in plugin has, so small commands start quickly.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator, Mapping, MutableMapping
+from dataclasses import dataclass, field
+from functools import cache
+from importlib import import_module
+from pathlib import Path
+from typing import Final, Generic, NamedTuple, TypeVar, cast
+
+from outlast.errors import PluginError
+
+ENTRY_POINT_GROUP: Final = "outlast.plugins"
+
+PartT = TypeVar("PartT")
+
+Listing = Mapping[str, object] | str
+"""The parts of one kind in a plugin.
+
+A mapping gives each name an object, or a reference to one: ``"module:attribute"``. A module that starts with a dot is
+relative to the plugin's package. A class is called without arguments. From a tuple, the member with that
+``name`` is taken.
+
+A string is a glob pattern below the plugin's package, such as ``"presets/*.yaml"``. Each file is named by its stem.
+"""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Plugin:
+    """What one package adds to Outlast. Each field is a ``Listing``."""
+
+    systems: Listing = field(default_factory=dict)
+    faults: Listing = field(default_factory=dict)
+    workloads: Listing = field(default_factory=dict)
+    checks: Listing = field(default_factory=dict)
+    routes: Listing = field(default_factory=dict)
+    services: Listing = field(default_factory=dict)
+    runtimes: Listing = field(default_factory=dict)
+    importers: Listing = field(default_factory=dict)
+    presets: Listing = field(default_factory=dict)
+    drills: Listing = field(default_factory=dict)
+    suites: Listing = field(default_factory=dict)
+
+
+class LoadedPlugin(NamedTuple):
+    """A plugin with its name, and the package that its relative references and patterns start from."""
+
+    name: str
+    package: str
+    plugin: Plugin
+
+
+class _Entry(NamedTuple):
+    owner: LoadedPlugin
+    reference: object
+
+
+class Registry(MutableMapping[str, PartT], Generic[PartT]):
+    """All parts of one kind by name, in the order of their plugins.
+
+    Looking up a part imports it, and raises PluginError if that fails. ``values`` and ``items`` warn about such a
+    part and leave it out. Assigning to a name adds a part for this process only.
+
+    Args:
+        kind: A field of ``Plugin``.
+    """
+
+    def __init__(self, kind: str) -> None:
+        self.kind = kind
+        self._loaded: dict[str, PartT] = {}
+
+    def __getitem__(self, name: str) -> PartT:
+        if name not in self._loaded:
+            entry = self._entry(name)
+            if entry is None:
+                raise KeyError(name)
+            self._loaded[name] = cast("PartT", _load(self.kind, name, entry))
+        return self._loaded[name]
+
+    def __setitem__(self, name: str, part: PartT) -> None:
+        self._loaded[name] = part
+
+    def __delitem__(self, name: str) -> None:
+        del self._loaded[name]
+
+    def __contains__(self, name: object) -> bool:
+        return isinstance(name, str) and (name in self._loaded or self._entry(name) is not None)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(dict.fromkeys((*_all_entries(self.kind), *self._loaded)))
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
+
+    def values(self) -> list[PartT]:  # type: ignore[override]
+        """Return every part that can be imported."""
+        return [part for _, part in self.items()]
+
+    def items(self) -> list[tuple[str, PartT]]:  # type: ignore[override]
+        """Return the name and the part of everything that can be imported."""
+        found = []
+        for name in self:
+            try:
+                found.append((name, self[name]))
+            except PluginError as error:
+                _warn(error.message)
+        return found
+
+    def plugin_of(self, name: str) -> LoadedPlugin | None:
+        """Return the plugin that lists a name, or None."""
+        entry = self._entry(name)
+        return entry.owner if entry else None
+
+    def _entry(self, name: str) -> _Entry | None:
+        return _built_in_entries(self.kind).get(name) or _all_entries(self.kind).get(name)
+
+
+@cache
+def built_in_plugins() -> tuple[LoadedPlugin, ...]:
+    """Return the plugins that come with Outlast."""
+    packages = {name: f"{ENTRY_POINT_GROUP}.{name}" for name in import_module(ENTRY_POINT_GROUP).BUILT_IN}
+    return tuple(LoadedPlugin(name, path, import_module(path).PLUGIN) for name, path in packages.items())
+
+
+@cache
+def installed_plugins() -> tuple[LoadedPlugin, ...]:
+    """Return the plugins of other packages, sorted by name. One that cannot be loaded is left out with a warning."""
+    from importlib.metadata import entry_points  # here: slow to import, and most commands do without it
+
+    found = []
+    for point in sorted(entry_points(group=ENTRY_POINT_GROUP), key=lambda point: point.name):
+        try:
+            plugin = point.load()
+        except (Exception, SystemExit) as error:  # noqa: BLE001 - another package's code can raise anything
+            _warn(f"plugin {point.name} is skipped: {point.value} cannot be imported: {_one_line(error)}")
+            continue
+        if isinstance(plugin, Plugin):
+            found.append(
+                LoadedPlugin(point.name, sys.modules[point.module].__package__ or point.module, plugin)
+            )
+        else:
+            _warn(f"plugin {point.name} is skipped: {point.value} is not an outlast.sdk.Plugin")
+    return tuple(found)
+
+
+@cache
+def _built_in_entries(kind: str) -> Mapping[str, _Entry]:
+    return _merged(kind, {}, built_in_plugins())
+
+
+@cache
+def _all_entries(kind: str) -> Mapping[str, _Entry]:
+    return _merged(kind, _built_in_entries(kind), installed_plugins())
+
+
+def _merged(kind: str, known: Mapping[str, _Entry], plugins: tuple[LoadedPlugin, ...]) -> dict[str, _Entry]:
+    """Add the parts of plugins to those that are known. The first plugin to list a name keeps it."""
+    entries = dict(known)
+    for owner in plugins:
+        for name, reference in _listed(owner, kind):
+            if name in entries:
+                first = entries[name].owner.name
+                _warn(f"plugin {owner.name}: its {kind[:-1]} {name} is skipped: plugin {first} has that name")
+            else:
+                entries[name] = _Entry(owner, reference)
+    return entries
+
+
+def _listed(owner: LoadedPlugin, kind: str) -> list[tuple[str, object]]:
+    listing: Listing = getattr(owner.plugin, kind)
+    if not isinstance(listing, str):
+        return list(listing.items())
+    directory = Path(sys.modules[owner.package].__file__ or "").parent
+    return [(path.stem, path) for path in sorted(directory.glob(listing))]
+
+
+def _load(kind: str, name: str, entry: _Entry) -> object:
+    if not isinstance(entry.reference, str):
+        return entry.reference
+    module, _, attribute = entry.reference.partition(":")
+    where = f"plugin {entry.owner.name}: its {kind[:-1]} {name}"
+    try:
+        part: object = import_module(module, entry.owner.package)
+        part = getattr(part, attribute) if attribute else part
+        part = part() if isinstance(part, type) else part
+    except (Exception, SystemExit) as error:
+        hint = "repair or uninstall the plugin"
+        raise PluginError(f"{where} cannot be imported: {_one_line(error)}", hint=hint) from error
+    if type(part) is not tuple:
+        return part
+    for member in part:
+        if getattr(member, "name", None) == name:
+            return member
+    raise PluginError(f"{where} is not in {entry.reference}", hint="repair or uninstall the plugin")
+
+
+def _one_line(error: BaseException) -> str:
+    return " ".join(f"{type(error).__name__}: {error}".split())
+
+
+@cache
+def _warn(line: str) -> None:
+    """Log a warning, once. Python prints it on stderr unless the program has set up logging."""
+    import logging  # here: load workers do without it
+
+    logging.getLogger(ENTRY_POINT_GROUP).warning("warning: %s", line)

@@ -1,1 +1,0 @@
-"""The released name of ``outlast.config``, for its documented module."""

@@ -1,1 +1,0 @@
-"""etcd: the consensus store under Patroni, and a system of its own."""

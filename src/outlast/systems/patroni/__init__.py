@@ -1,1 +1,0 @@
-"""PostgreSQL under Patroni with etcd."""

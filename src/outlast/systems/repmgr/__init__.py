@@ -1,1 +1,0 @@
-"""PostgreSQL under repmgr and its daemon, repmgrd."""

@@ -1,1 +1,0 @@
-"""PostgreSQL streaming replication without a manager: Outlast does what an operator would."""
