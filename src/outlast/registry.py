@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator, Mapping, MutableMapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from functools import cache
 from importlib import import_module
 from pathlib import Path
@@ -48,6 +48,11 @@ class Plugin:
     drills: Listing = field(default_factory=dict)
     suites: Listing = field(default_factory=dict)
 
+    def __post_init__(self) -> None:
+        for kind in fields(self):
+            if not isinstance(getattr(self, kind.name), Mapping | str):
+                raise TypeError(f"{kind.name} must be a mapping by name, or a glob pattern")
+
 
 class LoadedPlugin(NamedTuple):
     """A plugin with its name, and the package that its relative references and patterns start from."""
@@ -70,10 +75,12 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
 
     Args:
         kind: A field of ``Plugin``.
+        base: The class of which every part must be an instance.
     """
 
-    def __init__(self, kind: str) -> None:
+    def __init__(self, kind: str, base: type = object) -> None:
         self.kind = kind
+        self._base = base
         self._loaded: dict[str, PartT] = {}
 
     def __getitem__(self, name: str) -> PartT:
@@ -81,7 +88,7 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
             entry = self._entry(name)
             if entry is None:
                 raise KeyError(name)
-            self._loaded[name] = cast("PartT", _load(self.kind, name, entry))
+            self._loaded[name] = cast("PartT", _load(self.kind, name, entry, self._base))
         return self._loaded[name]
 
     def __setitem__(self, name: str, part: PartT) -> None:
@@ -150,6 +157,12 @@ def installed_plugins() -> tuple[LoadedPlugin, ...]:
     return tuple(found)
 
 
+def warn_of_broken_plugins() -> None:
+    """Warn about installed plugins that cannot be loaded or that claim a name in use. Imports none of their parts."""
+    for kind in fields(Plugin) if installed_plugins() else ():
+        _all_entries(kind.name)
+
+
 @cache
 def _built_in_entries(kind: str) -> Mapping[str, _Entry]:
     return _merged(kind, {}, built_in_plugins())
@@ -181,24 +194,29 @@ def _listed(owner: LoadedPlugin, kind: str) -> list[tuple[str, object]]:
     return [(path.stem, path) for path in sorted(directory.glob(listing))]
 
 
-def _load(kind: str, name: str, entry: _Entry) -> object:
-    if not isinstance(entry.reference, str):
-        return entry.reference
-    module, _, attribute = entry.reference.partition(":")
-    where = f"plugin {entry.owner.name}: its {kind[:-1]} {name}"
+def _load(kind: str, name: str, entry: _Entry, base: type) -> object:
+    def broken(problem: str) -> PluginError:
+        message = f"plugin {entry.owner.name}: its {kind[:-1]} {name} {problem}"
+        return PluginError(message, hint="repair or uninstall the plugin")
+
+    part = entry.reference
     try:
-        part: object = import_module(module, entry.owner.package)
-        part = getattr(part, attribute) if attribute else part
+        if isinstance(part, str):
+            module, _, attribute = part.partition(":")
+            part = import_module(module, entry.owner.package)
+            part = getattr(part, attribute) if attribute else part
         part = part() if isinstance(part, type) else part
     except (Exception, SystemExit) as error:
-        hint = "repair or uninstall the plugin"
-        raise PluginError(f"{where} cannot be imported: {_one_line(error)}", hint=hint) from error
-    if type(part) is not tuple:
-        return part
-    for member in part:
-        if getattr(member, "name", None) == name:
-            return member
-    raise PluginError(f"{where} is not in {entry.reference}", hint="repair or uninstall the plugin")
+        raise broken(f"cannot be imported: {_one_line(error)}") from error
+    if type(part) is tuple:
+        part = next((member for member in part if getattr(member, "name", None) == name), None)
+    if part is None:
+        raise broken(f"is not in {entry.reference}")
+    if not isinstance(part, base):
+        raise broken(f"is not a {base.__name__}")
+    if not isinstance(part, Path) and (own_name := getattr(part, "name", name)) != name:
+        raise broken(f"calls itself {own_name}")
+    return part
 
 
 def _one_line(error: BaseException) -> str:

@@ -9,7 +9,7 @@ from outlast.errors import ConfigError
 from outlast.faults.base import Fault
 from outlast.registry import Registry
 
-FAULTS: Final[Registry[Fault]] = Registry("faults")
+FAULTS: Final[Registry[Fault]] = Registry("faults", Fault)
 
 
 def faults() -> tuple[Fault, ...]:

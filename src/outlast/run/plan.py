@@ -12,6 +12,7 @@ from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.faults.targets import check_link_target
 from outlast.history.history import JSON
+from outlast.registry import warn_of_broken_plugins
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +39,7 @@ def make_plan(drill: DrillSpec) -> tuple[PlannedInjection, ...]:
     Raises ConfigError, with the entry's place, for an unknown fault or parameter. The same drill gives the
     same plan.
     """
+    warn_of_broken_plugins()
     steps = []
     for place, entry in enumerate(drill.timeline):
         name = entry.fault or str(entry.action)  # what an operator does is planned like a fault
