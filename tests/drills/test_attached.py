@@ -23,10 +23,11 @@ from outlast.pace import scaled
 from outlast.plugins.attached.attachment import attach, detach
 from outlast.plugins.attached.cluster import AttachedCluster
 from outlast.plugins.attached.discovery import discover
-from outlast.plugins.attached.session import in_use, prepare_load
+from outlast.plugins.attached.session import prepare_load
 from outlast.plugins.patroni.settings import REST_PORT, REST_USER
 from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.systems.base import Cluster, HasLeaderRecord, Switchable
+from outlast.systems.safety import in_use
 from outlast.systems.wait import wait_until_ready
 
 pytestmark = pytest.mark.lab

@@ -10,10 +10,10 @@ from outlast.api.connection_info import ConnectionInfo
 from outlast.api.lab_cluster import OwnCluster
 from outlast.plugins.attached.attachment import attach, read_file
 from outlast.plugins.attached.compose_lab import attach_project
-from outlast.plugins.attached.session import in_use
 from outlast.plugins.postgres.servers.sighting import defaults
 from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems.base import Cluster
+from outlast.systems.safety import in_use
 from outlast.systems.wait import wait_until_ready
 
 

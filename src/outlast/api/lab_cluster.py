@@ -37,7 +37,6 @@ from outlast.faults.fast_forward import unsupported_reason
 from outlast.faults.registry import fault as fault_named
 from outlast.history.history import JSON
 from outlast.hosts import certificates
-from outlast.plugins.attached.faults import adapted
 from outlast.plugins.postgres.servers.views import Connection
 from outlast.report.fault_report import ending_note
 from outlast.routes.registry import route as route_to
@@ -45,6 +44,7 @@ from outlast.run.injections import Injections, OpenInjection
 from outlast.run.nemesis import FAILOVER_GRACE_S
 from outlast.run.operator import operator
 from outlast.systems.base import Cluster, ClusterView, HasServers, Role, Switchable
+from outlast.systems.safety import adapted
 from outlast.systems.wait import wait_until_ready
 from outlast.units import parse_rate_per_s
 

@@ -17,8 +17,6 @@ from outlast.clusters import service_checks
 from outlast.clusters.diagnosis import CheckState, Diagnosis
 from outlast.errors import OutlastError
 from outlast.hosts.residue import take_census
-from outlast.plugins.attached.checks import examine_attached
-from outlast.plugins.attached.cluster import AttachedCluster
 from outlast.plugins.postgres.backups.archive_checks import archive
 from outlast.plugins.postgres.servers import contents
 from outlast.plugins.postgres.servers.server import last_lines
@@ -33,6 +31,7 @@ from outlast.systems.base import (
     Role,
 )
 from outlast.systems.maintenance import STATE as MAINTENANCE
+from outlast.systems.safety import ExaminesItself
 
 STALL_LOOK_S: Final = 1.0
 STALL_BYTES_MIN: Final = 1024 * 1024
@@ -54,8 +53,8 @@ async def examine(cluster: Cluster) -> list[Diagnosis]:
 
     One that finds nothing says ok; one that could not look says that, and never ok.
     """
-    if isinstance(cluster, AttachedCluster):
-        return await examine_attached(cluster)
+    if isinstance(cluster, ExaminesItself):
+        return await cluster.examine()
     view = await cluster.view()
     diagnoses: list[Diagnosis] = []
     for name, look in EXAMINATIONS.items():

@@ -18,15 +18,13 @@ from outlast.hosts.agent.lab import saved_lab
 from outlast.hosts.base import Lab
 from outlast.hosts.runtimes import OwnLab
 from outlast.hosts.state import labs_folder
+from outlast.moved import moved_names
 
 if TYPE_CHECKING:
     from outlast.config import ClusterSpec
-    from outlast.plugins.attached.spec import AttachedSpec
     from outlast.systems.base import Cluster
 
 SPEC_NAME: Final = "cluster.json"
-ATTACHED_NAME: Final = "attached.json"
-"""Of a cluster that is not ours: what a person has written of it."""
 LOOK: Final = "look"
 """What may be done to any cluster."""
 RESTORED_MARK: Final = "restored.json"
@@ -43,7 +41,7 @@ def labs() -> tuple[str, ...]:
 def is_attached(name: str) -> bool:
     """Return whether a lab is the record of a cluster that is not ours."""
     try:
-        return saved_lab(labs_folder() / name)["runtime"] == runtimes.ATTACHED
+        return runtimes.adopter(saved_lab(labs_folder() / name)["runtime"]) is not None
     except HostError:
         return False
 
@@ -101,18 +99,9 @@ def open_lab(name: str | None, act: str = "") -> OwnLab:
     lab = runtimes.open_lab(lab_folder(name))
     if not lab.is_running:
         raise UnavailableError(f"lab {name} has ended", hint="outlast down removes what is left of it")
-    if lab.runtime == runtimes.ATTACHED and (refusal := attached(lab).refusal(act)) is not None:
-        raise refusal
+    if (runtime := runtimes.adopter(lab.runtime)) is not None:
+        runtime.require(lab, act)
     return lab
-
-
-def attached(lab: Lab) -> AttachedSpec:
-    """Return what a person has written of a cluster that is not ours. Raises ConfigError."""
-    from outlast.config.document import read_document as read
-    from outlast.config.validate import validate
-    from outlast.plugins.attached.spec import AttachedSpec
-
-    return validate(AttachedSpec, read(lab.folder / ATTACHED_NAME))
 
 
 def read_document(lab: Lab) -> dict[str, Any]:
@@ -147,10 +136,6 @@ def attach(name: str | None, act: str = "") -> Cluster:
         spec = read_stored_cluster(lab.folder / SPEC_NAME)
     except ConfigError as error:
         raise _incomplete(lab.name) from error
-    if lab.runtime == runtimes.ATTACHED:
-        from outlast.plugins.attached.cluster import attached_cluster
-
-        return attached_cluster(lab, spec, attached(lab))
     cluster: Cluster = system(spec.system).attach(lab, spec)
     return cluster
 
@@ -181,3 +166,7 @@ def is_restored(lab: Lab, name: str) -> bool:
     """Return whether a host holds a server that was restored from a backup."""
     host = lab.hosts.get(name)
     return host is not None and (host.folder / RESTORED_MARK).exists()
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

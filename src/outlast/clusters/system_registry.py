@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from outlast.errors import UnavailableError
+from outlast.hosts.runtimes import adopter
 from outlast.registry import Registry
 from outlast.systems.system import System
+
+if TYPE_CHECKING:
+    from outlast.config import ClusterSpec
 
 SYSTEMS: Final[Registry[System[Any]]] = Registry("systems")
 
@@ -18,8 +22,20 @@ def system_names() -> tuple[str, ...]:
 
 def system(name: str) -> System[Any]:
     """Return a system by name. Raises UnavailableError, which lists the systems that exist."""
-    if name not in SYSTEMS:
-        raise UnavailableError(
-            f"the system {name} cannot be run by this version", hint=f"choose one of: {', '.join(SYSTEMS)}"
-        )
-    return SYSTEMS[name]
+    if name in SYSTEMS:
+        return SYSTEMS[name]
+    if (runtime := adopter(name)) is None:
+        raise unknown_system(name)
+    return runtime.system()
+
+
+def unknown_system(name: str) -> UnavailableError:
+    """Return the error for a system that cannot be deployed."""
+    return UnavailableError(
+        f"the system {name} cannot be run by this version", hint=f"choose one of: {', '.join(SYSTEMS)}"
+    )
+
+
+def is_external(spec: ClusterSpec) -> bool:
+    """Return whether the user runs this cluster. Its spec then holds its nodes' names, and none of its settings."""
+    return spec.system not in SYSTEMS and adopter(spec.system) is not None

@@ -9,8 +9,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from outlast.clusters.system_registry import is_external
 from outlast.config import SYMBOLIC_TARGETS, ClusterSpec
-from outlast.config.cluster import ATTACHED, WITHOUT_SERVERS
+from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.config.document import did_you_mean
 from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
 from outlast.config.target_lists import DRAWN, split_targets
@@ -167,7 +168,7 @@ def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
                 target, len(nodes)
             )
             return Candidates(target, nodes, count, roles), "three nodes or more: --set nodes=3"
-        case "dcs-leader" if not dcs and isinstance(cluster, HasConsensus) and spec.system != ATTACHED:
+        case "dcs-leader" if not dcs and isinstance(cluster, HasConsensus) and not is_external(spec):
             return Candidates(target, nodes, 1, (Scope.PRIMARY,)), "a node"  # the nodes are the store
         case "dcs-leader" | "dcs-member" | "dcs-majority" | "dcs-all":
             count = {"dcs-majority": len(dcs) // 2 + 1, "dcs-all": len(dcs)}.get(target, 1)
@@ -189,7 +190,7 @@ def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
 def _is_synchronous(spec: ClusterSpec) -> bool:
     """Whether a standby may be synchronous. Raft followers always are; an attached cluster's settings are unknown."""
     by_hand = "synchronous_standby_names" in spec.postgresql.parameters or "synchronous_mode" in spec.patroni
-    return spec.sync != "off" or by_hand or spec.system in (*WITHOUT_SERVERS, ATTACHED)
+    return spec.sync != "off" or by_hand or spec.system in WITHOUT_SERVERS or is_external(spec)
 
 
 def _kind_of(host: str, spec: ClusterSpec, primary: str | None) -> Scope:

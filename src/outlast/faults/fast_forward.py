@@ -10,9 +10,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from outlast.clock import now_ns
-from outlast.clusters.system_registry import system
+from outlast.clusters.system_registry import is_external, system
 from outlast.config import ClusterSpec
-from outlast.config.cluster import ATTACHED
 from outlast.config.target_lists import split_targets
 from outlast.config.zones import ZONE
 from outlast.errors import ClusterError
@@ -30,7 +29,7 @@ _NODE_TARGETS: Final = ("primary", "one-standby", "sync-standby", "minority", "m
 
 def unsupported_reason(spec: ClusterSpec) -> str | None:
     """Return why no fault on such a cluster can be fast-forwarded, or None."""
-    if spec.system == ATTACHED:
+    if is_external(spec):
         return (
             "fast-forward is never used on an attached cluster: Outlast cannot prove that a host there is off"
         )

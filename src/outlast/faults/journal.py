@@ -23,9 +23,9 @@ from outlast.files import write_atomic
 from outlast.history.history import JSON
 from outlast.hosts.base import Lab
 from outlast.pace import scaled_deadline_ns
-from outlast.plugins.attached.faults import adapted
 from outlast.systems.base import Cluster
 from outlast.systems.operator_log import restrictions_in
+from outlast.systems.safety import adapted
 
 FOLDER: Final = "injections"
 SERVER_TIMEOUT_S: Final = 60.0

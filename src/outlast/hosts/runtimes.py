@@ -5,13 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
 
 from outlast.errors import HostError, UnavailableError
 from outlast.hosts.agent.host import AgentHost
 from outlast.hosts.agent.lab import saved_lab
 from outlast.hosts.base import Ability, Host, Lab
 from outlast.registry import Registry
+
+if TYPE_CHECKING:
+    from outlast.systems.system import System
 
 NETNS: Final = "netns"
 DOCKER: Final = "docker"
@@ -106,12 +109,31 @@ class Runtime(Protocol):
         ...
 
 
+@runtime_checkable
+class AdoptsClusters(Protocol):
+    """A runtime whose labs are records of clusters that the user runs. Their specs name it as their system."""
+
+    def require(self, lab: Lab, act: str) -> None:
+        """Raise UnavailableError unless the user has allowed an act on the cluster."""
+        ...
+
+    def system(self) -> System[Any]:
+        """Return the system that turns one of its labs into a cluster."""
+        ...
+
+
 _RUNTIMES: Final[Registry[Runtime]] = Registry("runtimes")
 
 
 def runtime(name: str) -> Runtime:
     """Return a runtime by its name, one of RUNTIMES."""
     return _RUNTIMES[name]
+
+
+def adopter(name: str) -> AdoptsClusters | None:
+    """Return the runtime of that name if it adopts the user's clusters, else None."""
+    found = _RUNTIMES.get(name)
+    return found if isinstance(found, AdoptsClusters) else None
 
 
 def open_lab(folder: Path) -> OwnLab:

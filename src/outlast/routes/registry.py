@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast.config.cluster import ATTACHED, ClusterSpec, ServiceSpec
+from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.errors import UnavailableError
 from outlast.plugins.postgres.routes.haproxy import refusal as haproxy_refusal
 from outlast.plugins.postgres.routes.libpq import LibpqRoute
@@ -14,6 +14,7 @@ from outlast.plugins.postgres.servers.settings import text
 from outlast.registry import Registry
 from outlast.routes.base import ROLES, Route, services_of
 from outlast.systems.base import Cluster, HasRoutes, HasServers, Role, RouteView
+from outlast.systems.safety import ConfinesLoad
 from outlast.systems.service import SERVICES
 
 ROUTES: Final[Registry[Route]] = Registry("routes")
@@ -62,7 +63,7 @@ def with_route(spec: ClusterSpec, kind: str | None) -> ClusterSpec:
 def routes(cluster: Cluster) -> tuple[RouteView, ...]:
     """Return all ways that lead to a role of a cluster now, a system's own last."""
     views: list[RouteView] = []
-    if isinstance(cluster, HasServers) and cluster.spec.system != ATTACHED:
+    if isinstance(cluster, HasServers) and not isinstance(cluster, ConfinesLoad):
         for route in ROUTES.values():
             if all(
                 service.name in cluster.lab.hosts

@@ -10,9 +10,9 @@ from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
+from outlast.clusters.system_registry import is_external
 from outlast.clusters.versions import postgres_version
 from outlast.config import ClusterSpec, WorkloadSpec
-from outlast.config.cluster import ATTACHED
 from outlast.history.differences import SettingDifference
 from outlast.plugins.postgres.clients.client_timeouts import with_timeouts
 from outlast.plugins.postgres.clients.endpoints import endpoints
@@ -48,7 +48,7 @@ _LIBPQ_NAMES: Final = {"connect": "connect_timeout", "query": "query_timeout"}
 
 def differences(cluster: Cluster, prepared: PreparedDrill) -> list[SettingDifference]:
     """Return the differences of a run, program by program. Of an attached cluster, only the clients' are known."""
-    rendered = [] if cluster.spec.system == ATTACHED else rendered_cluster(cluster.spec, cluster.lab.hosts)
+    rendered = [] if is_external(cluster.spec) else rendered_cluster(cluster.spec, cluster.lab.hosts)
     for workload in prepared.drill.workloads():
         if not isinstance(WORKLOADS[workload.name], Routed | ProgramKit):
             rendered.append(rendered_clients(workload, route(cluster, prepared.route, Role.PRIMARY).dsn))

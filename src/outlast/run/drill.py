@@ -29,7 +29,6 @@ from outlast.history.history import JSON, FaultRecord, History, excused_nodes
 from outlast.history.store import RECORDINGS
 from outlast.notify.notifier import notifying
 from outlast.pace import unscaled
-from outlast.plugins.attached.safety_limits import within_limits
 from outlast.plugins.postgres.servers.process_watch import ProcessWatch
 from outlast.report.load_end import LOAD_END, LoadEnd
 from outlast.run.by_hand import BY_HAND, Bystander
@@ -47,6 +46,7 @@ from outlast.run.request import RunRequest
 from outlast.run.resource_watch import ResourceWatch
 from outlast.run.unjudged import Unjudged, error_finding, store_unjudged
 from outlast.systems.base import Cluster, OperatedByHand
+from outlast.systems.safety import within_limits
 from outlast.systems.wait import wait_for, wait_until_ready
 from outlast.units import NS_PER_S
 

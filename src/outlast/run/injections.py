@@ -23,9 +23,9 @@ from outlast.faults.targets import aimed_params, resolve
 from outlast.history.fast_forward import FAST_FORWARD, DetectionSkip
 from outlast.history.history import JSON, POWER_LOSS, Ending, FaultRecord
 from outlast.pace import scaled, scaled_deadline_ns
-from outlast.plugins.attached.faults import adapted
 from outlast.run.fault_watch import ends, interruption, was_reset
 from outlast.systems.base import Cluster
+from outlast.systems.safety import GuardsFaults, adapted
 
 POLL_S: Final = 0.1
 HEAL_TIMEOUT_S: Final = 60.0
@@ -339,7 +339,9 @@ class Injections:
         others = [other for other in self.records if not other.fault.startswith(WIRES)]
         if not record.fault.startswith(WIRES) and (step := interruption(record, (target,), others)):
             return replace(end, ending=Ending.INTERRUPTED, evidence=f"{end.evidence} after {step}")
-        is_lab_host = not hasattr(self._cluster, "attached") and opened.fault.mechanism in _LOST_IN_A_RESET
+        is_lab_host = (
+            not isinstance(self._cluster, GuardsFaults) and opened.fault.mechanism in _LOST_IN_A_RESET
+        )
         if (
             end.ending is Ending.LEAKED
             and is_lab_host

@@ -21,18 +21,17 @@ from outlast.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast.faults.fast_forward import unavailable_reason
 from outlast.faults.registry import fault
 from outlast.history.fast_forward import FAST_FORWARD
-from outlast.plugins.attached.cluster import AttachedCluster
-from outlast.plugins.attached.safety_limits import limited
 from outlast.plugins.postgres.backups.restored_final_read import check_restorable
 from outlast.plugins.postgres.clients.client_timeouts import check_timeouts
 from outlast.routes.registry import check_route, own_route
 from outlast.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
-from outlast.run.permanent_faults import check_permanent, needs_restrictions
+from outlast.run.permanent_faults import check_permanent
 from outlast.run.plan import PlannedInjection, make_plan
 from outlast.run.routed_load import load_route
 from outlast.run.stated_limits import check_limits_on
 from outlast.run.timeline_fit import check_timeline_fits
 from outlast.systems.base import CAPABILITIES, Cluster, HasServers
+from outlast.systems.safety import HasSafetyLimits
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import ProgramKit, Restricted, Workload, with_defaults
 from outlast.workloads.protocol_client import Routed
@@ -139,14 +138,7 @@ def prepare_drill(
     Raises UnavailableError for a fault, capability or route that this cluster lacks, ConfigError for a restore that
     would prove nothing. first_primary: the node that is the primary when the load starts, if that is known.
     """
-    drill = (
-        limited(planned.drill, cluster.attached) if isinstance(cluster, AttachedCluster) else planned.drill
-    )
-    if isinstance(cluster, AttachedCluster) and (key := needs_restrictions(drill)):
-        raise UnavailableError(
-            f"{drill.name} uses {key}, which is not offered on an attached cluster",
-            hint="there every fault is undone before the run ends; run this drill in a lab",
-        )
+    drill = cluster.restrict(planned.drill) if isinstance(cluster, HasSafetyLimits) else planned.drill
     check_workloads(drill, cluster.spec)
     route = drill.route or own_route(cluster)
     for name in drill.workload:

@@ -10,8 +10,8 @@ from pathlib import Path
 from outlast.clusters import lifecycle, lookup
 from outlast.config import ClusterSpec, split_overrides
 from outlast.hosts.state import new_run_folder
-from outlast.plugins.attached.session import in_use
 from outlast.systems.base import Cluster
+from outlast.systems.safety import in_use
 
 
 def _ignore(_text: str) -> None:

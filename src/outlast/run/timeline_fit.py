@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from outlast.clusters.unstarted import unstarted
 from outlast.config import DrillSpec, TimelineEntry
-from outlast.config.cluster import ATTACHED
 from outlast.errors import UnavailableError, UnsuitableError
 from outlast.faults.aim import check_injection
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.faults.scope import Scope
-from outlast.plugins.attached.faults import adapted
 from outlast.run.load import CLIENT_HOST
 from outlast.systems.base import Cluster
+from outlast.systems.safety import ConfinesLoad, adapted
 
 
 def check_timeline_fits(drill: DrillSpec, cluster: Cluster, first_primary: str | None) -> None:
@@ -39,7 +38,7 @@ def _check_entry(entry: TimelineEntry, cluster: Cluster, primary: str | None) ->
     params, on = with_defaults(kind, entry.params), entry.on or "primary"
     if (
         CLIENT_HOST not in cluster.lab.hosts
-        and cluster.spec.system != ATTACHED
+        and not isinstance(cluster, ConfinesLoad)
         and kind.available(cluster) is None
         and any("client" in str(value) for value in (on, *params.values()))
     ):

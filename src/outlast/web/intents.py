@@ -21,8 +21,8 @@ from outlast.faults.base import Fault, with_defaults
 from outlast.faults.registry import fault, faults
 from outlast.faults.targets import check_link_target, resolve
 from outlast.history.history import JSON
-from outlast.plugins.attached.faults import adapted
 from outlast.systems.base import Cluster, HasPrimary, Switchable
+from outlast.systems.safety import adapted
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,7 +18,7 @@ from outlast.plugins.attached.attachment import attach, read_file, write_file
 from outlast.plugins.attached.discovery import discover
 from outlast.plugins.attached.managers import PatroniManager
 from outlast.plugins.attached.safety_limits import check_alerts
-from outlast.plugins.attached.spec import GRANTS, AbortWhen, AttachedNode, AttachedSpec
+from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, AbortWhen, AttachedNode, AttachedSpec
 
 SPEC = AttachedSpec(
     name="staging",
@@ -118,7 +118,7 @@ async def test_nothing_is_done_that_nobody_has_allowed(
     folder = lookup.lab_folder("staging")
     lab = AttachedLab.create(folder, ["a", "b"])
     lookup.write_spec(folder, SPEC.cluster())
-    (folder / lookup.ATTACHED_NAME).write_text(json.dumps(to_document(SPEC)))
+    (folder / ATTACHED_NAME).write_text(json.dumps(to_document(SPEC)))
     assert lookup.is_attached("staging")
     assert lookup.attach("staging", lookup.LOOK).spec == SPEC.cluster()
     for act in ("", "switchover"):

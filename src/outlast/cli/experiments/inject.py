@@ -32,8 +32,8 @@ from outlast.faults.fast_forward import skip_detection, unavailable_reason
 from outlast.faults.registry import fault
 from outlast.faults.targets import aimed_params, resolve
 from outlast.history.history import means
-from outlast.plugins.attached.faults import adapted
 from outlast.systems.base import Cluster
+from outlast.systems.safety import Reservable, adapted, in_use
 from outlast.systems.wait import wait_for, wait_until_ready
 
 if TYPE_CHECKING:
@@ -80,10 +80,8 @@ async def inject(name: str, options: InjectOptions) -> int:
     cluster = lookup.attach(options.lab, lookup.LOOK)
     if options.fast_forward and (reason := unavailable_reason(cluster.spec, [(fault(name), target)])):
         raise ConfigError(reason, key="--fast-forward")
-    if hold_s is None and not lookup.is_attached(cluster.lab.name):
+    if hold_s is None and not isinstance(cluster, Reservable):
         return await _inject(cluster, name, target, options)
-    from outlast.plugins.attached.session import in_use
-
     async with in_use(cluster):
         earlier = journal.entries(cluster.lab)
         try:
@@ -151,7 +149,9 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
     Any stopped server on a powered host is started again, whatever stopped it.
     """
     cluster = lookup.attach(lab, lookup.LOOK)
-    healed, failed = await (_recover if lookup.is_attached(cluster.lab.name) else journal.heal_all)(cluster)
+    healed, failed = await (
+        _recover(cluster) if isinstance(cluster, Reservable) else journal.heal_all(cluster)
+    )
     for failure in failed:
         from outlast.cli.console import ERR
 
@@ -179,13 +179,10 @@ async def heal(lab: str | None, wait: float, as_json: bool) -> int:
 
 async def _recover(cluster: Cluster) -> tuple[list[Injection], list[str]]:
     """Have new agents undo what killed ones left on an attached cluster; returns what ``journal.heal_all`` does."""
-    from outlast.plugins.attached.cluster import AttachedCluster
-    from outlast.plugins.attached.session import in_use
-
-    assert isinstance(cluster, AttachedCluster)
+    assert isinstance(cluster, Reservable)
     noted = [entry.injection for entry in journal.entries(cluster.lab)]
-    async with in_use(cluster):
-        problems = list(cluster.machines.problems.values())
+    async with cluster.reserve(faults=True):
+        problems = list(cluster.unreachable_machines())
     return [] if problems else noted, problems
 
 

@@ -26,13 +26,13 @@ from outlast.clusters import lookup
 from outlast.config import DrillSpec, WorkloadSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError
-from outlast.plugins.attached.session import in_use
 from outlast.report.terminal import print_run
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
 from outlast.run.external_load import DEFAULT_PROTOCOL, PROTOCOLS, ExternalEndpoint, load_external
 from outlast.run.prepare import plan_drill, prepare_drill
 from outlast.run.request import RunRequest
+from outlast.systems.safety import in_use
 from outlast.units import parse_rate_per_s
 from outlast.workloads import WORKLOADS
 

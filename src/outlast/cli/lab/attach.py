@@ -17,11 +17,12 @@ from outlast.errors import ClusterError, ConfigError
 from outlast.plugins.attached.attachment import amended, over_ssh, read_file, write_file
 from outlast.plugins.attached.attachment import attach as write_down
 from outlast.plugins.attached.attachment import detach as forget
-from outlast.plugins.attached.cluster import AttachedCluster
 from outlast.plugins.attached.compose import discover_project
 from outlast.plugins.attached.compose_lab import attach_project
 from outlast.plugins.attached.discovery import URL, discover
+from outlast.plugins.attached.guarded import attached_cluster
 from outlast.plugins.attached.spec import AttachedSpec, parse_grants
+from outlast.plugins.attached.spec import attached as attached_spec
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
@@ -120,7 +121,7 @@ def _known(sources: Sequence[str]) -> AttachedSpec | None:
         return None
     if more:
         raise ConfigError(f"{first} says all there is to attach", hint="name it alone")
-    return read_file(Path(first)) if is_file else lookup.attached(lookup.open_lab(first, lookup.LOOK))
+    return read_file(Path(first)) if is_file else attached_spec(lookup.open_lab(first, lookup.LOOK))
 
 
 @click.command()
@@ -133,9 +134,9 @@ async def detach(lab: str | None, force: bool, as_json: bool) -> int:
     name = lookup.the_lab(lab)
     if not lookup.is_attached(name):
         raise ConfigError(f"{name} is a lab of Outlast's own", hint=f"outlast down --lab {name} removes it")
-    cluster = lookup.attach(name, lookup.LOOK)
-    assert isinstance(cluster, AttachedCluster)
-    removed, unchecked = await forget(cluster, force=force)
+    opened = lookup.open_lab(name, lookup.LOOK)
+    attached = attached_spec(opened)
+    removed, unchecked = await forget(attached_cluster(opened, attached.cluster(), attached), force=force)
     if as_json:
         print_json({"lab": name, "removed": list(removed), "unchecked": list(unchecked)})
     else:

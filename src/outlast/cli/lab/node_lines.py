@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from itertools import compress
 from typing import Final
 
+from outlast.clusters.system_registry import is_external
 from outlast.report.literal import literal
 from outlast.systems.base import Cluster, ClusterView, NodeView
 
@@ -30,7 +31,7 @@ def headline(view: ClusterView, cluster: Cluster) -> str:
     state = "whole" if view.ready else view.missing
     if view.paused:
         state += ", paused: its manager does nothing by itself (outlast resume)"
-    pace = "" if cluster.spec.system == "attached" else f"profile {cluster.spec.profile}, "
+    pace = "" if is_external(cluster.spec) else f"profile {cluster.spec.profile}, "
     return f"{cluster.lab.name}: {cluster.spec.system}, {pace}{state}"
 
 

@@ -16,7 +16,7 @@ from outlast.clusters import lookup
 from outlast.errors import ClusterError, ConfigError
 from outlast.hosts import certificates
 from outlast.hosts.base import Lab
-from outlast.hosts.runtimes import ATTACHED, OwnLab
+from outlast.hosts.runtimes import OwnLab
 from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
 from outlast.plugins.postgres.builds.install import newest_psql
 from outlast.plugins.postgres.servers.dsn import SSL_REQUEST
@@ -66,16 +66,18 @@ async def psql(
         node = (await lookup.attach(opened.name, lookup.LOOK).view()).primary
         if node is None:
             raise ClusterError("no node accepts writes now", hint="outlast status; or name one with --node")
-    if opened.runtime == ATTACHED:
+    is_attached = lookup.is_attached(opened.name)
+    if is_attached:
         from outlast.plugins.attached.environment import (
             environment,
         )  # here: a lab's psql waits for no driver
+        from outlast.plugins.attached.spec import attached
 
-        told = environment(lookup.attached(opened), node)
+        told = environment(attached(opened), node)
     else:
         told = await _way_into_lab(opened, node, superuser=superuser)
     own = {} if database is None else {"PGDATABASE": database}
-    tls = opened.runtime == ATTACHED or certificates.has_tls(opened.folder)
+    tls = is_attached or certificates.has_tls(opened.folder)
     return await _run(told | own, node, arguments, as_json=as_json, tls=tls)
 
 

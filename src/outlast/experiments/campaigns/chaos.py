@@ -25,9 +25,9 @@ from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError, UnavailableError
 from outlast.faults.registry import fault
 from outlast.history.history import JSON
-from outlast.plugins.attached.faults import adapted
 from outlast.run.stated_limits import judgeable
 from outlast.systems.base import Cluster, HasServers
+from outlast.systems.safety import adapted
 
 FIRST_S: Final = 3.0
 GAP_S: Final = (5.0, 9.0)

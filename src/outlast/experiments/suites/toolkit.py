@@ -26,11 +26,11 @@ from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.history.history import JSON
 from outlast.pace import scaled
-from outlast.plugins.attached.faults import adapted
 from outlast.plugins.attached.spec import LOAD_NAME
 from outlast.plugins.postgres.servers import contents
 from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems.base import HasServers
+from outlast.systems.safety import adapted
 from outlast.systems.wait import wait_for
 
 BITE_TIMEOUT_S: Final = 5.0

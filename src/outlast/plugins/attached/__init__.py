@@ -2,4 +2,4 @@
 
 from outlast.registry import Plugin
 
-PLUGIN = Plugin()
+PLUGIN = Plugin(runtimes={"attached": ".runtime:RUNTIME"})

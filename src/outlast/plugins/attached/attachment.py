@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from pydantic import ValidationError
 
-from outlast.clusters.lookup import ATTACHED_NAME, is_attached, lab_folder, write_spec
+from outlast.clusters.lookup import is_attached, lab_folder, write_spec
 from outlast.config.document import read_document
 from outlast.config.serialise import to_document
 from outlast.config.validate import validate
@@ -21,10 +21,11 @@ from outlast.config.writing import yaml_text
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.files import write_atomic
 from outlast.hosts.attached.lab import AttachedLab
-from outlast.plugins.attached.cluster import AttachedCluster, attached_cluster
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.guarded import attached_cluster
 from outlast.plugins.attached.machines import HERE
 from outlast.plugins.attached.session import SCHEMA_NOTE, remove_schema, reserved
-from outlast.plugins.attached.spec import GRANTS, LOAD_NAME, AttachedSpec
+from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, LOAD_NAME, AttachedSpec
 from outlast.plugins.postgres.servers.sighting import ServerSighting, servers_of
 
 _FORCE: Final = "try again later, or forget the cluster anyway with --force"

@@ -17,9 +17,7 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.config.cluster import ClusterSpec
-from outlast.errors import ClusterError
 from outlast.hosts.base import Lab
-from outlast.plugins.attached.managers import PrimaryManager, manager_of
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
 from outlast.plugins.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
@@ -28,12 +26,10 @@ from outlast.plugins.postgres.servers.views import Connection, fetch_within
 from outlast.routes.base import ROLES
 from outlast.systems.base import ClusterView, OutageModel, RouteView
 from outlast.systems.credentials import Credentials
-from outlast.systems.wait import wait_for
 
 if TYPE_CHECKING:
     from outlast.plugins.attached.machines import Machines
 
-MOVE_TIMEOUT_S: Final = 90.0
 IN_SCHEMA: Final = f"-c search_path={LOAD_NAME}"
 
 
@@ -147,61 +143,3 @@ class AttachedCluster:
 
 def _as_client(options: str) -> dict[str, str]:
     return {"application_name": LOAD_NAME, "options": options}
-
-
-class ManagedCluster(AttachedCluster):
-    """One whose manager answers us."""
-
-    def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec, manager: PrimaryManager) -> None:
-        super().__init__(lab, spec, attached)
-        self._manager = manager
-
-    async def view(self) -> ClusterView:
-        """Return what it shows now, and whether its manager is paused."""
-        shown, led = await asyncio.gather(super().view(), self._manager.leadership(), return_exceptions=True)
-        if isinstance(shown, BaseException):
-            raise shown
-        if isinstance(led, OSError):  # its servers tell more than it does
-            return shown
-        if isinstance(led, BaseException):
-            raise led
-        return replace(shown, paused=led.paused)
-
-    async def leader_record(self) -> str | None:
-        """Return who is to lead, by its manager's word. Raises OSError when it does not answer."""
-        return (await self._manager.leadership()).leader
-
-    async def switchover(self, target: str | None) -> str:
-        """Have the manager move a healthy primary and return the new one. Raises ClusterError when it refuses."""
-        self.attached.require("switchover")
-        old = await self.primary()
-        if old is None:
-            raise ClusterError("there is no primary to switch over from", hint="outlast status")
-        if target == old:
-            raise ClusterError(f"{target} is the primary already")
-        await self._manager.switchover(old, target)
-        new: str | None = None
-
-        async def unmet() -> str:
-            nonlocal new
-            new = await self.primary()
-            return f"the primary is {new}" if new in (None, old) else ""
-
-        await wait_for(unmet, MOVE_TIMEOUT_S, "the new primary")
-        assert new is not None
-        return new
-
-    async def failover(self, target: str | None) -> str:
-        """Raise UnavailableError: a promotion past a healthy primary may lose what others have written."""
-        self.attached.require("failover")
-        raise AssertionError("nobody can allow a failover")
-
-
-def attached_cluster(lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> AttachedCluster:
-    """Return the cluster that was attached, with what its manager can do."""
-    manager = manager_of(attached)
-    return (
-        AttachedCluster(lab, spec, attached)
-        if manager is None
-        else ManagedCluster(lab, spec, attached, manager)
-    )

@@ -20,8 +20,8 @@ from outlast.plugins.attached.cluster import AttachedCluster
 from outlast.plugins.attached.load_schema import SIZE_BYTES
 from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
 from outlast.plugins.postgres.servers.views import fetch_within, standby_views, within
+from outlast.run.permanent_faults import needs_restrictions
 from outlast.systems import http
-from outlast.systems.base import Cluster
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import NeedsSuperuser, OwnProgram, Paced
 
@@ -53,14 +53,16 @@ def limited(drill: DrillSpec, attached: AttachedSpec) -> DrillSpec:
         wanted = spec.rate_per_s or (workload.rate_per_s if isinstance(workload, Paced) else None)
         if wanted is None or wanted > limits.rate_per_s:
             workloads[name] = replace(spec, rate_per_s=limits.rate_per_s)
+    if key := needs_restrictions(drill):
+        raise UnavailableError(
+            f"{drill.name} uses {key}, which is not offered on an attached cluster",
+            hint="there every fault is undone before the run ends; run this drill in a lab",
+        )
     return replace(drill, workload=workloads)
 
 
-async def within_limits(cluster: Cluster, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
-    """Await work. Once an attached cluster passes a limit, cancel it, let it heal, and raise AbortedError."""
-    if not isinstance(cluster, AttachedCluster):
-        await work
-        return
+async def enforce_limits(cluster: AttachedCluster, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
+    """Await work. Once the cluster passes a limit, cancel it, let it heal, and raise AbortedError."""
     tasks = [asyncio.create_task(work), asyncio.create_task(_watch(cluster, recordings))]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

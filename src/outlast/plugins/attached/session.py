@@ -13,16 +13,16 @@ from typing import Final
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.errors import ClusterError, OutlastError, UnavailableError
+from outlast.config import WorkloadSpec
+from outlast.errors import ClusterError, ConfigError, OutlastError, UnavailableError
 from outlast.files import exclusive_lock, write_atomic
 from outlast.pace import scaled
 from outlast.plugins.attached import load_schema
 from outlast.plugins.attached.cluster import IN_SCHEMA, AttachedCluster
-from outlast.plugins.attached.spec import LOAD_NAME
+from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AttachedSpec
 from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
 from outlast.plugins.postgres.servers.sighting import one_line
 from outlast.plugins.postgres.servers.views import Connection, fetch_within, standby_views, within
-from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
 
 LOG: Final = logging.getLogger(__name__)
@@ -34,15 +34,12 @@ SCHEMA_NOTE: Final = "schema-created"
 
 
 @contextlib.asynccontextmanager
-async def in_use(cluster: Cluster, *, faults: bool = True) -> AsyncIterator[Cluster]:
-    """Reserve an attached cluster for a with block and clean up afterwards; a lab of ours is passed through.
+async def session(cluster: AttachedCluster, *, faults: bool) -> AsyncIterator[None]:
+    """Reserve an attached cluster for a with block and clean up afterwards.
 
     faults: whether agents are started, if any fault is allowed; they first undo what a killed run left.
     Raises UnavailableError while another command uses it. What cannot be removed is a warning: the verdict stands.
     """
-    if not isinstance(cluster, AttachedCluster):
-        yield cluster
-        return
     async with reserved(cluster), contextlib.AsyncExitStack() as stack:
         stack.push_async_callback(lambda: asyncio.shield(_clean_up(cluster)))
         stack.push_async_callback(cluster.machines.close)
@@ -52,7 +49,7 @@ async def in_use(cluster: Cluster, *, faults: bool = True) -> AsyncIterator[Clus
             faults and not cluster.machines.problems
         ):  # whatever faults/journal.py still lists is undone by now
             shutil.rmtree(cluster.lab.folder / "injections", ignore_errors=True)
-        yield cluster
+        yield
 
 
 @contextlib.asynccontextmanager
@@ -95,6 +92,18 @@ async def prepare_load(cluster: AttachedCluster) -> None:
     cluster.load_options = IN_SCHEMA + (f" -c role={LOAD_NAME}" if has_role else "")
     await _check_route(cluster)
     cluster.has_schema = True
+
+
+def check_relayed(spec: WorkloadSpec, attached: AttachedSpec) -> None:
+    """Raise ConfigError for a stated timeout of connections that a relay on another machine makes for the clients."""
+    if all(machine == LOCAL for machine in attached.client_machines):
+        return
+    for name in spec.timeouts:
+        if name != "query":
+            raise ConfigError(
+                "cannot be set: these clients connect through a relay on another machine, which has its own",
+                key=f"workload.{spec.name}.timeouts.{name}",
+            )
 
 
 async def remove_schema(cluster: AttachedCluster, wait_s: float) -> list[str]:

@@ -15,7 +15,7 @@ from pydantic import BeforeValidator, Field, PlainValidator, model_validator
 from pydantic.dataclasses import dataclass
 
 from outlast.config.cluster import ATTACHED, ClusterSpec, NodeSpec, Sync
-from outlast.config.document import kind_of
+from outlast.config.document import kind_of, read_document
 from outlast.config.fields import (
     STRICT,
     Address,
@@ -30,9 +30,14 @@ from outlast.config.fields import (
     problem,
     whole,
 )
+from outlast.config.validate import validate
 from outlast.errors import ConfigError, UnavailableError
+from outlast.hosts.base import Lab
 
 Manager = Literal["none", "patroni", "pg_auto_failover"]
+
+ATTACHED_NAME: Final = "attached.json"
+"""The file in a lab's folder that holds the AttachedSpec."""
 
 LOAD_NAME: Final = "outlast_load"
 """The schema of a load, the role that owns it, and the application_name of its clients."""
@@ -308,6 +313,11 @@ class AttachedSpec:
             database=self.database,
             user=LOAD_NAME,
         )
+
+
+def attached(lab: Lab) -> AttachedSpec:
+    """Return what the user has written about an attached cluster. Raises ConfigError."""
+    return validate(AttachedSpec, read_document(lab.folder / ATTACHED_NAME))
 
 
 def as_name(text: str) -> str:

@@ -45,7 +45,6 @@ PLUGIN = Plugin(
     runtimes={
         "netns": "outlast.hosts.netns.runtime:RUNTIME",
         "docker": "outlast.hosts.docker.runtime:RUNTIME",
-        "attached": "outlast.hosts.attached.runtime:RUNTIME",
     },
     drills="drills/*/*.yaml",
     suites={"track-record": ".suites.track_record"},

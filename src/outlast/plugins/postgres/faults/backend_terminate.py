@@ -8,9 +8,9 @@ from typing import Final
 
 from outlast.faults.base import Effect, Fault, Injection, pids_of
 from outlast.history.history import JSON
-from outlast.hosts.runtimes import ATTACHED
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
 from outlast.systems.base import Cluster
+from outlast.systems.safety import ConfinesLoad
 
 # Superusers' connections are the manager's and our own.
 _CLIENTS: Final = """
@@ -38,7 +38,7 @@ class BackendTerminate(SqlFault):
         """Find them."""
         pids: dict[str, JSON] = {}
         for target in targets:
-            if cluster.spec.system == ATTACHED:
+            if isinstance(cluster, ConfinesLoad):
                 clients = await rows(cluster, target, _ATTACHED_CLIENTS, (cluster.spec.user,))
             else:
                 clients = await rows(cluster, target, _CLIENTS)

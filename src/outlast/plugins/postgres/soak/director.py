@@ -17,9 +17,6 @@ from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.soak_rows import INSERT
 from outlast.history.store import RECORDINGS
 from outlast.pace import scaled, unscaled
-from outlast.plugins.attached.cluster import AttachedCluster
-from outlast.plugins.attached.safety_limits import within_limits
-from outlast.plugins.attached.session import prepare_load
 from outlast.plugins.postgres.soak import figures
 from outlast.plugins.postgres.soak.acked import Acked
 from outlast.plugins.postgres.soak.cost import Meter
@@ -36,6 +33,7 @@ from outlast.run.own_watch import OwnWatch
 from outlast.run.prepare import plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.systems.base import Cluster, HasCandidates
+from outlast.systems.safety import ConfinesLoad, GuardsFaults, within_limits
 from outlast.systems.wait import wait_until_ready
 from outlast.units import NS_PER_S
 
@@ -130,12 +128,12 @@ class Director:
         self._first_primary = primary
         nodes = promotable(cluster.spec, isinstance(cluster, HasCandidates))
         targets = rotation(nodes, primary, len(self._times.failovers()))
-        if isinstance(cluster, AttachedCluster):
+        if isinstance(cluster, GuardsFaults):
             targets = (ANY_STANDBY,) * len(targets)
         drill = soak_drill(self._times, targets, self._request.drill_overrides)
         prepared = prepare_drill(plan_drill(drill, cluster.spec), cluster)
-        if isinstance(cluster, AttachedCluster):
-            await prepare_load(cluster)  # a missing privilege is a refusal, not a soak that failed
+        if isinstance(cluster, ConfinesLoad):
+            await cluster.prepare_load()  # a missing privilege is a refusal, not a soak that failed
         start = RunStart.now(self._folder)
         self._open(primary, targets)
         ended = ""

@@ -1,21 +1,24 @@
-"""Labs that are attached, as ``hosts/runtimes.py`` asks for them."""
+"""The runtime of attached clusters. It starts nothing: its labs are the records that ``outlast attach`` writes."""
 
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Any, Final
 
 from outlast.errors import UnavailableError
 from outlast.hosts.attached.lab import AttachedLab
-from outlast.hosts.base import Ability
+from outlast.hosts.base import Ability, Lab
 from outlast.hosts.runtimes import LabPlan, Runtime
+
+if TYPE_CHECKING:
+    from outlast.systems.system import System
 
 
 class AttachedRuntime:
-    """See outlast.hosts.runtimes.Runtime. It makes nothing."""
+    """See ``Runtime`` and ``AdoptsClusters`` in outlast.hosts.runtimes."""
 
     def lacks(self, ability: Ability) -> str | None:
-        """Return why hosts that are not ours can't have something."""
+        """Return why the user's hosts cannot have something."""
         return f"hosts that are not ours have no {ability} to command"
 
     async def create(self, folder: Path, plan: LabPlan) -> AttachedLab:
@@ -29,6 +32,18 @@ class AttachedRuntime:
     def remains(self, folder: Path) -> AttachedLab:
         """Return a lab of which nothing but its folder is known."""
         return AttachedLab(folder, ())
+
+    def require(self, lab: Lab, act: str) -> None:
+        """Raise UnavailableError unless the user has allowed an act."""
+        from outlast.plugins.attached.spec import attached  # here: a listing of labs does without pydantic
+
+        attached(lab).require(act)
+
+    def system(self) -> System[Any]:
+        """Return the system of attached clusters."""
+        from outlast.plugins.attached.system import AttachedSystem  # here: it imports psycopg
+
+        return AttachedSystem()
 
 
 RUNTIME: Final[Runtime] = AttachedRuntime()

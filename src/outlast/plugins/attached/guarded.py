@@ -1,0 +1,153 @@
+"""An attached cluster with its safety rules (``outlast.systems.safety``), and with what its manager can do.
+
+The modules behind the rules are imported when they are used: a command that only looks needs none of them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Coroutine, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.errors import ClusterError
+from outlast.hosts.base import Host, Lab
+from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.managers import PrimaryManager, manager_of
+from outlast.plugins.attached.spec import LOAD_NAME, AttachedSpec
+from outlast.systems.base import ClusterView
+from outlast.systems.wait import wait_for
+
+if TYPE_CHECKING:
+    from outlast.clusters.diagnosis import Diagnosis
+    from outlast.config import DrillSpec, WorkloadSpec
+    from outlast.faults.base import Fault
+    from outlast.workloads.config import WorkerConfig
+
+MOVE_TIMEOUT_S: Final = 90.0
+
+
+class GuardedCluster(AttachedCluster):
+    """Does only what the user has allowed, and leaves nothing behind."""
+
+    load_schema = LOAD_NAME
+    _node_names: Mapping[str, str] = {}
+
+    def guard(self, kind: Fault) -> Fault:
+        """Return the fault behind the user's permission and the quorum guard."""
+        from outlast.plugins.attached.faults.guard import GuardedFault
+
+        return kind if isinstance(kind, GuardedFault) else GuardedFault(kind, self)
+
+    def restrict(self, drill: DrillSpec) -> DrillSpec:
+        """Return the drill within ``limits``. Raises UnavailableError for one that may not run."""
+        from outlast.plugins.attached.safety_limits import limited
+
+        return limited(drill, self.attached)
+
+    async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
+        """Await work under ``limits`` and ``abort_when``."""
+        from outlast.plugins.attached.safety_limits import enforce_limits
+
+        await enforce_limits(self, recordings, work)
+
+    def reserve(self, *, faults: bool) -> AbstractAsyncContextManager[None]:
+        """Reserve it for a with block, and clean up afterwards."""
+        from outlast.plugins.attached.session import session
+
+        return session(self, faults=faults)
+
+    def unreachable_machines(self) -> Sequence[str]:
+        """Return why an agent could not be started, or could not undo a fault, for each such machine."""
+        return list(self.machines.problems.values())
+
+    async def prepare_load(self, workloads: Sequence[WorkloadSpec] = ()) -> None:
+        """Create the load's schema unless this session has."""
+        from outlast.plugins.attached import session
+
+        for workload in workloads:
+            session.check_relayed(workload, self.attached)
+        await session.prepare_load(self)
+        if workloads:
+            self._node_names = await session.node_names(self)
+
+    def client_host(self, name: str) -> Host:
+        """Return this machine."""
+        from outlast.hosts.attached.local_host import LocalHost
+
+        return LocalHost(self.lab.folder, name)
+
+    def confine(self, config: WorkerConfig) -> WorkerConfig:
+        """Return a worker's settings for the user's own passwords, and perhaps for a pooler."""
+        return replace(config, passfile="", nodes=self._node_names, prepared=not self.attached.clients)
+
+    async def client_dsns(self, dsn: str) -> Sequence[str]:
+        """Return the connection string through each of ``client_machines``."""
+        return await self.machines.client_dsns(dsn)
+
+    async def examine(self) -> list[Diagnosis]:
+        """Return what read-only checks find."""
+        from outlast.plugins.attached.checks import examine_attached
+
+        return await examine_attached(self)
+
+
+class ManagedCluster(GuardedCluster):
+    """One whose manager answers us."""
+
+    def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec, manager: PrimaryManager) -> None:
+        super().__init__(lab, spec, attached)
+        self._manager = manager
+
+    async def view(self) -> ClusterView:
+        """Return what it shows now, and whether its manager is paused."""
+        shown, led = await asyncio.gather(super().view(), self._manager.leadership(), return_exceptions=True)
+        if isinstance(shown, BaseException):
+            raise shown
+        if isinstance(led, OSError):  # its servers tell more than it does
+            return shown
+        if isinstance(led, BaseException):
+            raise led
+        return replace(shown, paused=led.paused)
+
+    async def leader_record(self) -> str | None:
+        """Return who is to lead, by its manager's word. Raises OSError when it does not answer."""
+        return (await self._manager.leadership()).leader
+
+    async def switchover(self, target: str | None) -> str:
+        """Have the manager move a healthy primary and return the new one. Raises ClusterError when it refuses."""
+        self.attached.require("switchover")
+        old = await self.primary()
+        if old is None:
+            raise ClusterError("there is no primary to switch over from", hint="outlast status")
+        if target == old:
+            raise ClusterError(f"{target} is the primary already")
+        await self._manager.switchover(old, target)
+        new: str | None = None
+
+        async def unmet() -> str:
+            nonlocal new
+            new = await self.primary()
+            return f"the primary is {new}" if new in (None, old) else ""
+
+        await wait_for(unmet, MOVE_TIMEOUT_S, "the new primary")
+        assert new is not None
+        return new
+
+    async def failover(self, target: str | None) -> str:
+        """Raise UnavailableError: a promotion past a healthy primary may lose what others have written."""
+        self.attached.require("failover")
+        raise AssertionError("nobody can allow a failover")
+
+
+def attached_cluster(lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> GuardedCluster:
+    """Return the cluster that was attached, with what its manager can do."""
+    manager = manager_of(attached)
+    return (
+        GuardedCluster(lab, spec, attached)
+        if manager is None
+        else ManagedCluster(lab, spec, attached, manager)
+    )

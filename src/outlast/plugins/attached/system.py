@@ -1,0 +1,42 @@
+"""The system of attached clusters. It is not listed, because it cannot be deployed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from outlast.clusters.system_registry import unknown_system
+from outlast.config.cluster import ClusterSpec
+from outlast.hosts.base import Lab
+from outlast.hosts.runtimes import ATTACHED
+from outlast.plugins.attached.guarded import GuardedCluster, attached_cluster
+from outlast.plugins.attached.spec import attached
+from outlast.systems.base import Progress
+
+
+class AttachedSystem:
+    """See outlast.systems.system.System. Every step of a bring-up raises UnavailableError."""
+
+    name = ATTACHED
+    cluster_type = GuardedCluster
+
+    def attach(self, lab: Lab, spec: ClusterSpec) -> GuardedCluster:
+        """Return the cluster that a lab is the record of."""
+        return attached_cluster(lab, spec, attached(lab))
+
+    def illegal(self, spec: ClusterSpec) -> str | None:
+        """Refuse."""
+        raise unknown_system(self.name)
+
+    available = illegal
+
+    def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
+        """Refuse."""
+        raise unknown_system(self.name)
+
+    async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> GuardedCluster:
+        """Refuse."""
+        raise unknown_system(self.name)
+
+    async def complete(self, cluster: GuardedCluster, progress: Progress) -> None:
+        """Refuse."""
+        raise unknown_system(self.name)
