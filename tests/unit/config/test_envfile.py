@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from outlast.config import EnvSettings, load_cluster, load_env_file
+from outlast.config.formats.env import parse_env
 from outlast.errors import ConfigError
-from outlast.plugins.pg_auto_failover.envfile import parse_env
 
 PROFILE = """\
 # the test profile

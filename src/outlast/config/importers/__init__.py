@@ -1,6 +1,6 @@
-"""People's own configurations made into a cluster file, with a word on every line of theirs.
+"""Turns a user's configuration files into a cluster file, with a note for each of their lines.
 
     files ─▶ importers, one a format ─▶ draft ─▶ what this machine has ─▶ ClusterSpec and notes
 
-A new format is a module with an ``Importer`` and a line in ``registry``.
+A new format is an ``Importer`` that a plugin lists.
 """

@@ -1,14 +1,14 @@
-"""What readers of people's own configurations share: a file, a note on each line, what a machine can say."""
+"""What all importers share: a source file, a note for each of its lines, and the hiding of secrets."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from itertools import pairwise
 from pathlib import Path
-from typing import Final, Protocol
+from typing import TYPE_CHECKING, Final
 
 from pydantic import JsonValue
 
@@ -16,6 +16,7 @@ from outlast.config.document import Document, parse_document, read_text
 from outlast.config.formats.base import Lines
 from outlast.config.formats.yaml import parse_yaml
 from outlast.errors import ConfigError
+from outlast.moved import moved_names
 
 SHOWN_CHARS: Final = 60
 
@@ -100,34 +101,6 @@ class Source:
         return replace(document, data=data)
 
 
-class Machine(Protocol):
-    """What an import has to know of the machine that the lab will be on."""
-
-    def major(self, wanted: int | None) -> int | None:
-        """Return the major version that would run where wanted is asked for; None when there is none such."""
-        ...
-
-    def with_libraries(self, libraries: tuple[str, ...]) -> int | None:
-        """Return the newest major version that has the most of these libraries, None when none has any."""
-        ...
-
-    def lacking(self, major: int | None, libraries: tuple[str, ...]) -> tuple[str, ...]:
-        """Return which of these libraries to preload a version lacks."""
-        ...
-
-    def refused(self, major: int | None, parameters: Mapping[str, str]) -> Mapping[str, str]:
-        """Return what PostgreSQL of a version says against parameters, by name; {} when it takes all."""
-        ...
-
-    def refused_by_pgpool(self, parameters: Mapping[str, str]) -> Mapping[str, str]:
-        """Return what the installed Pgpool-II says against settings, by name."""
-        ...
-
-    def refused_by_pgbouncer(self, parameters: Mapping[str, str]) -> Mapping[str, str]:
-        """Return what the installed PgBouncer says against settings, by name."""
-        ...
-
-
 def merged(value: JsonValue) -> JsonValue:
     """Return a value in which YAML's merge keys (``<<: *anchor``) were followed. Source: yaml.org/type/merge.html."""
     if isinstance(value, list):
@@ -158,3 +131,7 @@ def shown(value: object) -> str:
         return "on" if value else "off"
     text = without_secrets(" ".join(str(value).split()))
     return text if len(text) <= SHOWN_CHARS else text[: SHOWN_CHARS - 1] + "…"
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

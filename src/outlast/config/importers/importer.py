@@ -1,30 +1,49 @@
-"""The protocol of a reader of one kind of file."""
+"""An importer: the reader of one kind of configuration file."""
 
 from __future__ import annotations
 
-from typing import Protocol
+from collections.abc import Mapping
+from typing import Any, Protocol, runtime_checkable
 
+from outlast.config.document import Document
 from outlast.config.importers.base import Source
-from outlast.plugins.postgres.importers.draft import Draft
 
 
 class Importer(Protocol):
-    """Reads one kind of file into a draft of a cluster."""
+    """Reads one kind of file into a draft of a cluster. The caller supplies the draft."""
 
     @property
     def name(self) -> str:
-        """``patroni``, ``haproxy``, …: what ``--format`` says."""
+        """Its name for ``--format``."""
         ...
 
     @property
     def rank(self) -> int:
-        """Importers of a lower rank are tried and read first: they name the nodes best."""
+        """Importers of a lower rank are tried and read first, because they name the nodes best."""
         ...
 
     def fits(self, source: Source) -> bool:
-        """Return whether a file looks like one of this kind; never raises."""
+        """Return whether a file looks like one of this kind. Never raises."""
         ...
 
-    def read(self, source: Source, draft: Draft) -> None:
-        """Put what the file says into the draft, with a note for each line. Raises ConfigError naming file and line."""
+    def read(self, source: Source, draft: Any) -> None:
+        """Put the file's settings into the draft, with a note for each line. Raises ConfigError with file and line."""
+        ...
+
+
+@runtime_checkable
+class ReadsNodes(Protocol):
+    """An importer that can read one node's configuration when another file embeds or mounts it."""
+
+    def read_node(self, document: Document, file: str, draft: Any, node: Any) -> None:
+        """Like ``read``. node: the draft's node that the document belongs to, or None if that is not known."""
+        ...
+
+
+@runtime_checkable
+class ChecksSettings(Protocol):
+    """An importer that can ask its installed program which settings it refuses."""
+
+    def refusals(self, settings: Mapping[str, str]) -> Mapping[str, str]:
+        """Return the reason for each refused setting, by name."""
         ...

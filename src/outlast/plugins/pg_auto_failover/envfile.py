@@ -14,7 +14,6 @@ hold a ``$``. Passwords never reach a ClusterSpec, a repr or an error.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from ipaddress import ip_network
@@ -25,6 +24,7 @@ from pydantic import TypeAdapter, ValidationError
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import did_you_mean, read_text
 from outlast.config.fields import RoleName
+from outlast.config.formats.env import parse_env
 from outlast.errors import ConfigError
 from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
 
@@ -43,17 +43,6 @@ _SWITCH = {
     "no": False,
     "0": False,
 }
-
-_ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(?P<key>[A-Za-z_][A-Za-z0-9_]*)\s*=(?P<value>.*)", re.DOTALL)
-_VALUE = re.compile(
-    r"""\s*(?:'(?P<single>[^']*)'           # as it stands
-        |"(?P<double>(?:[^"\\]|\\.)*)"      # with escapes
-        |(?P<bare>(?!(?<=\s)\#)[^\s'"](?:.*?\S)??)?  # up to a blank before a comment, or the end
-        )\s*(?:(?<=\s)\#.*)?""",
-    re.VERBOSE | re.DOTALL,
-)
-_ESCAPE = re.compile(r"\\(.)", re.DOTALL)
-_ESCAPED = {"n": "\n", "t": "\t", "r": "\r"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,38 +106,6 @@ def load_env_file(path: str | Path) -> EnvSettings:
 
 
 _Values = dict[str, tuple[str, int]]
-
-
-def parse_env(text: str, *, file: str) -> _Values:
-    """Return each key with its value and 1-based line. Raises ConfigError for what is not an assignment."""
-    values: _Values = {}
-    for number, line in enumerate(text.split("\n"), start=1):
-        line = line.removesuffix("\r")
-        if not line.strip() or line.lstrip().startswith("#"):
-            continue
-        assignment = _ASSIGNMENT.fullmatch(line)
-        if assignment is None:
-            hint = "write KEY=value, one a line"
-            raise ConfigError("is not an assignment", file=file, line=number, hint=hint)
-        key = assignment["key"]
-        if key in values:
-            raise ConfigError(f"was set in line {values[key][1]} already", file=file, key=key, line=number)
-        values[key] = (_value(assignment["value"], file, key, number), number)
-    return values
-
-
-def _value(text: str, file: str, key: str, line: int) -> str:
-    match = _VALUE.fullmatch(text)
-    if match is None:
-        hint = "a quote closes on its line, and only a comment follows it"
-        raise ConfigError("has a value that cannot be read", file=file, key=key, line=line, hint=hint)
-    value = match["single"]
-    if match["double"] is not None:
-        value = _ESCAPE.sub(lambda escape: _ESCAPED.get(escape[1], escape[1]), match["double"])
-    value = value if value is not None else match["bare"] or ""
-    if any(ord(character) < 32 for character in value):
-        raise ConfigError("holds a control character", file=file, key=key, line=line)
-    return value
 
 
 def _autoctl(values: _Values, file: str) -> dict[str, int]:

@@ -10,6 +10,7 @@ from typing import Final
 
 from outlast.config.importers.assignments import Assignment, assignments
 from outlast.config.importers.base import At, Source, is_secret, shown
+from outlast.plugins.pgpool.refusals import refusals
 from outlast.plugins.postgres.importers.draft import Draft
 
 _BACKEND: Final = re.compile(r"backend_(hostname|port|weight|flag|application_name|data_directory)(\d+)")
@@ -66,6 +67,7 @@ class PgpoolImporter:
 
     name = "pgpool"
     rank = 50
+    refusals = staticmethod(refusals)
 
     def fits(self, source: Source) -> bool:
         """It names a backend."""

@@ -13,19 +13,16 @@ from typing import Final
 
 from pydantic import JsonValue
 
-from outlast.config.document import parse_document
+from outlast.config.document import Document, parse_document
 from outlast.config.importers.assignments import assignments
 from outlast.config.importers.base import At, Source, is_secret, shown, tolerant_yaml
-from outlast.config.importers.importer import Importer
-from outlast.config.importers.walk import Walk
+from outlast.config.importers.importer import ReadsNodes
+from outlast.config.importers.registry import IMPORTERS
 from outlast.plugins.compose.importer.compose_environment import take_node_variable, take_service_variable
 from outlast.plugins.compose.importer.compose_files import ComposeFile, read_files
-from outlast.plugins.patroni.importers.patroni import read_patroni, take_version
-from outlast.plugins.pgpool.importer import PgpoolImporter
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name
-from outlast.plugins.postgres.importers.haproxy import HaproxyImporter
-from outlast.plugins.postgres.importers.pgbouncer import PgbouncerImporter
-from outlast.plugins.postgres.importers.postgres import take_parameters
+from outlast.plugins.postgres.importers.postgres import take_parameters, take_version
+from outlast.plugins.postgres.importers.walk import Walk
 
 _NO_SERVER: Final = re.compile(
     r"postgrest\b|postgres-?(meta|backup|client)|pgadmin|pgweb|pg_autoctl do ", re.IGNORECASE
@@ -61,9 +58,6 @@ _DATA_FOLDERS: Final = ("/var/lib/postgresql", "/bitnami/postgresql")
 _VERSION: Final = re.compile(
     r"(?:postgres[\w-]*|postgis|percona[\w/-]*):(9\.\d|\d{2}(?:\.\d{1,2})?)|pg(\d{2}(?:\.\d{1,2})?)|spilo-(\d{2})"
 )
-_MOUNTED: Final[Mapping[str, Importer]] = {
-    "haproxy": HaproxyImporter(), "pgbouncer": PgbouncerImporter(), "pgpool": PgpoolImporter()
-}  # fmt: skip
 _CONFIG_SUFFIXES: Final = (".yml", ".yaml", ".cfg", ".ini", ".conf")
 _HAPROXY_PORTS: Final = {5000: "", 5001: "/read", 7000: "/stats"}
 
@@ -259,7 +253,7 @@ class _Container:
             elif key in ("SPILO_CONFIGURATION", "PATRONI_CONFIGURATION"):
                 name = f"{at.file}:{at.line} {at.key}"
                 document = parse_document(value, file=name, parser=tolerant_yaml)
-                read_patroni(document, name, self.draft, self.node)
+                self._read_node("patroni", document, name)
             elif self.node is not None:
                 if not take_node_variable(self.draft, self.node, self.hosts, at, (key, value)):
                     self.draft.leave_out(at, "only the image uses it")
@@ -288,12 +282,17 @@ class _Container:
         """Read a mounted configuration of a node: Patroni's, or PostgreSQL's."""
         source = Source.read(str(path))
         if self.kind == "patroni" and path.suffix in (".yml", ".yaml"):
-            read_patroni(source.yaml(), source.file, self.draft, self.node)
+            self._read_node(self.kind, source.yaml(), source.file)
         elif path.name.endswith("postgresql.conf"):
             lines = {line.name: line for line in assignments(source)}
             take_parameters(
                 self.draft, {name: line.value for name, line in lines.items()}, lambda name: lines[name].at
             )
+
+    def _read_node(self, format_: str, document: Document, file: str) -> None:
+        importer = IMPORTERS[format_]
+        assert isinstance(importer, ReadsNodes)
+        importer.read_node(document, file, self.draft, self.node)
 
     # what is beside them
 
@@ -317,10 +316,10 @@ class _Container:
                 self.draft.claim("pgpool" if self.kind == "pgpool" else "pg_auto_failover", 7, self.at)
             self.draft.accept(self.at, f"a service of kind {self.kind}")
             for path in self.mounted:
-                if self.kind in _MOUNTED and path.suffix in (".cfg", ".ini", ".conf"):
+                if path.suffix in (".cfg", ".ini", ".conf") and self.kind in IMPORTERS:
                     source = Source.read(str(path))
-                    if _MOUNTED[self.kind].fits(source):
-                        _MOUNTED[self.kind].read(source, self.draft)
+                    if IMPORTERS[self.kind].fits(source):
+                        IMPORTERS[self.kind].read(source, self.draft)
             if self.kind in ("pgpool", "pgbouncer"):
                 self._take_environment()
                 self._pass_over("environment")

@@ -10,9 +10,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.config.importers.base import At
-from outlast.plugins.patroni.importers.patroni import take_version
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, host_and_port, words_of
-from outlast.plugins.postgres.importers.postgres import take_parameters, why_no_user
+from outlast.plugins.postgres.importers.postgres import take_parameters, take_version, why_no_user
 
 _ETCD_HOSTS: Final = (
     *("PATRONI_ETCD3_HOSTS", "PATRONI_ETCD3_HOST", "PATRONI_ETCD_HOSTS", "PATRONI_ETCD_HOST"),

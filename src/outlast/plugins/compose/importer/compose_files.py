@@ -11,9 +11,9 @@ from typing import Final
 from pydantic import JsonValue
 
 from outlast.config.document import Document, read_text
+from outlast.config.formats.env import parse_env
 from outlast.config.importers.base import At, Source, is_secret
 from outlast.errors import ConfigError
-from outlast.plugins.pg_auto_failover.envfile import parse_env
 
 _VARIABLE: Final = re.compile(r"\$\{(?P<name>\w+)(?::?[-?+](?P<default>[^}]*))?\}|\$(?P<bare>\w+)")
 _BASE_IMAGE: Final = re.compile(r"^FROM\s+(?:--\S+\s+)*(\S+)", re.MULTILINE | re.IGNORECASE)

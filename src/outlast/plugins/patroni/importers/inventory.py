@@ -16,10 +16,10 @@ from pydantic import JsonValue
 from outlast.config.document import Document, Place
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, Source, shown
-from outlast.config.importers.walk import Walk, switch
-from outlast.plugins.patroni.importers.patroni import dynamic, take_version
+from outlast.plugins.patroni.importers.patroni import dynamic
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name, is_address
-from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters, why_no_user
+from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters, take_version, why_no_user
+from outlast.plugins.postgres.importers.walk import Walk, switch
 
 GROUPS: Final = (
     "etcd_cluster",

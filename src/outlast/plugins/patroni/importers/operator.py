@@ -11,10 +11,10 @@ from typing import Final
 
 from outlast.config.document import kind_of
 from outlast.config.importers.base import At, Source
-from outlast.config.importers.walk import Walk, switch
-from outlast.plugins.patroni.importers.patroni import dynamic, hba, initdb, take_version
+from outlast.plugins.patroni.importers.patroni import dynamic, hba, initdb
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name
-from outlast.plugins.postgres.importers.postgres import take_parameters, why_no_user
+from outlast.plugins.postgres.importers.postgres import take_parameters, take_version, why_no_user
+from outlast.plugins.postgres.importers.walk import Walk, switch
 
 _KIND: Final = re.compile(r"^kind:\s*[\"']?(\w+)", re.MULTILINE)
 _CLUSTERS: Final = ("postgresql", "PostgresCluster", "PerconaPGCluster")

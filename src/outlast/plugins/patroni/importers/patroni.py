@@ -12,11 +12,11 @@ from typing import Final
 from pydantic import JsonValue
 
 from outlast.config.document import Document
-from outlast.config.importers.base import At, Source, shown
-from outlast.config.importers.walk import Mapped, Walk, switch
+from outlast.config.importers.base import Source, shown
 from outlast.plugins.patroni.timing_rule import DEFAULT_TIMING, effective_timing
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, host_and_port, words_of
-from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters, why_no_user
+from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters, take_version, why_no_user
+from outlast.plugins.postgres.importers.walk import Mapped, Walk, switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
 _DYNAMIC: Final = (
@@ -60,7 +60,6 @@ _STORES: Final = ("consul", "zookeeper", "exhibitor", "kubernetes", "raft")
 _PATH_VERSION: Final = re.compile(
     r"(?:postgresql|pgsql)[-/]?((?:9|\d{2})(?:\.\d{1,2})?)(?:/|\.|$)|/(\d{2}(?:\.\d{1,2})?)/bin"
 )
-_OLDEST_MAJOR: Final = 13
 
 
 class PatroniImporter:
@@ -77,6 +76,10 @@ class PatroniImporter:
     def read(self, source: Source, draft: Draft) -> None:
         """Take one node, and what it says of the cluster."""
         read_patroni(source.yaml(), source.file, draft)
+
+    def read_node(self, document: Document, file: str, draft: Draft, node: DraftNode | None) -> None:
+        """Take the configuration of a container."""
+        read_patroni(document, file, draft, node)
 
 
 def read_patroni(document: Document, file: str, draft: Draft, node: DraftNode | None = None) -> None:
@@ -299,27 +302,6 @@ def version(walk: Walk, text: str, *path: str) -> None:
     match = _PATH_VERSION.search(text)
     number = next(filter(None, match.groups()), None) if match else None
     take_version(walk.draft, number, walk.at(*path))
-
-
-def take_version(draft: Draft, number: int | str | None, at: At) -> None:
-    """Take a version such as 17 or "17.4", whether or not the machine has it. number: None if the file names none."""
-    if number is None:
-        draft.leave_out(at, "it names no version; the lab runs the newest PostgreSQL on this machine")
-        return
-    exact, major = str(number), int(str(number).partition(".")[0])
-    known = draft.settings.get(("production_version",))
-    if known is None or known[0] == str(major):  # 17.4 says more than 17
-        draft.settings["production_version",] = (exact, at)
-    if major < _OLDEST_MAJOR:
-        draft.change(
-            at,
-            f"labs run PostgreSQL {_OLDEST_MAJOR} and newer; verdicts will warn that {exact} did not run",
-        )
-    elif draft.machine.major(major) is None:
-        fetch = f"not on this machine yet, outlast install postgresql {major} fetches it"
-        draft.take(at, ("version",), major, f"version: {major}; {fetch}")
-    else:
-        draft.take(at, ("version",), major)
 
 
 def _tags(walk: Walk, node: DraftNode) -> None:

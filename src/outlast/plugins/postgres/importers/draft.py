@@ -17,7 +17,8 @@ from pydantic import JsonValue
 
 from outlast.config.document import Document, Place
 from outlast.config.formats.base import Path
-from outlast.config.importers.base import Action, At, ImportNote, Machine, shown
+from outlast.config.importers.base import Action, At, ImportNote, shown
+from outlast.plugins.postgres.importers.machine import Machine
 from outlast.plugins.postgres.servers.access import own_rules
 
 NODES_DEFAULT: Final = 3

@@ -6,11 +6,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from outlast.config.cluster import ClusterSpec
-from outlast.config.importers.base import Action, ImportNote, Machine, Source
+from outlast.config.importers.base import Action, ImportNote, Source
 from outlast.config.importers.registry import importer_of
 from outlast.config.validate import validate
 from outlast.errors import ConfigError
 from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.machine import Machine
 
 PRELOADS = ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries")
 

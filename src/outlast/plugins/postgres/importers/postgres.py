@@ -9,13 +9,14 @@ from typing import Final
 from pydantic import JsonValue
 
 from outlast.config.importers.base import At, is_secret, shown
-from outlast.config.importers.walk import switch
 from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.walk import switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
 BUFFERS_MAX_MB: Final = 512
 """shared_buffers of each server: all servers of a lab share one machine."""
 
+_OLDEST_MAJOR: Final = 13
 _OURS: Final = "the lab decides where its servers listen and where their files are"
 _MANAGED: Final = "the cluster manager sets it"
 _TLS: Final = "the lab does not have your certificates; tls=on generates some"
@@ -175,3 +176,24 @@ def why_no_user(draft: Draft, name: str) -> str:
     if ("user",) in draft.settings and draft.settings["user",][0] != name:
         return f"a lab has one role for the application, {draft.settings['user',][0]}"
     return ""
+
+
+def take_version(draft: Draft, number: int | str | None, at: At) -> None:
+    """Take a version such as 17 or "17.4", whether or not the machine has it. number: None if the file names none."""
+    if number is None:
+        draft.leave_out(at, "it names no version; the lab runs the newest PostgreSQL on this machine")
+        return
+    exact, major = str(number), int(str(number).partition(".")[0])
+    known = draft.settings.get(("production_version",))
+    if known is None or known[0] == str(major):  # 17.4 says more than 17
+        draft.settings["production_version",] = (exact, at)
+    if major < _OLDEST_MAJOR:
+        draft.change(
+            at,
+            f"labs run PostgreSQL {_OLDEST_MAJOR} and newer; verdicts will warn that {exact} did not run",
+        )
+    elif draft.machine.major(major) is None:
+        fetch = f"not on this machine yet, outlast install postgresql {major} fetches it"
+        draft.take(at, ("version",), major, f"version: {major}; {fetch}")
+    else:
+        draft.take(at, ("version",), major)

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+from outlast.config.importers.importer import ChecksSettings
+from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import UnavailableError
-from outlast.plugins.pgpool.refusals import refusals as refusals_of_pgpool
 from outlast.plugins.postgres.builds.install import CONTRIB, PostgresInstall, find, installed
 from outlast.plugins.postgres.routes import pgbouncer
 from outlast.plugins.postgres.servers.parameter_check import has_libraries, refusals
@@ -44,7 +45,9 @@ class ThisMachine:
 
     def refused_by_pgpool(self, parameters: Mapping[str, str]) -> Mapping[str, str]:
         """Return what the installed Pgpool-II says against settings, by name."""
-        return refusals_of_pgpool(parameters)
+        importer = IMPORTERS["pgpool"]
+        assert isinstance(importer, ChecksSettings)
+        return importer.refusals(parameters)
 
     def refused_by_pgbouncer(self, parameters: Mapping[str, str]) -> Mapping[str, str]:
         """Return what the installed PgBouncer says against settings, by name."""
