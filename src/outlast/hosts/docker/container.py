@@ -13,13 +13,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-import outlast
 from outlast.clock import now_ns
 from outlast.errors import HostError, UnavailableError
 from outlast.hosts import accounts
 from outlast.hosts.agent import messages
 from outlast.hosts.agent.messages import INIT_SOCKET
 from outlast.hosts.agent.programs import minimal_env, psql_env
+from outlast.hosts.code_folders import code_folders
 from outlast.hosts.docker import health, interpreter
 from outlast.hosts.docker.daemon import MissingError, ask, ask_now
 from outlast.hosts.docker.image import machine_image, mounts, shared_folders
@@ -166,7 +166,7 @@ async def make(plan: ContainerPlan) -> str:
 def _machine_binds(plan: ContainerPlan) -> dict[Path, Path]:
     lab_folder = Path(plan.labels[FOLDER_LABEL])
     accounts.write_copies(lab_folder)
-    ours = (Path(sys.prefix), Path(sys.base_prefix), Path(outlast.__file__).parents[1])
+    ours = (Path(sys.prefix), Path(sys.base_prefix), *code_folders())
     return {folder: folder for folder in (*shared_folders(), *ours)} | accounts.copies(lab_folder)
 
 

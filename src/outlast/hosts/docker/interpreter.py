@@ -16,8 +16,8 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-import outlast
 from outlast.files import atomic_path
+from outlast.hosts.code_folders import code_folders
 from outlast.hosts.state import cache_folder
 
 MACHINE: Final = Path("/opt/outlast/machine")
@@ -32,7 +32,7 @@ def binds() -> dict[Path, Path]:
     """Return what to mount read-only: the machine's paths by the container's."""
     python, home = Path(sys.executable).resolve(), Path(sys.base_prefix).resolve()
     sites = (*site.getsitepackages(), site.getusersitepackages())
-    packages = [Path(outlast.__file__).parents[1], *(Path(entry) for entry in sys.path if entry in sites)]
+    packages = [*code_folders(), *(Path(entry) for entry in sys.path if entry in sites)]
     (loader,) = _loaded("ld-")
     libraries = list(dict.fromkeys(file.parent for file in (*_loaded("libpython"), loader)))
     variables = {

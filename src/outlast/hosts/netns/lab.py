@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-import outlast
 from outlast.errors import HostError, UnavailableError
 from outlast.hosts import abilities, accounts, disks, throttle
 from outlast.hosts.agent import memory, messages, syscalls
@@ -23,6 +22,7 @@ from outlast.hosts.agent.messages import GATE_SOCKET, INIT_SOCKET, WIRES_SOCKET
 from outlast.hosts.agent.net import AgentNet
 from outlast.hosts.agent.request_client import ask
 from outlast.hosts.base import Ability
+from outlast.hosts.code_folders import code_folders
 from outlast.hosts.netns.host import NetnsHost
 from outlast.hosts.netns.lab_files import PID_NAME, LaunchPlan, init_pid
 from outlast.hosts.state import cache_folder, runs_folder
@@ -76,7 +76,7 @@ class NetnsLab(AgentLab[NetnsHost]):
             *also_visible,
             sys.prefix,
             sys.base_prefix,
-            str(Path(outlast.__file__).parent.parent),
+            *map(str, code_folders()),
             str(cache_folder()),
         }
         for name in shared:
