@@ -1,20 +1,19 @@
-"""The pages on extending it do what they say. (Faults, checkers and workloads meet real ones in their own suites.)"""
+"""Extensions written as the manual of 0.3.0 showed still work. (Its fault and workload also run in tests/contract.)"""
 
 from __future__ import annotations
 
 import re
-import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 from itertools import islice
 from pathlib import Path
 from random import Random
-from types import ModuleType, SimpleNamespace
+from types import SimpleNamespace
 from typing import Any, cast, get_args
 
 import pytest
+from released_extensions import released_extension
 
 from outlast.checkers.base import Verdict
+from outlast.checkers.linearizable import models
 from outlast.cli.options import route_option
 from outlast.config import load_cluster, load_drill
 from outlast.config.drill import RouteName
@@ -25,29 +24,19 @@ from outlast.run.plan import make_plan
 from outlast.systems.base import CAPABILITIES, ClusterView, NodeView, Role
 from outlast.workloads.base import Options, with_defaults
 
-PAGES = Path(__file__).parents[2] / "docs/extending"
+DOCS = Path(__file__).parents[2] / "docs"
 
 
-def block(page: str, kind: str) -> str:
-    """Return the one block of a kind that a page has."""
-    (found,) = re.findall(rf"```{kind}\n(.*?)```", (PAGES / page).read_text(encoding="utf-8"), re.DOTALL)
-    return str(found)
-
-
-@contextmanager
-def module_of(page: str) -> Iterator[Any]:
-    """Give the page's code as a module for the length of a with block."""
-    module = ModuleType(page.removesuffix(".md").replace("-", "_"))
-    sys.modules[module.__name__] = module
+def test_the_checker_and_the_model_of_the_page_judge_their_histories() -> None:
     try:
-        exec(compile(block(page, "python"), page, "exec"), module.__dict__)
-        yield module
+        with released_extension("checker") as page:
+            assert (page.fine.verdict, page.finding.verdict) == (Verdict.PASS, Verdict.FAIL)
     finally:
-        del sys.modules[module.__name__]
+        models.MODELS.pop("dispenser", None)
 
 
 def test_the_route_of_the_page_leads_to_one_server_only() -> None:
-    with module_of("new-route.md") as page:
+    with released_extension("route") as page:
         spec = load_cluster("patroni")
         writes, reads = page.OneAddressRoute().views(spec, {})
     assert writes.name == "one-address-primary" and reads.name == "one-address-standby"
@@ -66,7 +55,7 @@ def test_a_routes_name_is_known_to_drills_and_to_the_command_line() -> None:
 
 
 def test_the_workload_of_the_page_yields_ops_that_a_seed_repeats() -> None:
-    with module_of("new-workload.md") as page:
+    with released_extension("workload") as page:
         notes = page.Notes()
         options = Options(params=with_defaults(notes, {"length": 7}))
         first, again = (list(islice(notes.generator(3, Random(1), options), 5)) for _ in range(2))
@@ -77,7 +66,9 @@ def test_the_workload_of_the_page_yields_ops_that_a_seed_repeats() -> None:
 
 def test_the_drill_of_the_page_can_be_planned_and_judged(tmp_path: Path) -> None:
     path = tmp_path / "short-pauses.yaml"
-    path.write_text(block("new-drill.md", "yaml"))
+    path.write_text(
+        re.findall(r"```yaml\n(.*?)```", (DOCS / "extending/new-drill.md").read_text(), re.DOTALL)[0]
+    )
     drill = load_drill(str(path))
     assert [step.at_s for step in make_plan(drill)] == [3.0, 12.0]
     assert make_checkers(Terms(drill, 30.0, 2, {}))
@@ -91,7 +82,7 @@ async def test_the_check_of_the_page_counts_primaries(primaries: int, verdict: V
     async def view() -> ClusterView:
         return ClusterView(True, None, nodes)
 
-    with module_of("new-drill.md") as page:
+    with released_extension("drill") as page:
         (check,) = page.CHECKS
         assert set(check.needs) <= set(CAPABILITIES)
         (finding,) = await check.run(Stage(cast(Any, SimpleNamespace(view=view)), 1, lambda _words: None))
@@ -99,5 +90,5 @@ async def test_the_check_of_the_page_counts_primaries(primaries: int, verdict: V
 
 
 def test_the_page_on_systems_names_every_capability() -> None:
-    named = set(re.findall(r"`([\w-]+)`", (PAGES / "new-system.md").read_text(encoding="utf-8")))
+    named = set(re.findall(r"`([\w-]+)`", (DOCS / "extending/new-system.md").read_text(encoding="utf-8")))
     assert set(CAPABILITIES) <= named

@@ -1,4 +1,4 @@
-"""What every fault promises, on a real cluster: it bites, healing ends it, and one that does nothing is found out.
+"""What every fault promises, on a real cluster: the cases of ``outlast.contract.FaultContract``.
 
 Parametrised over the registry, so that a new fault is covered by being in it, and over what hosts are made of.
 """
@@ -6,19 +6,17 @@ Parametrised over the registry, so that a new fault is covered by being in it, a
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import random
 from collections.abc import Callable
 from typing import Any
 
 import pytest
 from skips import cannot, require
-from waiting import until_async
 
-from outlast.faults import journal
-from outlast.faults.base import Effect, Fault, Injection, Mechanism, with_defaults
+from outlast.contract import FaultContract
+from outlast.faults.base import Fault, Mechanism
 from outlast.faults.host.host_state import bring_back
-from outlast.faults.registry import fault, faults
+from outlast.faults.registry import faults
 from outlast.faults.targets import resolve
 from outlast.hosts import disks
 from outlast.hosts.agent import clocks
@@ -29,7 +27,6 @@ from outlast.systems.wait import wait_until_ready
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(240)]
 
-SHOW_TIMEOUT_S = 5.0
 WHOLE_TIMEOUT_S = 90.0
 
 MECHANISMS = {
@@ -61,29 +58,30 @@ IN_CONTAINERS_TOO = ("process_kill", "host_power_off", "net_delay")
 """What ``make test-all`` tries of containers: a signal, their power, their packets."""
 
 
-def each(shortly: Callable[[str, str], bool], only: str = "") -> pytest.MarkDecorator:
-    """Parametrise a test over runtimes and faults. shortly: whether ``make test-all`` runs it for these two."""
-    return pytest.mark.parametrize(
-        ("runtime", "name"),
-        [
-            pytest.param(
-                runtime,
-                one.name,
-                id=f"{runtime}-{one.name}",
-                marks=[
-                    *([] if shortly(runtime, one.name) else [pytest.mark.slow]),
-                    *([pytest.mark.xdist_group(runtime)] if runtime == DOCKER else []),
-                ],
-            )
-            for runtime in RUNTIMES
-            for one in faults()
-            if only in ("", one.name) and one.mechanism not in ELSEWHERE
-        ],
-    )
+def cases(in_test_all: Callable[[str, str], bool], only: str = "") -> list[Any]:
+    """Return each runtime with each fault. in_test_all: whether ``make test-all`` runs the case for these names."""
+    return [
+        pytest.param(
+            runtime,
+            one,
+            id=f"{runtime}-{one.name}",
+            marks=[
+                *([] if in_test_all(runtime, one.name) else [pytest.mark.slow]),
+                *([pytest.mark.xdist_group(runtime)] if runtime == DOCKER else []),
+            ],
+        )
+        for runtime in RUNTIMES
+        for one in faults()
+        if only in ("", one.name) and one.mechanism not in ELSEWHERE
+    ]
 
 
-every_fault = each(lambda runtime, name: runtime == NETNS or name in IN_CONTAINERS_TOO)
-one_of_each = each(lambda runtime, name: runtime == NETNS and name in MECHANISMS.values())
+IN_TEST_ALL: dict[str, Callable[[str, str], bool]] = {
+    "test_it_takes_effect_and_heals": lambda runtime, name: runtime == NETNS or name in IN_CONTAINERS_TOO,
+    "test_it_reports_no_effect_before_it_acts": lambda runtime, name: (
+        runtime == NETNS and name in MECHANISMS.values()
+    ),
+}
 
 
 async def shorten_keepalive(cluster: Cluster) -> None:
@@ -94,70 +92,31 @@ async def shorten_keepalive(cluster: Cluster) -> None:
         await cluster.lab.hosts[node.name].run(write, timeout_s=WHOLE_TIMEOUT_S, stdin=b"5")
 
 
-async def ready(name: str, cluster: Cluster) -> tuple[Fault, tuple[str, ...], dict[str, Any]]:
-    """Return a fault, its usual targets and its parameters, or skip with the fault's own reason."""
-    kind = fault(name)
-    require(disks.unavailable() or clocks.unavailable() if kind.available(cluster) else None)
-    cannot(kind.available(cluster))
+class TestEveryFault(FaultContract):
+    system, settings = "patroni", ("dcs=3",)
+
+    def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
+        if "contract_cluster" in metafunc.fixturenames:
+            metafunc.parametrize(
+                ("runtime", "contract_fault"), cases(IN_TEST_ALL[metafunc.function.__name__])
+            )
+        else:
+            metafunc.parametrize("contract_fault", faults(), ids=lambda one: one.name)
+
+    @pytest.fixture
+    def contract_cluster(self, cluster: Cluster) -> Cluster:
+        return cluster
+
+    async def before(self, fault: Fault, cluster: Cluster) -> None:
+        require(disks.unavailable() or clocks.unavailable() if fault.available(cluster) else None)
+        cannot(fault.available(cluster))
+        await shorten_keepalive(cluster)
+
+
+@pytest.mark.parametrize(("runtime", "fault"), cases(lambda _runtime, _name: False, only="host_power_off"))
+async def test_two_healings_at_once_switch_a_host_on_once(fault: Fault, cluster: Cluster) -> None:
     await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
-    await shorten_keepalive(cluster)
-    return kind, await resolve(kind.on, cluster, random.Random(7)), with_defaults(kind, {})
-
-
-async def shown(kind: Fault, cluster: Cluster, injection: Injection, wanted: bool) -> Effect:
-    """Return the effect once it is as wanted, at the latest after a while."""
-    last: list[Effect] = []
-
-    async def look() -> bool:
-        last[:] = [await kind.effective(cluster, injection)]
-        return last[0].bit is wanted
-
-    with contextlib.suppress(AssertionError):
-        await until_async(look, "the effect", SHOW_TIMEOUT_S)
-    return last[0]
-
-
-@every_fault
-async def test_it_bites_and_healing_ends_it(name: str, cluster: Cluster) -> None:
-    kind, targets, params = await ready(name, cluster)
-    entry = await journal.inject(kind, cluster, targets, params, random.Random(7))
-    try:
-        during = await shown(kind, cluster, entry.injection, True)
-        print(f"{name}: {during.words}")
-        written = journal.entries(cluster.lab)
-        assert [one.injection.fault for one in written] == [name]
-    finally:
-        # As another process does it: from what is written down alone.
-        healed, failed = await journal.heal_all(cluster)
-    assert during.bit, during.words
-    assert failed == []
-    assert len(healed) == 1
-    assert journal.entries(cluster.lab) == ()
-    await kind.heal(cluster, healed[0])  # twice is once
-    if kind.lasts:
-        after = await shown(kind, cluster, healed[0], False)
-        assert not after.bit, f"healed, and still: {after.words}"
-    await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
-
-
-@one_of_each
-async def test_an_injection_that_does_nothing_is_found_out(name: str, cluster: Cluster) -> None:
-    kind, targets, params = await ready(name, cluster)
-    injection = await kind.prepare(cluster, targets, params, random.Random(7))
-    last: list[Effect] = []
-
-    async def told() -> bool:
-        last[:] = [await kind.effective(cluster, injection)]
-        print(last[0].words)
-        return last[0].bit is not None  # a server without processor time could not be asked
-
-    await until_async(told, "the effect", SHOW_TIMEOUT_S)
-    assert last[0].bit is False, last[0].words
-
-
-@each(lambda _runtime, _name: False, only="host_power_off")
-async def test_two_healings_at_once_switch_a_host_on_once(name: str, cluster: Cluster) -> None:
-    await ready(name, cluster)
+    await TestEveryFault().before(fault, cluster)
     targets = await resolve("one-standby", cluster, random.Random(7))
     await cluster.lab.hosts[targets[0]].power_off()
     await asyncio.gather(bring_back(cluster, targets), bring_back(cluster, targets))

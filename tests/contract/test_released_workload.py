@@ -1,15 +1,13 @@
-"""The workload of docs/extending/new-workload.md, on a real server."""
+"""A workload written as the manual of 0.3.0 showed, on a real server."""
 
 from __future__ import annotations
 
-import re
-import sys
 import threading
 from pathlib import Path
-from types import ModuleType
 
 import pytest
 from benchmarks.bare_postgres import Server
+from released_extensions import released_extension
 from waiting import until
 
 from outlast.history.op import Outcome
@@ -21,15 +19,11 @@ from outlast.workloads.worker import make_worker
 pytestmark = pytest.mark.lab
 
 
-def test_the_workload_of_the_page_is_recorded_and_read_back(
+def test_it_is_recorded_and_read_back(
     postgres: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    page = Path(__file__).parents[2] / "docs/extending/new-workload.md"
-    (block,) = re.findall(r"```python\n(.*?)```", page.read_text(encoding="utf-8"), re.DOTALL)
-    module = ModuleType("new_workload_page")
-    monkeypatch.setitem(sys.modules, module.__name__, module)
-    exec(compile(block, str(page), "exec"), module.__dict__)
-    notes = module.Notes()
+    with released_extension("workload") as module:
+        notes = module.Notes()
     monkeypatch.setitem(WORKLOADS, notes.name, notes)
     for statement in notes.setup:
         postgres.query(statement)

@@ -1,0 +1,16 @@
+"""The contract kit: pytest cases that a system, fault, workload or check runs against itself.
+
+Subclass a contract in a test file, with a name that starts with ``Test``, and set its attributes::
+
+    class TestOom(FaultContract):
+        system = "redis"
+        fault = "redis_oom"
+
+Importing this package needs pytest.
+"""
+
+from outlast.contract.fault import FaultContract
+from outlast.contract.system import SystemContract
+from outlast.contract.workload import WorkloadContract
+
+__all__ = ["FaultContract", "SystemContract", "WorkloadContract"]

@@ -1,0 +1,127 @@
+"""The contract of a fault."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import copy
+import random
+from collections.abc import Collection, Mapping, Sequence
+from typing import ClassVar, Final
+
+import pytest
+
+from outlast.clusters.unstarted import unstarted
+from outlast.contract.labs import LabContract
+from outlast.errors import ConfigError, StalledError
+from outlast.faults import journal
+from outlast.faults.base import Effect, Fault, Injection, with_defaults
+from outlast.faults.registry import fault as find_fault
+from outlast.faults.targets import resolve
+from outlast.history.history import JSON
+from outlast.systems.base import Cluster
+from outlast.systems.wait import wait_for, wait_until_ready
+
+_SEED: Final = 7
+
+
+class FaultContract(LabContract):
+    """What every fault promises. Set ``system`` and ``fault``.
+
+    Attributes:
+        fault: Its name.
+        target: Where to inject it; by default its ``on``.
+        params: Parameters to inject it with.
+        bad_params: Sets of parameters that it must refuse.
+        effect_timeout_s: How long its effect may take to appear or disappear, on a quiet machine.
+    """
+
+    fault: ClassVar[str]
+    target: ClassVar[str | None] = None
+    params: ClassVar[Mapping[str, JSON]] = {}
+    bad_params: ClassVar[Sequence[Mapping[str, JSON]]] = ()
+    effect_timeout_s: ClassVar[float] = 5.0
+
+    @pytest.fixture
+    def contract_fault(self) -> Fault:
+        """Return the fault. Override or parametrise this fixture to test several."""
+        return find_fault(self.fault)
+
+    async def before(self, fault: Fault, cluster: Cluster) -> None:
+        """Prepare the healthy cluster for a case. Override it if the fault needs clients or data."""
+
+    def test_it_refuses_bad_parameters(self, contract_fault: Fault) -> None:
+        """Unknown names, values of the wrong type and ``bad_params`` are refused before a lab starts."""
+        cluster = unstarted(self.spec(), "client-1")
+
+        def check(params: Mapping[str, JSON]) -> None:
+            targets = (cluster.spec.nodes[0].name,)
+            contract_fault.check_hosts(cluster, targets, with_defaults(contract_fault, params))
+
+        check(self.params)
+        wrong_type: list[Mapping[str, JSON]] = [{param.name: {"a": []}} for param in contract_fault.params]
+        for given in ({"no_such_parameter": 1}, *wrong_type, *self.bad_params):
+            with contextlib.suppress(ConfigError):
+                check({**self.params, **given})
+                pytest.fail(f"{contract_fault.name} accepts {given}")
+
+    def test_it_reports_no_effect_before_it_acts(
+        self, contract_fault: Fault, contract_cluster: Cluster
+    ) -> None:
+        """``prepare`` changes nothing, and ``effective`` probes the cluster."""
+        asyncio.run(self._prepare_only(contract_fault, contract_cluster))
+
+    def test_it_takes_effect_and_heals(self, contract_fault: Fault, contract_cluster: Cluster) -> None:
+        """It takes effect, heals from its journal entry alone, can be healed twice, and the cluster recovers."""
+        asyncio.run(self._inject_and_heal(contract_fault, contract_cluster))
+
+    async def _prepare_only(self, fault: Fault, cluster: Cluster) -> None:
+        targets = await self._targets(fault, cluster)
+        injection = await fault.prepare(
+            cluster, targets, with_defaults(fault, self.params), random.Random(_SEED)
+        )
+        effect = await self._effect(fault, cluster, injection, (True, False))
+        assert effect.bit is False, f"{fault.name} has not acted, but does not report that: {effect.words}"
+
+    async def _inject_and_heal(self, fault: Fault, cluster: Cluster) -> None:
+        targets = await self._targets(fault, cluster)
+        params = with_defaults(fault, self.params)
+        # A copy injects, so that what it keeps in its attributes is lost to healing, as for another process.
+        injector = copy.deepcopy(fault)
+        entry = await journal.inject(injector, cluster, targets, params, random.Random(_SEED))
+        try:
+            during = await self._effect(injector, cluster, entry.injection, (True,))
+        finally:
+            healed, failed = await journal.heal_all(cluster)
+        assert during.bit, f"{fault.name} did not take effect: {during.words}"
+        assert not failed, f"it cannot be healed from the journal: {failed}"
+        (injection,) = healed
+        assert not journal.entries(cluster.lab), "healing left an entry in the journal"
+        for times in ("once", "twice"):
+            if times == "twice":
+                await fault.heal(cluster, injection)
+            if fault.lasts:
+                after = await self._effect(fault, cluster, injection, (False,))
+                assert not after.bit, f"{fault.name} still holds after it was healed {times}: {after.words}"
+        await wait_until_ready(cluster, self.healthy_timeout_s)
+
+    async def _targets(self, fault: Fault, cluster: Cluster) -> tuple[str, ...]:
+        await wait_until_ready(cluster, self.healthy_timeout_s)
+        await self.before(fault, cluster)
+        reason = fault.available(cluster)
+        assert reason is None, f"{fault.name} cannot be injected here: {reason}"
+        return await resolve(self.target or fault.on, cluster, random.Random(_SEED))
+
+    async def _effect(
+        self, fault: Fault, cluster: Cluster, injection: Injection, wanted: Collection[bool]
+    ) -> Effect:
+        """Probe until the effect is one of those wanted, or the time is up. Return the last result."""
+        results: list[Effect] = []
+
+        async def unmet() -> str:
+            results.append(await fault.effective(cluster, injection))
+            return "" if results[-1].bit in wanted else "not yet"
+
+        with contextlib.suppress(StalledError):
+            await wait_for(unmet, self.effect_timeout_s, "the effect")
+        return results[-1]

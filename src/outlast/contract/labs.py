@@ -1,0 +1,115 @@
+"""Labs that the cases of a contract share."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from pathlib import Path
+from typing import ClassVar, Final
+
+import pytest
+
+from outlast.clusters import lifecycle, lookup
+from outlast.clusters.removal import take_down
+from outlast.config import ClusterSpec, load_cluster
+from outlast.systems.base import Cluster
+
+ODD_FOLDER: Final = 'st ate\'s %d é "q" ' + "x" * 100
+"""A legal name for a state directory. It breaks programs that pass paths to a shell or use them for sockets."""
+
+
+@contextmanager
+def lab_up(
+    state: Path, name: str, spec: ClusterSpec, then: Callable[[Cluster], Awaitable[None]] | None = None
+) -> Iterator[str]:
+    """Keep a lab up for a with block and yield its name. Fails if its removal leaves anything behind.
+
+    The lab outlives the event loop that made it, so that each test can attach from its own. It ends with this process.
+
+    Args:
+        state: The state directory to use.
+        then: Called once the cluster is up.
+    """
+
+    async def up() -> None:
+        made = await lifecycle.bring_up(spec, name, lambda _text: None, keep=False)
+        if then is not None:
+            await then(made.cluster)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("OUTLAST_STATE", str(state))
+        asyncio.run(up())
+        yield name
+        patch.setenv("OUTLAST_STATE", str(state))  # a test may have restored an earlier value
+        residue = asyncio.run(take_down(name)).residue
+        assert not residue, f"lab {name} left behind: {', '.join(residue)}"
+
+
+class SharedLab:
+    """One lab for consecutive tests. After a failure the next test gets a fresh one, so failures do not cascade.
+
+    Args:
+        up: Brings a lab up for a with block and yields its name.
+    """
+
+    def __init__(self, up: Callable[[], AbstractContextManager[str]]) -> None:
+        self._up = up
+        self._lab = ExitStack()
+        self._name: str | None = None
+
+    @contextmanager
+    def for_test(self, session: pytest.Session) -> Iterator[str]:
+        """Yield the lab's name to one test."""
+        if self._name is None:
+            self._name = self._lab.enter_context(self._up())
+        failures = session.testsfailed
+        yield self._name
+        if session.testsfailed > failures:
+            self.close()
+
+    def close(self) -> None:
+        """Remove the lab, if there is one."""
+        self._name = None
+        self._lab.close()
+
+
+class LabContract:
+    """Base of the contracts that need a cluster. The cases of one class share a lab in a temporary directory.
+
+    Attributes:
+        system: A preset or a cluster file.
+        settings: Overrides of the cluster, as for ``--set``.
+        healthy_timeout_s: How long the cluster may take to become healthy again, on a quiet machine.
+    """
+
+    system: ClassVar[str]
+    settings: ClassVar[Sequence[str]] = ()
+    healthy_timeout_s: ClassVar[float] = 90.0
+
+    _shared: ClassVar[tuple[Path, SharedLab] | None] = None
+
+    def spec(self) -> ClusterSpec:
+        """Return the cluster to bring up."""
+        return load_cluster(self.system, list(self.settings))
+
+    @pytest.fixture
+    def contract_cluster(
+        self, request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+    ) -> Iterator[Cluster]:
+        """Yield the running cluster. Override this fixture to use a lab of your own."""
+        shared = type(self)._shared
+        if shared is None:
+            folder = tmp_path_factory.mktemp("contract") / ODD_FOLDER
+            shared = type(self)._shared = folder, SharedLab(lambda: lab_up(folder, "contract", self.spec()))
+        state, lab = shared
+        with lab.for_test(request.session) as name, pytest.MonkeyPatch.context() as patch:
+            patch.setenv("OUTLAST_STATE", str(state))
+            yield lookup.attach(name)
+
+    @classmethod
+    def teardown_class(cls) -> None:
+        """Remove the lab."""
+        shared, cls._shared = cls._shared, None
+        if shared is not None:
+            shared[1].close()

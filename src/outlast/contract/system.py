@@ -1,0 +1,108 @@
+"""The contract of a system."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from outlast.contract.labs import LabContract
+from outlast.faults.host.host_state import bring_back
+from outlast.hosts.residue import take_census
+from outlast.pace import scaled
+from outlast.systems.base import Cluster
+from outlast.systems.wait import wait_for, wait_until_ready
+
+_PRINT_PRIMARY: Final = """
+import asyncio, sys
+from outlast.clusters.lookup import attach
+from outlast.systems.wait import wait_until_ready
+
+async def main(cluster):
+    await wait_until_ready(cluster, float(sys.argv[2]))
+    print((await cluster.view()).primary)
+
+asyncio.run(main(attach(sys.argv[1])))
+"""
+_PASSWORD_LENGTH_MIN: Final = 12
+"""A shorter password was chosen by the user, and could match by chance."""
+
+
+class SystemContract(LabContract):
+    """What every system promises. Set ``system``."""
+
+    def test_it_comes_up_healthy(self, contract_cluster: Cluster) -> None:
+        """The view is ready and shows every node as healthy."""
+        view = asyncio.run(contract_cluster.view())
+        assert view.ready and not view.missing, f"not healthy after bring-up: {view.missing}"
+        healthy = {node.name for node in view.nodes if node.healthy}
+        absent = [node.name for node in contract_cluster.spec.nodes if node.name not in healthy]
+        assert not absent, f"the view is ready, but does not show {absent} as healthy"
+        assert len(view.primaries) <= 1, f"several primaries: {view.primaries}"
+
+    def test_another_process_finds_it(self, contract_cluster: Cluster) -> None:
+        """``attach`` needs only the lab's directory, not the memory of the process that deployed."""
+        timeout_s = self.healthy_timeout_s
+        command = [sys.executable, "-c", _PRINT_PRIMARY, contract_cluster.lab.name, str(timeout_s)]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(2 * timeout_s))
+        assert done.returncode == 0, done.stderr
+        primary = asyncio.run(contract_cluster.view()).primary
+        assert done.stdout.strip() == str(primary), f"it sees {done.stdout.strip()} as primary, not {primary}"
+
+    def test_its_passwords_stay_private(self, contract_cluster: Cluster) -> None:
+        """Passwords are only in private files: not in logs, data, arguments or environments."""
+        passwords = contract_cluster.credentials.passwords.values()
+        secrets = [text.encode() for text in passwords if len(text) >= _PASSWORD_LENGTH_MIN]
+        folder = contract_cluster.lab.folder
+        files = list(_holders(folder.rglob("*"), secrets))
+        assert files or not secrets, f"the passwords are not stored below {folder}"
+        exposed = [
+            str(path)
+            for path in files
+            if path.stat().st_mode & 0o077
+            or path.suffix == ".log"
+            or {"data", "log", "backups"} & set(path.relative_to(folder).parts[:-1])
+        ]
+        pids = [pid for pid, _started in take_census(folder).processes]
+        of_processes = (Path(f"/proc/{pid}/{name}") for pid in pids for name in ("cmdline", "environ"))
+        exposed += map(str, _holders(of_processes, secrets))
+        assert not exposed, f"a password can be read in {exposed}"
+
+    def test_a_node_restarts(self, contract_cluster: Cluster) -> None:
+        """A node without power is shown as unhealthy, and ``start_node`` brings it back."""
+        asyncio.run(self._power_cycle(contract_cluster))
+
+    def test_it_leaves_nothing_behind(self, contract_cluster: Cluster) -> None:
+        """No process, namespace, mount or file outlives the lab."""
+        self.teardown_class()
+        assert not contract_cluster.lab.folder.exists(), f"{contract_cluster.lab.folder} is still there"
+
+    async def _power_cycle(self, cluster: Cluster) -> None:
+        primary = (await cluster.view()).primary
+        names = [node.name for node in cluster.spec.nodes]
+        name = next((name for name in reversed(names) if name != primary), names[0])
+        await cluster.lab.hosts[name].power_off()
+
+        async def still_healthy() -> str:
+            view = await cluster.view()
+            return (
+                "the view is ready, or shows it as healthy" if view.ready or view.node(name).healthy else ""
+            )
+
+        await wait_for(still_healthy, self.healthy_timeout_s, f"{name} to be shown as down")
+        await bring_back(cluster, (name,))
+        await wait_until_ready(cluster, self.healthy_timeout_s)
+
+
+def _holders(paths: Iterator[Path], secrets: list[bytes]) -> Iterator[Path]:
+    """Yield the regular files that contain one of the secrets."""
+    for path in paths:
+        content = b""
+        with contextlib.suppress(OSError):  # it may be gone by now
+            content = path.read_bytes() if path.is_file() and not path.is_symlink() else b""
+        if any(secret in content for secret in secrets):
+            yield path

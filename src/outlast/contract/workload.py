@@ -1,0 +1,68 @@
+"""The contract of a workload."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Mapping, Sequence
+from typing import ClassVar
+
+import pytest
+from pydantic import JsonValue
+
+from outlast.checkers.base import Verdict
+from outlast.config.loader import stored_drill
+from outlast.contract.labs import LabContract
+from outlast.errors import ConfigError
+from outlast.history.op import Outcome
+from outlast.run.drill import run_drill
+from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
+from outlast.run.request import RunRequest
+from outlast.systems.base import Cluster
+
+
+class WorkloadContract(LabContract):
+    """What every workload promises. Set ``system`` and ``workload``.
+
+    Attributes:
+        workload: Its name.
+        params: Its section of a drill: its own parameters, ``clients``, ``rate``.
+        bad_params: Sets of parameters that it must refuse.
+        reads_back: False for a workload that has no final read, and is judged by its operations alone.
+        duration_s: How long the load runs.
+    """
+
+    workload: ClassVar[str]
+    params: ClassVar[Mapping[str, JsonValue]] = {}
+    bad_params: ClassVar[Sequence[Mapping[str, JsonValue]]] = ()
+    reads_back: ClassVar[bool] = True
+    duration_s: ClassVar[float] = 2.0
+
+    def test_it_refuses_bad_parameters(self) -> None:
+        """Unknown names and ``bad_params`` are refused without a cluster."""
+        self._plan({})
+        for given in ({"no_such_parameter": 1}, *self.bad_params):
+            with contextlib.suppress(ConfigError):
+                self._plan(given)
+                pytest.fail(f"{self.workload} accepts {given}")
+
+    def test_it_is_acknowledged_read_back_and_passes(self, contract_cluster: Cluster) -> None:
+        """Without faults, operations succeed, the final read finds data, and every check passes."""
+        prepared = prepare_drill(self._plan({}), contract_cluster)
+        result = asyncio.run(run_drill(contract_cluster, prepared, RunRequest(seed=7)))
+        history = result.history
+        assert history.ops.outcome_is(Outcome.OK).any(), f"nothing was acknowledged; see {result.folder}"
+        if self.reads_back:
+            values = history.final.values.get(self.workload, ()) if history.final else ()
+            assert len(values), f"the final read found nothing of {self.workload}; see {result.folder}"
+        assert result.verdict is Verdict.PASS, (
+            f"{result.verdict} without faults: outlast report {result.folder}"
+        )
+
+    def _plan(self, more: Mapping[str, JsonValue]) -> PlannedDrill:
+        drill: dict[str, JsonValue] = {
+            "name": "contract",
+            "workload": {self.workload: {**self.params, **more}},
+            "duration": self.duration_s,
+        }
+        return plan_drill(stored_drill(drill, type(self).__name__), self.spec())
