@@ -60,7 +60,7 @@ async def cost_while_idle(rounds: int = 16, seconds: float = 2.0) -> list[Case]:
         await _turn(there, seconds)  # warms both up, and makes the clients' hosts
         await _turn(bare, seconds)
         for kind in faults():
-            if isinstance(kind, NetFault) and kind.available(there) is None:
+            if isinstance(kind, NetFault) and kind.unavailable_reason(there) is None:
                 await _once(kind, there)
         _kill_wires(bare)
         ours: list[Turn] = []

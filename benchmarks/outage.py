@@ -47,7 +47,7 @@ def cases(rounds: int = ROUNDS) -> list[Case]:
     found: list[Case] = []
     for name in _SERVICES:
         spec, routes = _spec(name)
-        if system(name).available(spec) is not None:
+        if system(name).unavailable_reason(spec) is not None:
             continue
         gaps = asyncio.run(_failovers(spec, routes, rounds))
         median = {route: statistics.median(times) for route, times in gaps.items()}

@@ -59,3 +59,15 @@ async def exclusive_lock(path: Path, timeout_s: float, taken: str) -> AsyncItera
                     raise ClusterError(taken) from None
             await asyncio.sleep(_POLL_S)
         yield
+
+
+def last_lines(path: Path, lines: int = 8, bytes_max: int = 16384) -> str:
+    """Return the last lines of a log, for an error message; "" when there is none."""
+    try:
+        with path.open("rb") as file:
+            file.seek(0, 2)
+            file.seek(max(0, file.tell() - bytes_max))
+            text = file.read().decode(errors="replace")
+    except OSError:
+        return ""
+    return "\n".join(text.splitlines()[-lines:])

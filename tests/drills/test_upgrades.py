@@ -55,7 +55,7 @@ async def test_an_upgrade_that_is_cut_short_goes_back_and_the_next_keeps_rows_an
         assert (await kind.effective(cluster, entry.injection)).bit
         assert [await one_row(cluster, node.name, STATE) for node in spec.nodes] == [(18, 100)] * 2
         assert ((await cluster.view()).node(primary).timeline or 0) >= (timeline or 0) > 1
-        assert "newer than 18" in str(kind.available(lookup.attach(cluster.lab.name)))
+        assert "newer than 18" in str(kind.unavailable_reason(lookup.attach(cluster.lab.name)))
 
 
 async def test_a_logical_upgrade_refuses_what_it_would_lose_survives_a_cut_and_carries_sequences() -> None:

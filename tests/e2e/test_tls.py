@@ -44,7 +44,7 @@ POOLED = "services=[{name: haproxy, kind: haproxy}, {name: pgbouncer, kind: pgbo
 @asynccontextmanager
 async def cluster_of(preset: str, *sets: str) -> AsyncIterator[Cluster]:
     spec = load_cluster(preset, ["profile=fast", "dataset=null", "ports={}", *sets])
-    require(system(spec.system).available(spec))
+    require(system(spec.system).unavailable_reason(spec))
     async with lifecycle.temporary(spec, "tls", print, keep=False) as up:
         yield up.cluster
 

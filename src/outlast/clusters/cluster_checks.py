@@ -16,10 +16,10 @@ import psycopg
 from outlast.clusters import service_checks
 from outlast.clusters.diagnosis import CheckState, Diagnosis
 from outlast.errors import OutlastError
+from outlast.files import last_lines
 from outlast.hosts.residue import take_census
 from outlast.plugins.postgres.backups.archive_checks import archive
 from outlast.plugins.postgres.servers import contents
-from outlast.plugins.postgres.servers.server import last_lines
 from outlast.systems.base import (
     Cluster,
     ClusterView,

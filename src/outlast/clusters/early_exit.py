@@ -14,9 +14,9 @@ from typing import Final
 from outlast.config import ClusterSpec
 from outlast.config.importers.base import is_secret, without_secrets
 from outlast.errors import ClusterError, ConfigError, HostError, UnavailableError
+from outlast.files import last_lines
 from outlast.hosts.agent import exit_watch
 from outlast.hosts.agent.exit_watch import ExitWatch, WatchedProgram
-from outlast.plugins.postgres.servers.server import last_lines
 from outlast.systems import credentials
 
 POLL_S: Final = 0.25

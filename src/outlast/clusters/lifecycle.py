@@ -22,7 +22,6 @@ from outlast.clusters.spec_refusal import ignored_section, spec_refusal
 from outlast.clusters.system_registry import system
 from outlast.clusters.zone_links import apply_links
 from outlast.config import ClusterSpec
-from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
 from outlast.extras import EXTRAS, MissingExtraError, missing
 from outlast.hosts import runtimes
@@ -31,20 +30,15 @@ from outlast.hosts.certificates import Authority
 from outlast.hosts.ports import bind_port, port_holder
 from outlast.hosts.runtimes import LabPlan
 from outlast.hosts.state import labs_folder
-from outlast.plugins.postgres.backups.backup import FOLDER as ARCHIVE
-from outlast.plugins.postgres.backups.backup import prepare_archive, with_archive
-from outlast.plugins.postgres.builds.provisioning import provide_postgres
-from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
-from outlast.plugins.postgres.servers.wal_disk import volume_name
-from outlast.routes.base import services_of
 from outlast.systems import credentials
 from outlast.systems.base import Cluster, Progress
 from outlast.systems.builds import build_folders
+from outlast.systems.service import SERVICES
 
 
 @dataclass(frozen=True, slots=True)
 class BringUp:
-    """A cluster that has come up. writable_s, ready_s: seconds from nothing to the first write, to whole."""
+    """A cluster that has come up. writable_s, ready_s: seconds from nothing to the first write, and to healthy."""
 
     cluster: Cluster
     writable_s: float
@@ -73,10 +67,8 @@ def check_spec(spec: ClusterSpec) -> None:
     """Raise the errors of ``bring_up`` that need neither a lab nor the cluster's programs."""
     if (error := missing_extra(spec)) is not None:
         raise error
-    check_dataset(spec)
+    system(spec.system).check(spec)
     _runtime_for(spec)
-    if spec.system in WITHOUT_SERVERS:
-        with_archive(spec, labs_folder())  # refuses backup=on
     if illegal := spec_refusal(spec):
         raise UnsuitableError(illegal, key="cluster")
 
@@ -98,12 +90,12 @@ def _left_out(spec: ClusterSpec) -> set[str]:
     return {
         service.name
         for service in spec.services
-        if (kind := find_service(service.kind)) is not None and kind.available(spec) is not None
+        if (kind := find_service(service.kind)) is not None and kind.unavailable_reason(spec) is not None
     }
 
 
 def _lab_plan(spec: ClusterSpec, ports: Mapping[str, Mapping[int, int]]) -> LabPlan:
-    nodes = [node.name for node in spec.nodes]
+    kind, nodes = system(spec.system), [node.name for node in spec.nodes]
     return LabPlan(
         spec.subnet,
         hosts={
@@ -112,8 +104,8 @@ def _lab_plan(spec: ClusterSpec, ports: Mapping[str, Mapping[int, int]]) -> LabP
         network=spec.network,
         disks_for=nodes if spec.disks else (),
         clocks_for=nodes if spec.clocks else (),
-        shared=(ARCHIVE,) if spec.backup else (),
-        volumes=[volume_name(node) for node in nodes if spec.wal_disks],
+        shared=kind.shared_folders(spec),
+        volumes=[volume for node in nodes for volume in kind.volumes(spec, node).values()],
         ports=ports,
         image=spec.image,
         visible=build_folders(spec),
@@ -153,12 +145,12 @@ def _tell_other_ports(spec: ClusterSpec, lab: Lab, progress: Progress) -> None:
 
 
 async def _sync_disks(lab: Lab, spec: ClusterSpec) -> None:
-    """Have all that is written reach the disks: it came up in haste, and what is lost later is the system's doing."""
+    """Flush the disks. Bring-up skips fsync, and a later power loss must not be blamed for that."""
     for host in lab.hosts.values():
         if host.disk is not None:
             await host.disk.sync()
-            if spec.wal_disks:
-                await host.disk.volume(volume_name(host.name)).sync()
+            for volume in system(spec.system).volumes(spec, host.name).values():
+                await host.disk.volume(volume).sync()
 
 
 async def bring_up(
@@ -170,21 +162,21 @@ async def bring_up(
     passwords: Mapping[str, str] | None = None,
 ) -> BringUp:
     """Bring a cluster up on a new lab. keep: it outlives this process once it is up; without, it ends with it.
-    passwords: a person's own, by user; the others are generated.
+    passwords: the user's own, by role; the others are generated.
 
     On any failure, and when cancelled, nothing stays. Raises ConfigError for a name in use, UnavailableError,
     ClusterError, HostError.
     """
     if ignored := ignored_section(spec):
         raise UnsuitableError(ignored, key="cluster")
-    check_dataset(spec)
+    kind = system(spec.system)
+    kind.check(spec)
     made_by = _runtime_for(spec)
     folder = lab_folder(name)
-    kind = system(spec.system)
     if (error := missing_extra(spec)) is not None:
         raise error
-    spec = with_archive(await provide_postgres(spec, progress), folder)
-    reason = kind.available(spec)
+    spec = await kind.prepare(spec, folder, progress)
+    reason = kind.unavailable_reason(spec)
     if reason is not None:
         raise UnavailableError(f"{spec.system} cannot run here: {reason}", hint="outlast doctor says more")
     await sweep()
@@ -204,7 +196,7 @@ async def bring_up(
         if passwords:
             credentials.choose(folder, passwords)
         if spec.tls:
-            Authority(proxy.address for proxy in services_of(spec, "haproxy")).save(folder)
+            Authority(one.address for one in spec.services if SERVICES[one.kind].relays_tls).save(folder)
         write_spec(folder, spec)
         async with failing_on_exit(folder, spec):
             cluster = await kind.deploy(lab, spec, progress)
@@ -232,9 +224,8 @@ async def keep_lab(cluster: Cluster) -> None:
 
 
 async def _beside(cluster: Cluster, progress: Progress) -> None:
-    """Do what can be done to a cluster while its standbys join: its archive, its data, and what runs beside it."""
-    await prepare_archive(cluster)
-    await load_dataset(cluster, progress)
+    """Load the initial data and start the services, while the standbys join."""
+    await system(cluster.spec.system).populate(cluster, progress)
     await start_services(cluster, progress)
 
 

@@ -1,31 +1,27 @@
 """Watches a cluster during a run: what each node and the consensus store show, over time.
 
-Over the tool's own way into the lab, which no fault of the lab's wires cuts: what is seen is what a node says
-of itself at that moment, whoever else can reach it.
+Probes take Outlast's own way into the lab, which no network fault cuts. An observation is therefore what a node
+reports about itself, whether or not others can reach it. Each cluster supplies its probe (``systems/probes.py``).
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping
 from functools import partial
-from typing import Final, Protocol, runtime_checkable
-
-import psycopg
+from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
 
 from outlast.clock import now_ns, seconds_between
 from outlast.history.history import NodeObservation
-from outlast.plugins.postgres.servers.views import Connection, StandbyView, server_view, standby_views, within
+from outlast.moved import moved_names
 from outlast.systems.base import (
     Cluster,
     HasConsensus,
     HasLeaderRecord,
-    HasMembers,
-    HasServers,
-    Role,
 )
 from outlast.systems.http import keep_alive
+from outlast.systems.probes import Observable, observation_of
 from outlast.units import NS_PER_S
 
 SAMPLE_S: Final = 0.1
@@ -33,21 +29,10 @@ CALM_SAMPLE_S: Final = 0.25
 """Between two queries of a standby while nothing changes. A primary is always sampled at the full rate: what its
 commits wait for explains lost writes."""
 CALM_AFTER_NS: Final = 3 * NS_PER_S
-RECONNECT_S: Final = 0.2
-LAGS_EVERY_NS: Final = NS_PER_S // 2
 LOOK_SHARE: Final = 4.0
-"""A pause is at least this many times as long as the look before it."""
+"""A pause is at least this many times as long as the probe before it."""
 MEMBERS_EVERY_S: Final = 0.5
-LOOK_TIMEOUT_S: Final = 1.0
 OBSERVATIONS_MAX: Final = 1_000_000
-
-# Of the files, not of our own session: it sets synchronous_commit for itself.
-_COMMIT_SETTING: Final = (
-    "SELECT setting FROM pg_file_settings WHERE name = 'synchronous_commit' AND applied "
-    "ORDER BY seqno DESC LIMIT 1"
-)
-_STANDBY_NAMES: Final = "SELECT current_setting('synchronous_standby_names')"
-_FSYNC: Final = "SELECT current_setting('fsync')"
 
 
 @runtime_checkable
@@ -68,7 +53,7 @@ class Observer:
         self._changed_ns = 0
         self._longest: dict[str, float] = {}
         self.look_s = 0.0
-        """The longest that a server that answered took to say what it is."""
+        """The longest time that a server took to answer a probe."""
         self.observations: list[NodeObservation] = []
         self._last: dict[tuple[str, str], NodeObservation] = {}
 
@@ -77,10 +62,10 @@ class Observer:
         """Observe for the length of a with block."""
         cluster, nodes = self._cluster, [node.name for node in self._cluster.spec.nodes]
         watches: list[Callable[[], Awaitable[None]]] = []
-        if isinstance(cluster, HasServers):
-            watches += [partial(self._watch_node, cluster, node) for node in nodes]
-        elif isinstance(cluster, HasMembers):
-            watches += [partial(self._watch_member, cluster, node) for node in nodes]
+        if isinstance(cluster, Observable):
+            watches += [partial(cluster.observe, node, self) for node in nodes]
+        else:
+            watches.append(partial(self._watch_view, nodes))
         if isinstance(cluster, HasLeaderRecord):
             watches.append(partial(self._watch_store, cluster))
         if isinstance(cluster, HasConsensus) and len(cluster.spec.dcs) > 1:
@@ -96,7 +81,7 @@ class Observer:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     def look_closely(self) -> None:
-        """Keep every sample from now on: nodes come back, and when is to be told exactly."""
+        """Keep every sample from now on: the time at which a node rejoins must be exact."""
         self._keep_ns = 0
 
     def answering(self) -> int:
@@ -107,7 +92,8 @@ class Observer:
         """Return the last observation that was kept of each node."""
         return [seen for (source, _), seen in self._last.items() if source == "node"]
 
-    def _note(self, seen: NodeObservation) -> None:
+    def note(self, seen: NodeObservation) -> None:
+        """Keep an observation if it shows a change, or if the last of its kind is old enough."""
         key = (seen.source, seen.node)
         last = self._last.get(key)
         changed = last is None or (last.role, last.timeline, last.state, last.durability) != (
@@ -123,101 +109,37 @@ class Observer:
                 self.observations.append(seen)
             self._last[key] = seen
 
-    async def _watch_node(self, cluster: HasServers, node: str) -> None:
-        while True:
-            try:
-                connection = await cluster.connect(node, timeout_s=LOOK_TIMEOUT_S)
-            except (psycopg.Error, OSError, TimeoutError):
-                self._note(NodeObservation(now_ns(), node, "node", "", 0, 0, "unreachable"))
-                await asyncio.sleep(RECONNECT_S)
-                continue
-            try:
-                await self._sample(node, connection)
-            except (psycopg.Error, OSError, TimeoutError):
-                self._note(NodeObservation(now_ns(), node, "node", "", 0, 0, "unreachable"))
-            finally:
-                await connection.close()
-
-    async def _sample(self, node: str, connection: Connection) -> None:
-        try:
-            commit = await _text(connection, _COMMIT_SETTING)
-        except psycopg.errors.InsufficientPrivilege:
-            commit = ""  # only superusers see the files: PostgreSQL's default is assumed
-        synced = await _text(connection, _FSYNC) != "off"
-        lags_ns = 0
-        while True:
-            asked_ns = now_ns()
-            seen = await within(connection, server_view(connection), LOOK_TIMEOUT_S)
-            self.look_s = max(self.look_s, seconds_between(asked_ns, now_ns()))
-            names = (
-                ""
-                if seen.in_recovery
-                else await within(connection, _text(connection, _STANDBY_NAMES), LOOK_TIMEOUT_S)
-            )
-            role = "standby" if seen.in_recovery else "primary"
-            waits = "" if seen.in_recovery else durability(commit, names)
-            self._note(
-                NodeObservation(
-                    *(now_ns(), node, "node", role, seen.timeline, seen.lsn, "running", waits), synced=synced
-                )
-            )
-            if now_ns() >= lags_ns:
-                lags_ns = now_ns() + LAGS_EVERY_NS
-                for standby in await within(connection, standby_views(connection), LOOK_TIMEOUT_S):
-                    self._note_lag(standby)
-            await asyncio.sleep(self._standby_pause_s() if seen.in_recovery else SAMPLE_S)
-
-    def _standby_pause_s(self) -> float:
-        """Return the pause until a standby's next sample: short after any change, and while every sample is kept."""
-        is_calm = self._keep_ns >= CALM_SAMPLE_S * NS_PER_S and now_ns() - self._changed_ns > CALM_AFTER_NS
-        return CALM_SAMPLE_S if is_calm else SAMPLE_S
-
-    async def _watch_member(self, cluster: HasMembers, node: str) -> None:
-        """Note what a member shows; a majority has stored what its leader acknowledges."""
-        while True:
-            view = await cluster.node_view(node)
-            leads = view.role is Role.PRIMARY
-            if view.healthy:
-                seen = NodeObservation(
-                    now_ns(),
-                    node,
-                    "node",
-                    "primary" if leads else "standby",
-                    view.timeline or 0,
-                    view.lsn or 0,
-                    view.state,
-                    "sync" if leads else "",
-                    synced=self._cluster.spec.fsync,
-                )
-            else:
-                seen = NodeObservation(now_ns(), node, "node", "", 0, 0, view.state)
-            self._note(seen)
-            await asyncio.sleep(SAMPLE_S)
-
-    def _note_lag(self, standby: StandbyView) -> None:
-        """Note how far behind a standby is; of what is not kept, the longest lag goes into the next that is."""
-        lag_s = max(standby.replay_lag_s or 0.0, self._longest.get(standby.name, 0.0))
+    def note_lag(self, standby: str, state: str, lag_s: float, lag_bytes: int | None) -> None:
+        """Note how far behind a standby is. The longest lag of the samples that are dropped goes into the next."""
+        lag_s = max(lag_s, self._longest.get(standby, 0.0))
         kept = len(self.observations)
-        self._note(
-            NodeObservation(
-                now_ns(),
-                standby.name,
-                "replication",
-                "",
-                0,
-                0,
-                standby.state,
-                "",
-                round(lag_s, 6),
-                standby.lag_bytes,
-            )
+        self.note(
+            NodeObservation(now_ns(), standby, "replication", "", 0, 0, state, "", round(lag_s, 6), lag_bytes)
         )
-        self._longest[standby.name] = 0.0 if len(self.observations) > kept else lag_s
+        self._longest[standby] = 0.0 if len(self.observations) > kept else lag_s
+
+    def note_latency(self, probe_s: float) -> None:
+        """Note how long a server took to answer."""
+        self.look_s = max(self.look_s, probe_s)
+
+    async def pause(self, *, may_slow_down: bool = False) -> None:
+        """Wait until a node's next sample: briefly after any change, and while every sample is kept."""
+        is_calm = self._keep_ns >= CALM_SAMPLE_S * NS_PER_S and now_ns() - self._changed_ns > CALM_AFTER_NS
+        await asyncio.sleep(CALM_SAMPLE_S if may_slow_down and is_calm else SAMPLE_S)
+
+    async def _watch_view(self, nodes: Collection[str]) -> None:
+        """Note what the view shows of each node, for a cluster that has no probe of its own."""
+        while True:
+            start = now_ns()
+            for view in (await self._cluster.view()).nodes:
+                if view.name in nodes:
+                    self.note(observation_of(view, "", synced=self._cluster.spec.fsync))
+            await asyncio.sleep(max(SAMPLE_S, LOOK_SHARE * seconds_between(start, now_ns())))
 
     async def _watch_store(self, store: HasLeaderRecord) -> None:
         """Note who is to lead: role ``primary`` for that node, "" for one that is to lead no longer.
 
-        A look that takes long is taken less often, so that looking never loads the machine.
+        A slow probe is made less often, so that probing never loads the machine.
         """
         last = ""
         while True:
@@ -225,12 +147,12 @@ class Observer:
             try:
                 holder = await store.leader_record() or ""
             except (OSError, TimeoutError):
-                self._note(NodeObservation(now_ns(), "", "dcs", "", 0, 0, "unreachable"))
+                self.note(NodeObservation(now_ns(), "", "dcs", "", 0, 0, "unreachable"))
             else:
                 if last and holder != last:
-                    self._note(NodeObservation(now_ns(), last, "dcs", "", 0, 0, "lost"))
+                    self.note(NodeObservation(now_ns(), last, "dcs", "", 0, 0, "lost"))
                 if holder:
-                    self._note(NodeObservation(now_ns(), holder, "dcs", "primary", 0, 0, "held"))
+                    self.note(NodeObservation(now_ns(), holder, "dcs", "primary", 0, 0, "held"))
                 last = holder
             await asyncio.sleep(max(SAMPLE_S, LOOK_SHARE * seconds_between(start, now_ns())))
 
@@ -241,7 +163,7 @@ class Observer:
             for node, attached in cluster.attached_nodes().items():
                 if attached != last.get(node, True):
                     state = "attached" if attached else "detached"
-                    self._note(NodeObservation(now_ns(), node, "balancer", "", 0, 0, state))
+                    self.note(NodeObservation(now_ns(), node, "balancer", "", 0, 0, state))
                 last[node] = attached
             await asyncio.sleep(SAMPLE_S)
 
@@ -267,18 +189,5 @@ async def _poll(watch: Callable[[], Awaitable[None]]) -> None:
         await watch()
 
 
-def durability(synchronous_commit: str, synchronous_standby_names: str) -> str:
-    """Return what a primary with these settings waits for, as ``NodeObservation`` says it.
-
-    PostgreSQL takes every spelling of a boolean for synchronous_commit; "" is its default, on.
-    """
-    if synchronous_commit.lower() in ("off", "false", "no", "0"):
-        return "off"
-    if not synchronous_standby_names:
-        return "async"
-    return "local" if synchronous_commit.lower() == "local" else "sync"
-
-
-async def _text(connection: Connection, query: str) -> str:
-    row = await (await connection.execute(query.encode())).fetchone()
-    return "" if row is None else str(row[0])
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

@@ -12,8 +12,8 @@ from urllib.parse import quote
 from outlast.clusters import service_registry
 from outlast.clusters.diagnosis import CheckState
 from outlast.config.cluster import ServiceSpec
+from outlast.files import last_lines
 from outlast.plugins.monitoring import prometheus
-from outlast.plugins.postgres.servers.server import last_lines
 from outlast.systems import http
 from outlast.systems.base import Cluster, ClusterView, Role
 

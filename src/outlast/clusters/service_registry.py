@@ -1,6 +1,4 @@
-"""A cluster and what runs beside it, as one: whoever starts, kills, looks at or reads the log of a member need not
-know whether it belongs to the system or is a service.
-"""
+"""Start, probe and find the processes and logs of any member, whether it belongs to the system or is a service."""
 
 from __future__ import annotations
 
@@ -13,15 +11,12 @@ from pathlib import Path
 from typing import Final
 
 from outlast.clusters.system_registry import system
-from outlast.config.cluster import MONITORING_KINDS, ClusterSpec, ServiceSpec
+from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.errors import ClusterError, OutlastError, UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems.base import Cluster, ClusterView, HasLogs, Killable, NodeView, Progress, Role
 from outlast.systems.service import SERVICES, Refreshable, Service
 from outlast.systems.wait import wait_for
-
-OWNERS: Final = {"monitor": "pg_auto_failover", "witness": "repmgr", "pgpool": "pgpool"}
-"""Kinds of services that a system runs itself, with its system."""
 
 PORTS_TRIED: Final = 100
 STOP_TIMEOUT_S: Final = 20.0
@@ -42,9 +37,17 @@ class BalancerView:
 
 def find_service(kind: str) -> Service | None:
     """Return the kind of service of that name; None for one that a system runs itself."""
-    if kind in OWNERS:
-        return None
-    return SERVICES.get(kind)
+    found = SERVICES.get(kind)
+    return found if found is not None and found.owner is None else None
+
+
+def absence_reason(spec: ClusterSpec, service: ServiceSpec) -> str | None:
+    """Return why a cluster comes up without one of its services, or None if the service runs."""
+    kind = SERVICES.get(service.kind)
+    owner = "another version" if kind is None else kind.owner
+    if kind is None or owner not in (None, spec.system):
+        return f"only {owner} has a {service.kind}"
+    return kind.unavailable_reason(spec)
 
 
 def published_ports(spec: ClusterSpec) -> dict[str, int]:
@@ -73,16 +76,12 @@ async def start_services(cluster: Cluster, progress: Progress) -> None:
 
     Raises ClusterError when one does not start, UnavailableError when a port is in use.
     """
-    # One after another: PgBouncer leads through HAProxy.
+    # One after another: a service may lead through an earlier one.
     for service in cluster.spec.services:
-        kind = find_service(service.kind)
-        if kind is None:
-            if OWNERS.get(service.kind) != cluster.spec.system:
-                owner = OWNERS.get(service.kind, "another version")
-                progress(f"left out: {service.name}, because only {owner} has a {service.kind}")
-            continue
-        if reason := kind.available(cluster.spec):
+        if reason := absence_reason(cluster.spec, service):
             progress(f"left out: {service.name}, because {reason}")
+            continue
+        if (kind := find_service(service.kind)) is None:
             continue
         progress(f"starting {service.name}")
         lab = cluster.lab
@@ -93,9 +92,8 @@ async def start_services(cluster: Cluster, progress: Progress) -> None:
 
 
 async def _publish(lab: Lab, name: str, service: ServiceSpec, port: int, pinned: int | None) -> None:
-    """Publish a service's port where the spec says, else at a free one; what watches a cluster at the port it is
-    known by, else at the next that is free."""
-    if pinned is None and service.kind in MONITORING_KINDS:
+    """Publish a service's port where the spec pins it, or else at a free one: for a page, the next to its own."""
+    if pinned is None and SERVICES[service.kind].page is not None:
         for usual in range(port, port + PORTS_TRIED):
             with contextlib.suppress(UnavailableError):
                 await lab.publish(name, service.address, port, usual)
@@ -236,11 +234,10 @@ def balancer_views(cluster: Cluster, view: ClusterView) -> tuple[BalancerView, .
 
 
 def watcher_addresses(cluster: Cluster) -> list[str]:
-    """Return a line for each watching service that a person can open."""
+    """Return a line for each service with a page that the user can open."""
     lines = []
     for service in cluster.spec.services:
         port = cluster.lab.published.get(service.name)
-        if service.kind in MONITORING_KINDS and port is not None:
-            path = "/metrics" if service.kind == "exporter" else ""
+        if port is not None and (path := SERVICES[service.kind].page) is not None:
             lines.append(f"{service.kind}: http://127.0.0.1:{port.port}{path}")
     return lines

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from outlast.clusters.service_registry import process_ids, process_names, service_of, start_member
+from outlast.clusters.system_registry import system
 from outlast.systems import maintenance, operator_log
 from outlast.systems.base import Cluster, OperatedByHand
 
@@ -25,6 +26,7 @@ async def _stopped(cluster: Cluster, member: str) -> list[str]:
     if maintenance.is_out(cluster.lab.hosts[member]):
         return []
     names = process_names(cluster, member)
-    if service_of(cluster, member) is None and not isinstance(cluster, OperatedByHand):
+    is_managed = service_of(cluster, member) is None and not isinstance(cluster, OperatedByHand)
+    if is_managed and len(names) > 1 and system(cluster.spec.system).manager_starts_server:
         names = names[:1]  # the manager, which starts the rest itself
     return [name for name in names if not await process_ids(cluster, member, name)]

@@ -12,10 +12,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import cast
 
-from outlast.clusters.service_registry import OWNERS, find_service
+from outlast.clusters.service_registry import absence_reason
 from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec
-from outlast.config.cluster import ServiceSpec
 from outlast.hosts import runtimes
 from outlast.hosts.base import Ability, Lab, PublishedPort
 from outlast.net.base import Conditions
@@ -57,7 +56,7 @@ class PlannedLab:
 
 def unstarted(spec: ClusterSpec, client_host: str) -> Cluster:
     """Return the cluster of a spec, with a host for clients, without starting anything. Do not call its coroutines."""
-    left_out = {service.name for service in spec.services if not _will_start(service, spec)}
+    left_out = {service.name for service in spec.services if absence_reason(spec, service)}
     with TemporaryDirectory(prefix="outlast-unstarted-") as name:
         folder = Path(name)
         credentials.generate(folder, ())  # a system reads this file when it attaches
@@ -69,8 +68,3 @@ def unstarted(spec: ClusterSpec, client_host: str) -> Cluster:
         hosts[client_host] = PlannedHost(client_host, "", folder / client_host)
         cluster: Cluster = system(spec.system).attach(cast(Lab, PlannedLab(folder, spec, hosts)), spec)
     return cluster
-
-
-def _will_start(service: ServiceSpec, spec: ClusterSpec) -> bool:
-    kind = find_service(service.kind)
-    return OWNERS.get(service.kind) == spec.system if kind is None else kind.available(spec) is None

@@ -18,9 +18,10 @@ from outlast.former_name import own_versions
 from outlast.plugins.etcd.member import etcd_of
 from outlast.plugins.etcd.section import chosen_etcd
 from outlast.plugins.pg_auto_failover import keeper
+from outlast.plugins.postgres.builds.chosen import postgres_of, postgres_origin
 from outlast.plugins.repmgr import settings as repmgr
 from outlast.systems.base import Cluster, HasPrimary, HasServers
-from outlast.systems.builds import builds_in_use, describe_build, postgres_of, postgres_origin, program_of
+from outlast.systems.builds import builds_in_use, describe_build, program_of
 from outlast.systems.programs import self_description
 
 ASK_TIMEOUT_S: Final = 5.0

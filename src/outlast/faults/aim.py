@@ -9,11 +9,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.clusters.system_registry import is_external
+from outlast.clusters.system_registry import SYSTEMS, is_external, system
 from outlast.config import SYMBOLIC_TARGETS, ClusterSpec
-from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.config.document import did_you_mean
-from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
+from outlast.config.drill import WATCHDOG_STANDBY
 from outlast.config.target_lists import DRAWN, split_targets
 from outlast.config.zones import LINK, ZONE, zone_targets, zones_of
 from outlast.errors import ConfigError, UnavailableError, UnsuitableError
@@ -22,11 +21,9 @@ from outlast.faults.network.net_fault import CLIENT_PREFIX
 from outlast.faults.scope import Scope
 from outlast.faults.targets import aimed_params
 from outlast.history.history import JSON
-from outlast.systems.base import Cluster, HasConsensus, HasMonitor
+from outlast.systems.base import Cluster, HasConsensus, HasMonitor, Role
+from outlast.systems.service import SERVICES
 
-_ETCD_QUOTA: Final = (
-    "to make etcd run out of space, set its quota: cluster: {etcd: {quota-backend-bytes: 98304}}"
-)
 _NOT_THE_LEADER: Final = ("one-standby", "sync-standby", WATCHDOG_STANDBY)
 _EXAMPLES: Final = {
     Scope.PRIMARY: "primary",
@@ -65,7 +62,7 @@ def check_injection(
         UnavailableError: The cluster or this machine cannot have the fault at all.
         UnsuitableError: The target or a parameter does not fit; its key is ``on`` or ``params``.
     """
-    if (reason := kind.available(cluster)) is not None:
+    if (reason := kind.unavailable_reason(cluster)) is not None:
         raise UnavailableError(f"the fault {kind.name} cannot be injected here: {reason}")
     found = [_candidates(target, cluster, primary) for target in split_targets(on)]
     selections = list(_selections(found))
@@ -93,13 +90,12 @@ def _check_scope(kind: Fault, found: Sequence[Candidates], cluster: Cluster) -> 
     example = next((name for kinds, name in _EXAMPLES.items() if kinds in scope), kind.on)
     for candidates in found:
         for wrong in (kinds for kinds in candidates.kinds if not kinds & scope):
+            is_dcs_disk = wrong is Scope.DCS and kind.mechanism is Mechanism.DISK
             verb = "is" if len(candidates.kinds) == 1 else "can include"
             raise UnsuitableError(
                 f"{kind.name} applies to {scope.describe()}, and {candidates.target} {verb} {wrong.describe()}",
                 key="on",
-                hint=_ETCD_QUOTA
-                if wrong is Scope.DCS and kind.mechanism is Mechanism.DISK
-                else f"aim it at {example}",
+                hint=(is_dcs_disk and system(cluster.spec.system).dcs_disk_hint) or f"aim it at {example}",
             )
     if scope is Scope.PRIMARY and sum(candidates.count for candidates in found) > 1:
         raise UnsuitableError(f"{kind.name} applies to the primary alone", key="on", hint="aim it at primary")
@@ -127,7 +123,9 @@ def _candidates(target: str, cluster: Cluster, primary: str | None) -> Candidate
         found, needs = _symbolic(target, cluster)
         if not found.hosts or not found.count:
             raise UnsuitableError(
-                f"this {spec.system} cluster has no {target}", key="on", hint=f"it needs {needs}"
+                f"this {spec.system} cluster has no {target}",
+                key="on",
+                hint=f"it needs {needs or _needs(target)}",
             )
         return found
     if target.startswith((ZONE, LINK)):
@@ -149,7 +147,10 @@ def _candidates(target: str, cluster: Cluster, primary: str | None) -> Candidate
 
 
 def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
-    """Return what a symbolic target may be (no hosts: nothing), and what a cluster needs in order to have it."""
+    """Return what a symbolic target may be (no hosts: nothing), and what a cluster needs in order to have it.
+
+    What it needs is "" for a target that only some systems offer.
+    """
     spec = cluster.spec
     nodes = tuple(node.name for node in spec.nodes)
     dcs = tuple(member.name for member in spec.dcs)
@@ -161,7 +162,8 @@ def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
         case "one-standby":
             return standby, "two nodes or more: --set nodes=3"
         case "sync-standby":
-            found = standby if _is_synchronous(spec) else replace(standby, hosts=())
+            may_have = system(spec.system).may_be_synchronous(spec)
+            found = standby if may_have else replace(standby, hosts=())
             return found, "a standby and synchronous replication: --set sync=on"
         case "minority" | "majority" | "all":
             count = {"minority": (len(nodes) - 1) // 2, "majority": len(nodes) // 2 + 1}.get(
@@ -172,25 +174,21 @@ def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
             return Candidates(target, nodes, 1, (Scope.PRIMARY,)), "a node"  # the nodes are the store
         case "dcs-leader" | "dcs-member" | "dcs-majority" | "dcs-all":
             count = {"dcs-majority": len(dcs) // 2 + 1, "dcs-all": len(dcs)}.get(target, 1)
-            return Candidates(
-                target, dcs, count, (Scope.DCS,)
-            ), "a DCS, as in a Patroni lab: --system patroni"
+            return Candidates(target, dcs, count, (Scope.DCS,)), ""
         case "monitor":
             monitor = (cluster.monitor_node,) if isinstance(cluster, HasMonitor) else ()
-            return Candidates(target, monitor, 1, (Scope.MONITOR,)), "a monitor: --system pg_auto_failover"
+            return Candidates(target, monitor, 1, (Scope.MONITOR,)), ""
         case "client":
             clients = tuple(name for name in cluster.lab.hosts if name.startswith(CLIENT_PREFIX))
             return Candidates(target, clients, len(clients), (Scope.CLIENT,)), "a load that runs in the lab"
-    assert target in (WATCHDOG_LEADER, WATCHDOG_STANDBY), target
-    balancers = tuple(service.name for service in spec.services if service.kind == "pgpool")
-    found = Candidates(target, balancers if spec.virtual_address() else (), 1, (Scope.SERVICE,))
-    return found, "Pgpool-II's watchdog: --system pgpool-watchdog"
+    hosts = system(spec.system).target_hosts(spec, target)
+    return Candidates(target, hosts, 1, (Scope.SERVICE,)), ""
 
 
-def _is_synchronous(spec: ClusterSpec) -> bool:
-    """Whether a standby may be synchronous. Raft followers always are; an attached cluster's settings are unknown."""
-    by_hand = "synchronous_standby_names" in spec.postgresql.parameters or "synchronous_mode" in spec.patroni
-    return spec.sync != "off" or by_hand or spec.system in WITHOUT_SERVERS or is_external(spec)
+def _needs(target: str) -> str:
+    """Return what a cluster needs in order to have a target, as the first system that offers it puts that."""
+    offers = (kind.target_needs.get(target) for kind in SYSTEMS.values())
+    return next(filter(None, offers), "another system")
 
 
 def _kind_of(host: str, spec: ClusterSpec, primary: str | None) -> Scope:
@@ -201,6 +199,6 @@ def _kind_of(host: str, spec: ClusterSpec, primary: str | None) -> Scope:
             return Scope.STANDBY if primary or node.role == "read-only" else Scope.NODES
     if any(member.name == host for member in spec.dcs):
         return Scope.DCS
-    if any(service.name == host and service.kind in ("monitor", "witness") for service in spec.services):
+    if any(service.name == host and SERVICES[service.kind].role is Role.MONITOR for service in spec.services):
         return Scope.MONITOR
     return Scope.CLIENT if host.startswith(CLIENT_PREFIX) else Scope.SERVICE

@@ -20,6 +20,7 @@ from outlast.errors import ConfigError
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
+from outlast.unavailable import MayBeUnavailable
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +95,7 @@ class Mechanism(StrEnum):
     MANAGER = "manager"  # what an operator asks of the cluster's manager
 
 
-class Fault(ABC):
+class Fault(MayBeUnavailable[Cluster], ABC):
     """One mechanism, in stages: ``prepare`` looks and decides, the injection is written down, ``act`` does it.
 
     name: says the mechanism (``process_kill``); about: one sentence; params: with units and defaults. on: the target
@@ -117,7 +118,7 @@ class Fault(ABC):
     heal_powers_on: bool = True
     keeps_power_off: bool = False
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Return why it can't be injected here, None when it can. The cluster may not be started yet."""
         return None
 
@@ -133,7 +134,7 @@ class Fault(ABC):
             elif isinstance(param.default, int | float) and type(params[param.name]) not in (int, float):
                 raise ConfigError(f"{param.name} must be a number, got {params[param.name]!r}")
 
-    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:  # noqa: B027 - optional
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
         """Raise ConfigError when the parameters do not fit these hosts. The cluster may not be started yet."""
 
     @abstractmethod

@@ -1,6 +1,6 @@
 """A wall clock that jumps, or drifts, on a node whose programs follow one of their own (``--set clocks=on``).
 
-PostgreSQL and Patroni follow it; etcd does not, because a Go program asks the kernel and not the C library. It is the
+Programs that ask the C library for the time follow it; a Go program does not, because it asks the kernel. It is the
 wall clock alone: monotonic time goes on evenly, as when an administrator or NTP sets a clock. A clock that was set
 back by healing has jumped once more; that is part of the experiment.
 """
@@ -19,8 +19,8 @@ from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param,
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Clock
-from outlast.plugins.postgres.faults import sql_fault
-from outlast.systems.base import Cluster, HasServers
+from outlast.systems.base import Cluster
+from outlast.systems.probes import TellsTime
 
 NO_CLOCKS: Final = (
     "the wall clock belongs to the whole machine: Linux has no namespace for it. "
@@ -46,22 +46,22 @@ def the_clock(cluster: Cluster, host: str) -> Clock:
 
 async def ahead_s(cluster: Cluster, node: str) -> float:
     """Return how far a node's server says the time is ahead of the machine's. Raises HostError."""
+    assert isinstance(cluster, TellsTime)
     before = time.time()
-    (said,) = await sql_fault.one_row(cluster, node, "SELECT extract(epoch FROM clock_timestamp())::float8")
-    return float(said) - (before + time.time()) / 2
+    return await cluster.wall_clock_s(node) - (before + time.time()) / 2
 
 
 class WallClock(Fault):
-    """What both have in common: where they can bite, what is noted, and how it is undone."""
+    """What both have in common: where they apply, what is noted, and how it is undone."""
 
     mechanism = Mechanism.CLOCK
     scope = Scope.NODES
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs clocks to move, and servers to ask for the time."""
         if not cluster.spec.clocks:
             return NO_CLOCKS
-        asked = isinstance(cluster, HasServers)
+        asked = isinstance(cluster, TellsTime)
         return None if asked else f"{cluster.spec.system} has no server that tells the time"
 
     @abstractmethod
@@ -97,7 +97,7 @@ def was_s(injection: Injection, target: str) -> float:
 
 
 class ClockJump(WallClock):
-    """It bit when the server's own time is off by about as much as it was moved."""
+    """It took effect when the server's own time is off by about as much as it was moved."""
 
     name = "clock_jump"
     about = "a node's wall clock jumps"
@@ -130,7 +130,7 @@ class ClockJump(WallClock):
 
 
 class ClockDrift(WallClock):
-    """It bit when the server's clock gains or loses about as much as it should while we look."""
+    """It took effect when the server's clock gains or loses about as much as it should while we look."""
 
     name = "clock_drift"
     about = "a node's wall clock runs fast or slow"

@@ -38,7 +38,7 @@ class MovePrimary(Operation):
         self.name = name
         self.about = about
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a manager that moves the primary on demand."""
         able = isinstance(cluster, Switchable) and isinstance(cluster, HasPrimary)
         return None if able else f"{cluster.spec.system} cannot move its primary on demand"
@@ -90,7 +90,7 @@ class Restart(Operation):
     on = "one-standby"
     scope = Scope.NODES
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a manager that restarts servers."""
         able = isinstance(cluster, Restartable)
         return None if able else f"{cluster.spec.system} cannot restart a server on demand"

@@ -1,4 +1,4 @@
-"""Watches a lab for what a person wants to be told of: another primary, an alert that fires or is resolved."""
+"""Watches a lab for the events that go to the user's webhook: a failover, and an alert that fires or is resolved."""
 
 from __future__ import annotations
 
@@ -7,14 +7,11 @@ import contextlib
 from collections.abc import AsyncIterator, Callable, Mapping
 from typing import Final
 
-import psycopg
-
 from outlast.errors import OutlastError
 from outlast.history.history import JSON
 from outlast.notify.webhook import Sender, receiver
-from outlast.plugins.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
-from outlast.plugins.monitoring.services import watcher
 from outlast.systems.base import Cluster, HasPrimary
+from outlast.systems.service import SERVICES, ReceivesAlerts
 
 LOOK_S: Final = 0.5
 
@@ -63,7 +60,7 @@ async def watch_primary(cluster: Cluster, tell: Tell) -> None:
         return
     last: str | None = None
     while True:
-        with contextlib.suppress(OutlastError, psycopg.Error, OSError, TimeoutError):
+        with contextlib.suppress(OutlastError, OSError, TimeoutError):
             now = await cluster.primary()
             if now is not None and last is not None and now != last:
                 tell("failover", {"from": last, "to": now})
@@ -72,20 +69,15 @@ async def watch_primary(cluster: Cluster, tell: Tell) -> None:
 
 
 async def watch_alerts(cluster: Cluster, tell: Tell) -> None:
-    """Tell of every alert that Alertmanager tells the lab's exporter of."""
-    service = watcher(cluster.spec, "exporter")
-    if service is None or service.name not in cluster.lab.hosts:
-        return
-    log = AlertLog(cluster.lab.hosts[service.name].folder / ALERTS_FILE)
-    seen = len(log.events())
-    while True:
-        events = log.events()
-        for event in events[seen:]:
-            labels: dict[str, JSON] = dict(event.labels)
-            annotations: dict[str, JSON] = dict(event.annotations)
-            status = "firing" if event.is_firing else "resolved"
-            tell(
-                "alert", {"alert": event.name, "status": status, "labels": labels, "annotations": annotations}
-            )
-        seen = len(events)
-        await asyncio.sleep(LOOK_S)
+    """Report every new alert event of the first service that receives alerts."""
+    for service in cluster.spec.services:
+        kind: object = SERVICES.get(service.kind)
+        if isinstance(kind, ReceivesAlerts) and service.name in cluster.lab.hosts:
+            read = kind.alert_reader(cluster, service)
+            seen = len(read())
+            while True:
+                events = read()
+                for event in events[seen:]:
+                    tell("alert", event)
+                seen = len(events)
+                await asyncio.sleep(LOOK_S)

@@ -9,6 +9,7 @@ from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.hosts.base import Program
 from outlast.systems.base import Cluster, Role
 from outlast.systems.hostnames import DNS
+from outlast.systems.service import Service
 from outlast.systems.wait import wait_for
 
 START_TIMEOUT_S: Final = 20.0
@@ -18,7 +19,7 @@ _LISTENING: Final = ":0035 "
 """Port 53 as /proc/net/udp writes it."""
 
 
-class DnsService:
+class DnsService(Service):
     """See outlast.systems.service.Service. It serves UDP alone, so nothing is published."""
 
     kind = DNS
@@ -27,7 +28,7 @@ class DnsService:
     processes = (DNS,)
     logs: Mapping[str, str] = {DNS: LOG}
 
-    def available(self, spec: ClusterSpec) -> str | None:
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Return why no member would ask it, None when they do."""
         return "members go by addresses: --set hostnames=dns" if spec.hostnames == "off" else None
 

@@ -1,4 +1,4 @@
-"""The routes there are, by name. A new one is a file in this folder and a line here."""
+"""The routes that plugins offer, and those that a cluster has."""
 
 from __future__ import annotations
 
@@ -7,12 +7,8 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.errors import UnavailableError
-from outlast.plugins.postgres.routes.haproxy import refusal as haproxy_refusal
-from outlast.plugins.postgres.routes.libpq import LibpqRoute
-from outlast.plugins.postgres.routes.pgbouncer import refusals as pgbouncer_refusals
-from outlast.plugins.postgres.servers.settings import text
 from outlast.registry import Registry
-from outlast.routes.base import ROLES, Route, services_of
+from outlast.routes.base import Route, services_of
 from outlast.systems.base import Cluster, HasRoutes, HasServers, Role, RouteView
 from outlast.systems.safety import ConfinesLoad
 from outlast.systems.service import SERVICES
@@ -20,24 +16,26 @@ from outlast.systems.service import SERVICES
 ROUTES: Final[Registry[Route]] = Registry("routes")
 """The routes that plugins offer, by kind."""
 
+DEFAULT_ROUTE: Final = "libpq"
+"""The default of ``--route``: clients find the primary by themselves, with no service between."""
+
 
 def refused(spec: ClusterSpec) -> str | None:
-    """Return what the installed balancers and poolers say against their settings, None when they take them.
-
-    What is not installed says nothing.
-    """
-    if said := haproxy_refusal(spec):
-        return said
-    own = {name: text(value) for name, value in spec.pgbouncer.items()}
-    return next((f"pgbouncer.{name}: {reason}" for name, reason in pgbouncer_refusals(own).items()), None)
+    """Return which setting a service refuses, or None. A route's services are asked too: a drill may add them."""
+    kinds = [kind for route in ROUTES.values() for kind in route.services]
+    kinds += [service.kind for service in spec.services]
+    return next(
+        filter(None, (SERVICES[kind].illegal(spec) for kind in dict.fromkeys(kinds) if kind in SERVICES)),
+        None,
+    )
 
 
 def own_route(cluster: Cluster) -> str:
     """Return the route that clients take unless they are told: through a balancer that belongs to the system,
     else libpq."""
     if isinstance(cluster, HasServers) and isinstance(cluster, HasRoutes):
-        return next((route.kind for route in cluster.routes()), LibpqRoute.kind)
-    return LibpqRoute.kind
+        return next((route.kind for route in cluster.routes()), DEFAULT_ROUTE)
+    return DEFAULT_ROUTE
 
 
 def with_route(spec: ClusterSpec, kind: str | None) -> ClusterSpec:
@@ -55,7 +53,7 @@ def with_route(spec: ClusterSpec, kind: str | None) -> ClusterSpec:
     )
     spec = replace(spec, services=(*spec.services, *added)) if added else spec
     for service in ROUTES[kind].services:
-        if reason := SERVICES[service].available(spec):
+        if reason := SERVICES[service].unavailable_reason(spec):
             raise UnavailableError(f"the route {kind} cannot be had here: {reason}")
     return spec
 
@@ -93,8 +91,8 @@ def check_route(cluster: Cluster, kind: str) -> None:
     """Raise UnavailableError when clients cannot take a route to this cluster. Where there are no PostgreSQL servers
     they take the system's own, and libpq, the default, means that.
     """
-    if isinstance(cluster, HasServers) or kind != LibpqRoute.kind:
-        for role in ROLES:
+    if isinstance(cluster, HasServers) or kind != DEFAULT_ROUTE:
+        for role in (Role.PRIMARY, Role.STANDBY):
             route(cluster, kind, role)
 
 

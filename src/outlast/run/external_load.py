@@ -15,13 +15,13 @@ from typing import Final
 from outlast.clock import now_ns, timestamp
 from outlast.config import DrillSpec, WorkloadSpec, to_document
 from outlast.errors import ClusterError, ConfigError
+from outlast.files import last_lines
 from outlast.former_name import own_versions
 from outlast.history.history import History
 from outlast.history.reading import live_counts, read_ops
 from outlast.history.store import RECORDINGS, RunDocument
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.kafka.security import kafka_security
-from outlast.plugins.postgres.servers.server import last_lines
 from outlast.run.checks import Terms, make_checkers
 from outlast.run.conclude import RunResult, RunStart, judge_and_store
 from outlast.run.external_final_read import ExternalFinalRead

@@ -7,11 +7,10 @@ import contextlib
 import secrets
 from collections.abc import AsyncIterator, Iterable
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from typing import Final
 
 from outlast.clusters import lifecycle, lookup
-from outlast.clusters.baseline import Baseline, return_to, take_baseline
 from outlast.clusters.removal import take_down
 from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec, DrillSpec
@@ -22,11 +21,14 @@ from outlast.faults.registry import fault
 from outlast.hosts.base import Lab
 from outlast.run.injections import OPERATIONS
 from outlast.run.load import CLIENT_HOST
-from outlast.systems.base import Cluster, HasServers, Progress
+from outlast.systems.base import Cluster, Progress
+from outlast.systems.system import ClusterState
 
 RUNS_MAX: Final = 50
 """On one lab. Its logs, its WAL and its history of timelines grow with every run."""
 _STEM_MAX: Final = 30
+_TOPOLOGY: Final = ("name", "nodes", "dcs", "services", "ports", "ports_if_free", "container_names")
+"""Fields of a cluster that may name a node without treating it differently from the others."""
 _TRACELESS: Final = frozenset(
     {
         *(Mechanism.POWER, Mechanism.SIGNAL, Mechanism.CABLE),
@@ -38,10 +40,8 @@ _TRACELESS: Final = frozenset(
 
 def reuse_obstacle(spec: ClusterSpec, faults: Iterable[Fault] = ()) -> str | None:
     """Return why a lab of this spec cannot be used again after these faults, or None."""
-    if not issubclass(system(spec.system).cluster_type, HasServers):
-        return f"the data of a {spec.system} cluster cannot be reset"
-    if spec.backup:
-        return "a cluster's backups and WAL archive cannot be reset"
+    if obstacle := system(spec.system).reuse_obstacle(spec):
+        return obstacle
     for kind in faults:
         if kind.mechanism not in _TRACELESS and kind.name not in OPERATIONS:
             return f"{kind.name} may leave traces in a lab"
@@ -55,7 +55,8 @@ def faults_of(drill: DrillSpec) -> list[Fault]:
 
 def is_symmetric(spec: ClusterSpec, drill: DrillSpec | None = None) -> bool:
     """Whether it makes no difference which node is the primary: all are alike, and nothing refers to one by name."""
-    stated = repr([spec.postgresql, spec.patroni, spec.pgpool, drill and (drill.timeline, drill.workload)])
+    settings = [getattr(spec, field.name) for field in fields(spec) if field.name not in _TOPOLOGY]
+    stated = repr([settings, drill and (drill.timeline, drill.workload)])
     priorities = {node.priority for node in spec.nodes if node.role != "read-only"}
     is_special = any(node.tags or node.name in stated for node in spec.nodes)
     return len(priorities) == 1 and not spec.zones and not is_special
@@ -66,7 +67,7 @@ class _Kept:
     wanted: ClusterSpec
     lab: Lab
     hosts: frozenset[str]
-    baseline: Baseline | None = None
+    baseline: ClusterState | None = None
     runs: int = 1
 
 
@@ -99,7 +100,7 @@ class KeptLab:
         cluster = (await lifecycle.bring_up(spec, unique, say, keep=False)).cluster
         self._kept = _Kept(spec, cluster.lab, frozenset({*cluster.lab.hosts, CLIENT_HOST}))
         with contextlib.suppress(ClusterError):  # without a baseline the lab is used once
-            self._kept.baseline = await take_baseline(lookup.attach(unique))
+            self._kept.baseline = await system(spec.system).take_baseline(lookup.attach(unique))
         return cluster
 
     @contextlib.asynccontextmanager
@@ -139,7 +140,7 @@ class KeptLab:
             raise ClusterError("a fault is not healed")
         if not kept.hosts.issuperset(cluster.lab.hosts):
             raise ClusterError("a host was added")
-        await return_to(kept.baseline, cluster, same_primary=same_primary)
+        await kept.baseline.restore(cluster, same_primary=same_primary)
         kept.runs += 1
         return cluster
 

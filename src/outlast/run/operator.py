@@ -1,4 +1,4 @@
-"""Has somebody in charge of a system that has no manager, while a drill, a check or a soak runs on it."""
+"""Acts as the operator of a system that needs one, while a drill, a test or a soak runs on it."""
 
 from __future__ import annotations
 
@@ -10,12 +10,14 @@ from pathlib import Path
 from outlast.history.operator_actions import OperatorAction
 from outlast.systems.base import Cluster, OperatedByHand
 from outlast.systems.operator_log import recorded
+from outlast.systems.service import SERVICES
 
 
 def script_folders(cluster: Cluster) -> list[Path]:
-    """Return the folders from which Outlast and its scripts on Pgpool-II's hosts read a run's restrictions."""
-    balancers = (service.name for service in cluster.spec.services if service.kind == "pgpool")
-    return [cluster.lab.folder, *(cluster.lab.hosts[name].folder for name in balancers)]
+    """Return the folders from which Outlast and its scripts on the hosts of services read a run's restrictions."""
+    hosts = cluster.lab.hosts
+    names = (one.name for one in cluster.spec.services if SERVICES[one.kind].runs_operator_scripts)
+    return [cluster.lab.folder, *(hosts[name].folder for name in names if name in hosts)]
 
 
 def operator_actions(cluster: Cluster, since_ns: int) -> tuple[OperatorAction, ...]:

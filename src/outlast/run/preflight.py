@@ -15,9 +15,9 @@ from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.errors import UnavailableError
 from outlast.faults.base import Mechanism
 from outlast.faults.registry import fault
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.run.load import CLIENT_HOST
 from outlast.run.prepare import PlannedDrill, check_workloads, prepare_drill
-from outlast.systems.builds import postgres_of
 
 
 def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) -> None:

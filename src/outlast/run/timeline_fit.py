@@ -39,7 +39,7 @@ def _check_entry(entry: TimelineEntry, cluster: Cluster, primary: str | None) ->
     if (
         CLIENT_HOST not in cluster.lab.hosts
         and not isinstance(cluster, ConfinesLoad)
-        and kind.available(cluster) is None
+        and kind.unavailable_reason(cluster) is None
         and any("client" in str(value) for value in (on, *params.values()))
     ):
         # A running lab gets that host only when its load starts.

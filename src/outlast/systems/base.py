@@ -1,8 +1,8 @@
-"""What a running cluster of a system is; ``system.py`` says what a system is that makes one.
+"""A running cluster, and its capabilities. ``system.py`` has the system that brings one up.
 
-``Cluster`` is small; what only some systems can do is a capability, a Protocol of its own. A drill that needs
-a capability asks for it by name (``CAPABILITIES``) and is skipped, with that reason, where it lacks.
-Shape after Jepsen's db.clj: a minimal protocol and optional extras.
+``Cluster`` is small. Whatever only some systems can do is a capability, a Protocol of its own; ``probes.py`` has more.
+A drill asks for one by name (``CAPABILITIES``), and is skipped with that reason on a cluster that lacks it.
+The shape follows Jepsen's db.clj: a minimal protocol and optional extras.
 """
 
 from __future__ import annotations
@@ -11,14 +11,15 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
 
 from outlast.hosts.base import Lab
 
-if TYPE_CHECKING:  # these bring pydantic and psycopg, which nobody needs for the words alone
+if TYPE_CHECKING:  # these are slow to import, and only the annotations need them
+    from psycopg import AsyncConnection
+
     from outlast.config.cluster import ClusterSpec, NodeSpec
     from outlast.history.history import NodeContent
-    from outlast.plugins.postgres.servers.views import Connection
     from outlast.systems.credentials import Credentials
 
 
@@ -88,7 +89,9 @@ class HealthCheck:
 
 @dataclass(frozen=True, slots=True)
 class ClusterView:
-    """What a cluster shows at one moment. ready: whole, as its system means it. primary: None or its name. paused:
+    """What a cluster shows at one moment.
+
+    ready: healthy, as its system defines that. primary: None or its name. missing: why it is not ready. paused:
     whether its manager was told to do nothing by itself.
     """
 
@@ -123,7 +126,7 @@ class OutageModel:
 
 
 Progress = Callable[[str], None]
-"""Is told, in a few words, what a long piece of work is at."""
+"""Receives a short line for each step of a long operation."""
 
 
 class Cluster(Protocol):
@@ -167,11 +170,11 @@ class HasPrimary(Protocol):
 
 @runtime_checkable
 class HasServers(Protocol):
-    """Has PostgreSQL servers that the tool can connect to, past all routes and faults of the lab's wires."""
+    """Has PostgreSQL servers that Outlast can connect to, past all routes and network faults."""
 
     async def connect(
         self, node: str, *, database: str = "postgres", user: str = "postgres", timeout_s: float = 2.0
-    ) -> Connection:
+    ) -> AsyncConnection[tuple[Any, ...]]:
         """Connect to a node; every statement is bounded by timeout_s. Raises psycopg.Error."""
         ...
 
@@ -264,7 +267,7 @@ class HasCandidates(Protocol):
 
 @runtime_checkable
 class Restartable(Protocol):
-    """Can restart one server in order."""
+    """Can restart one server cleanly."""
 
     async def restart(self, node: str) -> None:
         """Restart a node's server through its manager. Raises ClusterError when that fails."""
@@ -290,7 +293,7 @@ class Configurable(Protocol):
 
 @runtime_checkable
 class Reseedable(Protocol):
-    """Can throw a standby's data away and copy the primary's anew."""
+    """Can replace a standby's data by a new copy of the primary's."""
 
     async def reseed(self, node: str) -> None:
         """Replace all data of a node, whether or not its server runs, and return once it streams again.
@@ -302,7 +305,7 @@ class Reseedable(Protocol):
 
 @runtime_checkable
 class Resizable(Protocol):
-    """Can take in a node and let one go while it runs.
+    """Can add and remove nodes while it runs.
 
     Both change ``spec``, so that what is asked next knows of it; the caller keeps it in the lab's folder
     (clusters/operation.py), before a node is made and after one is gone.
@@ -326,7 +329,7 @@ class Resizable(Protocol):
 
 @runtime_checkable
 class Maintainable(Protocol):
-    """Can stop a node for a person's work on it, without its manager or this tool starting it again."""
+    """Can stop a node for maintenance, without its manager or Outlast starting it again."""
 
     async def set_maintenance(self, node: str, on: bool) -> None:
         """Stop a standby's server in order and keep it out (on), or let it join again and wait until it streams.
@@ -364,14 +367,13 @@ class OperatedByHand(Protocol):
     """Leaves work to an operator: a failover where there is no manager, or taking a former primary back."""
 
     async def operate(self, say: Progress) -> None:
-        """Be that somebody until cancelled; say is told of every act. The model says how long it may take."""
+        """Act as the operator until cancelled, and report each action to say. The outage model allows for this."""
         ...
 
 
 @runtime_checkable
 class HasHealthChecks(Protocol):
-    """Its nodes tell a balancer over HTTP what they are. For any other system with servers a program of our own asks
-    the servers instead (plugins/postgres/routes/health.py)."""
+    """Its nodes report their role to a balancer over HTTP. Without this, a program of Outlast's asks the servers."""
 
     def health_check(self, role: Role) -> HealthCheck:
         """Return the check that only nodes of a role (primary, standby) pass."""
@@ -413,7 +415,7 @@ class HasMonitor(Protocol):
 
 @runtime_checkable
 class HasLogs(Protocol):
-    """Has logs that a person may read."""
+    """Has logs that the user can read."""
 
     def log_files(self, node: str) -> Mapping[str, Path]:
         """Return a node's logs by name."""

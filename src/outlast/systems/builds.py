@@ -5,16 +5,15 @@ from __future__ import annotations
 import os
 import subprocess
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING
 
-from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
+from outlast.clusters.system_registry import system
+from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.hosts.agent.syscalls import PRIVATE_PLACES
+from outlast.moved import moved_names
 from outlast.pace import scaled
-from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, find
 from outlast.systems.programs import ANSWER_TIMEOUT_S, program
-
-PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries")
 
 
 def own_program(spec: ClusterSpec, name: str) -> Path | None:
@@ -41,36 +40,10 @@ def program_of(spec: ClusterSpec, name: str) -> str:
 
 def builds_in_use(spec: ClusterSpec) -> list[str]:
     """Return the names in ``bin`` that this cluster runs: a suite gives all of them to every system."""
-    used: set[str] = {"pg_autoctl" if spec.system == "pg_auto_failover" else spec.system}
-    if spec.dcs:
-        used.add("etcd")
-    if spec.system not in WITHOUT_SERVERS and not ("repmgr" in used and "repmgr" in spec.bin):
-        used.add("postgres")
-    return [name for name in spec.bin if name in used]
-
-
-def postgres_origin(spec: ClusterSpec) -> Origin:
-    """Return where a cluster's PostgreSQL is from: the folder of a build's programs, an image, None for this machine.
-
-    repmgr installs itself into a PostgreSQL, so its build names that too. Raises UnavailableError.
-    """
-    own = own_program(spec, "repmgr" if "repmgr" in builds_in_use(spec) else "postgres")
-    return spec.image if own is None else own.parent
-
-
-def postgres_of(spec: ClusterSpec) -> PostgresInstall:
-    """Return a cluster's PostgreSQL by its version, origin and needs. Raises UnavailableError."""
-    libraries = preloaded_libraries(spec)
-    return find(
-        spec.version, postgres_origin(spec), tls=spec.tls, libraries=libraries, prefer=spec.production_version
-    )
-
-
-def preloaded_libraries(spec: ClusterSpec) -> list[str]:
-    """Return the names of the libraries that a cluster's servers preload, without directories."""
-    lists = [str(spec.postgresql.parameters.get(setting, "")) for setting in PRELOADS]
-    names = (Path(name.strip().strip("\"'")).name for name in ",".join(lists).split(","))
-    return [name for name in names if name]
+    if not spec.bin:
+        return []
+    kind = system(spec.system)
+    return [name for name in spec.bin if name in (kind.server_build(spec), *kind.other_builds)]
 
 
 def build_folders(spec: ClusterSpec) -> list[str]:
@@ -97,3 +70,7 @@ def describe_build(path: Path) -> str:
     except (OSError, subprocess.SubprocessError):
         return str(path)
     return f"{path}, in a checkout of {done.stdout.strip()}"
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

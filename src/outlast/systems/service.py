@@ -1,69 +1,86 @@
-"""What runs beside the nodes on a host of its own: a balancer, a pooler, an exporter.
-
-A cluster's spec lists its services. Kinds that belong to a system (a monitor, a Pgpool-II) are that system's own
-business; any other kind is a Service, found by name in ``clusters/service_registry.py``, and works beside every system.
-"""
+"""A service: what runs beside the nodes on a host of its own, such as a balancer, a pooler or an exporter."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping
 from typing import Final, Protocol, runtime_checkable
 
 from outlast.config.cluster import ClusterSpec, ServiceSpec
+from outlast.history.history import JSON
 from outlast.registry import Registry
 from outlast.systems.base import Cluster, Role
+from outlast.unavailable import MayBeUnavailable
 
 
-class Service(Protocol):
-    """A kind of service. Stateless: what runs is asked of the host."""
+class Service(MayBeUnavailable[ClusterSpec], ABC):
+    """A kind of service. It is stateless, and ``unavailable_reason`` tells why it cannot run beside a cluster.
 
-    @property
-    def kind(self) -> str:
-        """Its name in a spec: ``haproxy``."""
-        ...
+    Attributes:
+        kind: Its name in a cluster file.
+        role: What ``status`` calls it.
+        owner: The one system that it belongs to; None if it works beside any.
+        ports: Where it listens, by purpose; "" is its main port. Each is published as NAME or NAME/PURPOSE.
+        processes: The names of its processes in the order in which they start, its server last.
+        logs: Its logs by name, as paths below its host's directory.
+        page: The path of a page on its main port for the user to open. That port keeps its number if it is free.
+        relays_tls: Whether clients reach the nodes' TLS at its address, so that their certificates must name it.
+        runs_operator_scripts: Whether scripts on its host act as an operator, so that they need a run's restrictions.
+    """
 
-    @property
-    def role(self) -> Role:
-        """What ``status`` calls it."""
-        ...
+    kind: str
+    role: Role
+    owner: str | None = None
+    ports: Mapping[str, int] = {}
+    processes: tuple[str, ...] = ()
+    logs: Mapping[str, str] = {}
+    page: str | None = None
+    relays_tls: bool = False
+    runs_operator_scripts: bool = False
 
-    @property
-    def ports(self) -> Mapping[str, int]:
-        """Where it listens, by purpose; "" is its main port. Each is published, as NAME or NAME/PURPOSE."""
-        ...
+    def illegal(self, spec: ClusterSpec) -> str | None:
+        """Return which of its settings it refuses, or None."""
+        return None
 
-    @property
-    def processes(self) -> tuple[str, ...]:
-        """The names of its processes, in the order in which they are started."""
-        ...
-
-    @property
-    def logs(self) -> Mapping[str, str]:
-        """Its logs by name: paths below its host's folder."""
-        ...
-
-    def available(self, spec: ClusterSpec) -> str | None:
-        """Return why it can't be run here beside this cluster, None when it can."""
-        ...
-
+    @abstractmethod
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
-        """Start, on its host, whichever of its processes does not run, and return once it serves or time is up.
+        """Start those of its processes that do not run, and return once it serves.
 
-        Raises ClusterError with its own words when it does not start; a cluster without a primary is no error.
+        Raises ClusterError if it does not start in time. A cluster without a primary is not an error.
         """
-        ...
 
+    @abstractmethod
     async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
         """Return whether it serves now."""
-        ...
+
+
+class SystemService(Service):
+    """A service that its owner deploys, and that the owner's cluster treats as one of its members."""
+
+    async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
+        """Have the cluster start it."""
+        await cluster.start_node(service.name)
+
+    async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
+        """Return what the cluster's view shows."""
+        return (await cluster.view()).node(service.name).healthy
 
 
 @runtime_checkable
 class Refreshable(Protocol):
-    """A service that is told which nodes there are, and can be told anew while it serves."""
+    """A service that knows the nodes, and can learn of a change while it serves."""
 
     async def refresh(self, cluster: Cluster, service: ServiceSpec) -> None:
-        """Have it know the spec's nodes; what it carries goes on. Raises ClusterError when it does not serve after."""
+        """Give it the spec's nodes without ending its connections. Raises ClusterError if it then does not serve."""
+        ...
+
+
+@runtime_checkable
+class ReceivesAlerts(Protocol):
+    """A service that learns of alerts, which the user's webhook gets too."""
+
+    def alert_reader(self, cluster: Cluster, service: ServiceSpec) -> Callable[[], list[Mapping[str, JSON]]]:
+        """Return a function that returns every alert event so far, oldest first."""
         ...
 
 

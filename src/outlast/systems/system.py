@@ -1,72 +1,154 @@
-"""What a system is: a kind of cluster, which it brings up in a lab."""
+"""A system: a kind of cluster, and how to bring it up in a lab.
+
+A bring-up calls ``check``, ``prepare``, ``unavailable_reason``, ``deploy``, and then ``complete`` and ``populate`` at
+the same time. ``members.py`` has a subclass that does all of it for servers that need only be started.
+"""
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from typing import Protocol, TypeVar
+from pathlib import Path
+from typing import Generic, Protocol, TypeVar
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems.base import Cluster, Progress
+from outlast.unavailable import MayBeUnavailable
 
 ClusterT = TypeVar("ClusterT", bound=Cluster)
 
 
-class System(Protocol[ClusterT]):
-    """A kind of cluster."""
+class ClusterState(Protocol):
+    """The state of a cluster when it came up, to which a lab returns before it is used again."""
 
-    @property
-    def name(self) -> str:
-        """``patroni``, ``streaming``, …"""
+    async def restore(self, cluster: Cluster, *, same_primary: bool) -> None:
+        """Reset the cluster. Raises ClusterError for a difference that remains, which may be another primary."""
         ...
 
-    @property
-    def cluster_type(self) -> type[ClusterT]:
-        """What its clusters are, so that their capabilities are known before there is one."""
-        ...
+
+class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
+    """A kind of cluster. It is stateless, and only ``ports``, ``deploy`` and ``attach`` have no default.
+
+    Attributes:
+        name: What ``system:`` in a cluster file says.
+        cluster_type: The class of its clusters, so that their capabilities are known before one runs.
+        other_builds: The names in ``bin`` that it runs beside its server.
+        manager_starts_server: Whether a node's first process starts the others, so that Outlast does not.
+        parent_processes: Names for a process without its children, each with the name of the whole tree.
+        target_needs: For a symbolic target that this system offers, what another cluster needs to have it.
+        dcs_disk_hint: What to do instead of a disk fault on a member of the DCS, which has no disk.
+    """
+
+    name: str
+    cluster_type: type[ClusterT]
+    other_builds: tuple[str, ...] = ()
+    manager_starts_server: bool = False
+    parent_processes: Mapping[str, str] = {}
+    target_needs: Mapping[str, str] = {}
+    dcs_disk_hint: str | None = None
+
+    # Before there is a lab
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Return what of spec no machine can give this system, or None."""
-        ...
+        """Return which setting this system cannot honour on any machine, or None."""
+        return no_tls(spec) or no_watchdog(spec)
 
-    def available(self, spec: ClusterSpec) -> str | None:
-        """Return why this machine can't run spec, or None when it can."""
-        ...
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
+        """Return why this machine cannot run the cluster, or None. An override also returns what is ``illegal``."""
+        return self.illegal(spec)
 
+    def check(self, spec: ClusterSpec) -> None:
+        """Raise ConfigError or UnavailableError if ``prepare`` or ``populate`` cannot do what spec asks for."""
+        if spec.dataset is not None:
+            raise ConfigError(f"{spec.system} has no PostgreSQL servers to hold it", key="dataset")
+        check_dataset_rows(spec)
+        if spec.backup:
+            raise UnavailableError(f"backup=on needs PostgreSQL, which {spec.system} has not")
+
+    async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
+        """Provide what the cluster needs before its lab is made in folder, and return the cluster to bring up."""
+        return spec
+
+    def server_build(self, spec: ClusterSpec) -> str:
+        """Return the name in ``bin`` that the cluster's server comes from."""
+        return self.name
+
+    def shared_folders(self, spec: ClusterSpec) -> tuple[str, ...]:
+        """Return the directories, below the lab's, that all hosts share."""
+        return ()
+
+    def volumes(self, spec: ClusterSpec, node: str) -> Mapping[str, str]:
+        """Return a node's further disks by purpose: the directory, below the lab's, where each is mounted."""
+        return {}
+
+    @abstractmethod
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
-        """Return what is published of its members, by NAME or NAME/PURPOSE: the port on the member's own host."""
-        ...
+        """Return the ports to publish, by NAME or NAME/PURPOSE: the port on the member's own host."""
 
+    # Bring-up
+
+    @abstractmethod
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> ClusterT:
         """Put the cluster on a fresh lab and return once its primary takes writes.
 
-        Raises ClusterError, with the node's own last log lines, when it does not come up in time.
+        Raises ClusterError, with the node's last log lines, when it does not come up in time.
         """
-        ...
 
     async def complete(self, cluster: ClusterT, progress: Progress) -> None:
-        """Bring a deployed cluster to where view().ready holds, in its profile. Raises as deploy does."""
-        ...
+        """Wait until a deployed cluster's view is ready. Raises as ``deploy`` does."""
 
+    async def populate(self, cluster: ClusterT, progress: Progress) -> None:
+        """Load the initial data while the standbys join. Services start afterwards."""
+
+    @abstractmethod
     def attach(self, lab: Lab, spec: ClusterSpec) -> ClusterT:
         """Return the cluster that runs in a lab that was deployed before."""
-        ...
+
+    # Targets of faults
+
+    def may_be_synchronous(self, spec: ClusterSpec) -> bool:
+        """Return whether the cluster can have a ``sync-standby``."""
+        return spec.sync != "off"
+
+    def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
+        """Return the hosts that a symbolic target of this system may be. It is the one whose state has its name."""
+        return ()
+
+    # Reuse of a lab
+
+    def reuse_obstacle(self, spec: ClusterSpec) -> str | None:
+        """Return why the cluster cannot be reset for another run, or None if ``take_baseline`` works."""
+        return f"the data of a {spec.system} cluster cannot be reset"
+
+    async def take_baseline(self, cluster: ClusterT) -> ClusterState:
+        """Return the present state of a healthy cluster. Raises ClusterError."""
+        raise ClusterError(f"the data of a {cluster.spec.system} cluster cannot be reset")
+
+
+def check_dataset_rows(spec: ClusterSpec) -> None:
+    """Raise ConfigError for a number of rows without a dataset."""
+    if spec.dataset_rows and spec.dataset is None:
+        raise ConfigError(
+            "says how many rows, but not of what", key="dataset_rows", hint="--set dataset=healthcare"
+        )
 
 
 async def publish(
     lab: Lab, spec: ClusterSpec, ports: Mapping[str, int], member: NodeSpec | ServiceSpec
 ) -> None:
-    """Publish what a system's ports say of a member: where the spec pins it, else at a free port."""
+    """Publish a member's ports: each where the spec pins it, or else at a free port."""
     for name, port in ports.items():
         if name.split("/")[0] == member.name:
             await lab.publish(name, member.address, port, spec.ports.get(name))
 
 
 def no_tls(spec: ClusterSpec) -> str | None:
-    """Say that this version sets no TLS up, where it is asked for; None where it is not."""
+    """Return the refusal of ``tls=on`` for a system without TLS, or None."""
     return f"tls is not set up for {spec.system} by this version: tls=off" if spec.tls else None
 
 
 def no_watchdog(spec: ClusterSpec) -> str | None:
-    """Say that no manager is there for a watchdog to guard, where one is asked for; None where it is not."""
+    """Return the refusal of ``watchdog=on`` for a system without a manager, or None."""
     return f"{spec.system} has no manager for a watchdog to guard: watchdog=off" if spec.watchdog else None

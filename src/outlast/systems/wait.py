@@ -1,4 +1,4 @@
-"""Bounded waits that say what they waited for and what they last saw."""
+"""Bounded waits, whose error names what was awaited and what was seen last."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator
 
 from outlast.clock import deadline_ns, now_ns, seconds_between
 from outlast.errors import ClusterError, StalledError
+from outlast.files import last_lines
 from outlast.pace import scaled
-from outlast.plugins.postgres.servers.server import last_lines
 from outlast.systems.base import Cluster, HasLogs
 
 POLL_S = 0.05
 POLL_SHARE = 0.01
-"""A long wait looks less often: it pauses for this share of what it has lasted."""
+"""A long wait polls less often: it pauses for this share of what it has lasted."""
 
 Unmet = Callable[[], Awaitable[str]]
-"""Says in a few words what a condition still lacks; "" once it is met."""
+"""Returns what a condition still lacks; "" once it is met."""
 
 
 async def wait_for(unmet: Unmet, timeout_s: float, what: str) -> float:

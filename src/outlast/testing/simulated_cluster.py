@@ -20,6 +20,7 @@ from typing import Any, Final
 from outlast.config import ClusterSpec
 from outlast.errors import HostError
 from outlast.hosts.base import Ability, Completed, DiskPace, ProcessInfo, Program
+from outlast.plugins.postgres.servers.probed import ProbedServers
 from outlast.systems.base import ClusterView, NodeView, Role
 from outlast.testing.fake_net import FakeNet
 from outlast.testing.simulated_server import SimulatedConnection, SimulatedServer
@@ -302,7 +303,7 @@ class SimulatedLab:
 
 
 @dataclass
-class SimulatedCluster:
+class SimulatedCluster(ProbedServers):
     """A Patroni cluster whose first node is its primary, with every capability that a fault may ask for.
 
     folder: of the lab, where the journal is. Cheap: no process is started and nothing waits.
@@ -368,7 +369,7 @@ class SimulatedCluster:
             host.start_missing()
         await self.steps.step()
 
-    async def connect(self, node: str, **_options: object) -> Stepped:
+    async def connect(self, node: str, **_options: object) -> Any:
         """Connect to a node's server."""
         await self.steps.step()
         return Stepped(SimulatedConnection(self.hosts[node].server), self.steps)

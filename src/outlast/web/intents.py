@@ -158,7 +158,7 @@ def fault_documents(lab: str) -> list[dict[str, JSON]]:
 
 
 def _fault_document(kind: Fault, cluster: Cluster) -> dict[str, JSON]:
-    reason = kind.available(cluster)
+    reason = kind.unavailable_reason(cluster)
     return {
         "name": kind.name,
         "about": kind.about,

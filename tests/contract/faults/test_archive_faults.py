@@ -52,7 +52,7 @@ async def rows(cluster: Cluster) -> None:
 @pytest.mark.parametrize("name", ["backup", "mistake", "archive_silent", "archive_lost"])
 async def test_it_bites_when_it_was_done_and_only_then(name: str, archived: Cluster) -> None:
     kind = fault(name)
-    assert kind.available(archived) is None
+    assert kind.unavailable_reason(archived) is None
     await rows(archived)
     params: dict[str, Any] = with_defaults(kind, {})
     idle = await kind.prepare(archived, PRIMARY, params, random.Random(1))

@@ -74,7 +74,7 @@ async def cancelled_once_written(cluster: Cluster, work: Coroutine[Any, Any, Any
 @pytest.mark.parametrize("name", ONE_OF_EACH.values(), ids=str)
 async def test_cancelled_in_the_middle_it_is_healed_by_another_process(name: str, cluster: Cluster) -> None:
     kind = fault(name)
-    cannot(kind.available(cluster))
+    cannot(kind.unavailable_reason(cluster))
     await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
     targets = await resolve(kind.on, cluster, random.Random(5))
     work = journal.inject(kind, cluster, targets, with_defaults(kind, {}), random.Random(5))

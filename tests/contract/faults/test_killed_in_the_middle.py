@@ -40,7 +40,7 @@ def inject_and_never_heal(name: str, targets: tuple[str, ...], cluster: Cluster)
 @pytest.mark.parametrize("name", [one.name for one in faults()])
 def test_it_is_healed_from_its_journal(name: str, cluster: Cluster) -> None:
     kind = fault(name)
-    cannot(kind.available(cluster))
+    cannot(kind.unavailable_reason(cluster))
 
     async def targets() -> tuple[str, ...]:
         await wait_until_ready(cluster, WHOLE_TIMEOUT_S)

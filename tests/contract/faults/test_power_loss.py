@@ -25,7 +25,7 @@ pytestmark = pytest.mark.lab
 async def loses_what_was_not_synced(cluster: Cluster, below: Path) -> None:
     """below: a folder of a standby's host."""
     kind = fault("power_loss")
-    require(kind.available(cluster))
+    require(kind.unavailable_reason(cluster))
     await wait_until_ready(cluster, 90)
     (target,) = await resolve("one-standby", cluster, random.Random(3))
     folder = cluster.lab.hosts[target].folder / below

@@ -83,7 +83,7 @@ async def test_it_bites_on_the_targets_links_alone_and_is_gone_after_healing(
     make_cluster, fault, params
 ) -> None:
     async with make_cluster() as cluster:
-        assert fault.available(cluster) is None
+        assert fault.unavailable_reason(cluster) is None
         assert await is_clear(cluster, ONE, TWO)
         injection = await cluster.inject(fault, ONE, **params)
         effect = await cluster.effect(fault, injection)

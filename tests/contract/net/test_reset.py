@@ -60,7 +60,7 @@ async def test_the_targets_connections_break_and_others_live(make_cluster) -> No
             await listening(cluster, name)
         broken = await talk(cluster, TWO, ONE, 5)
         lives = await talk(cluster, "client-1", DCS, 1)
-        assert RESET.available(cluster) is None
+        assert RESET.unavailable_reason(cluster) is None
         injection = await cluster.inject(RESET, ONE)
         effect = await cluster.effect(RESET, injection)
         assert effect.bit, effect.words

@@ -21,8 +21,8 @@ def test_a_setting_that_pgpool_refuses_is_refused_before_there_is_a_lab() -> Non
         ("nosuch=1", "no such setting"),
         ("num_init_children=-4", "outside the valid range"),
     ):
-        assert words in str(PgpoolSystem().available(load_cluster("pgpool", [f"pgpool.{setting}"])))
+        assert words in str(PgpoolSystem().unavailable_reason(load_cluster("pgpool", [f"pgpool.{setting}"])))
     known = load_cluster(
         "pgpool", ["pgpool.health_check_period0=3", "pgpool.statement_level_load_balance=on"]
     )
-    assert PgpoolSystem().available(known) is None
+    assert PgpoolSystem().unavailable_reason(known) is None

@@ -170,7 +170,7 @@ def test_every_shipped_timeline_fits_its_own_cluster(
     """Upgrades depend on the installed versions; tests/drills/test_upgrades.py runs them."""
     monkeypatch.setattr(PlannedLab, "lacks", lambda *_: None)
     for service in (HaproxyService, PgbouncerService):
-        monkeypatch.setattr(service, "available", lambda *_: None)
+        monkeypatch.setattr(service, "unavailable_reason", lambda *_: None)
     suite = load_suite(suite_name)
     for name in suite.drills:
         drill = load_drill(name)

@@ -88,7 +88,7 @@ TARGETS = {
 @pytest.fixture(autouse=True)
 def _machine_has_everything(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(PlannedLab, "lacks", lambda *_: None)
-    monkeypatch.setattr(HaproxyService, "available", lambda *_: None)
+    monkeypatch.setattr(HaproxyService, "unavailable_reason", lambda *_: None)
     for upgrade in (MinorUpgrade, MajorUpgrade, LogicalUpgrade):
         monkeypatch.setattr(upgrade, "refusal", lambda *_: None)
 

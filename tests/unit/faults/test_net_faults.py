@@ -80,8 +80,8 @@ async def test_rules_that_someone_else_healed_are_no_effect(fault: NetFault) -> 
 
 @every_fault
 def test_what_the_kernel_lacks_is_the_reason_to_refuse(fault: NetFault) -> None:
-    assert fault.available(cluster(refuses="no such kernel")) == "no such kernel"
-    assert fault.available(cluster()) is None
+    assert fault.unavailable_reason(cluster(refuses="no such kernel")) == "no such kernel"
+    assert fault.unavailable_reason(cluster()) is None
 
 
 @every_fault

@@ -54,14 +54,14 @@ def test_a_route_whose_program_is_missing_is_refused_with_what_brings_it(
     monkeypatch.setattr(shutil, "which", lambda name, path=None: None)
     with pytest.raises(UnavailableError, match=r"haproxy is not installed.*make systems"):
         registry.with_route(load_cluster("patroni"), "haproxy")
-    assert "make systems" in (HaproxyService().available(load_cluster("patroni")) or "")
+    assert "make systems" in (HaproxyService().unavailable_reason(load_cluster("patroni")) or "")
     monkeypatch.setattr(programs, "checkout", lambda: None)  # an installed copy has no Makefile
     assert programs.missing("haproxy") == "haproxy is not installed (apt-get install haproxy)"
 
 
 def test_pgbouncer_without_an_haproxy_is_refused() -> None:
     spec = load_cluster("patroni", ["services=[{name: pool, kind: pgbouncer}]"])
-    assert "haproxy" in (PgbouncerService().available(spec) or "")
+    assert "haproxy" in (PgbouncerService().unavailable_reason(spec) or "")
 
 
 def test_a_drill_names_a_route_that_exists() -> None:

@@ -12,7 +12,7 @@ from outlast.errors import UnavailableError
 from outlast.plugins.etcd import cluster as etcd
 from outlast.plugins.etcd.member import etcd_program
 from outlast.plugins.raftlog import settings, system
-from outlast.systems.consensus import MemberLook, _leader, _missing
+from outlast.systems.members import MemberLook, _missing, newest_leader
 
 
 def look(
@@ -42,14 +42,14 @@ def test_without_the_optional_packages_raftlog_is_refused_with_what_brings_them(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setitem(extras.EXTRAS, "raftlog", ("kio_that_nobody_has",))
-    reason = system.RaftlogSystem().available(load_cluster("raftlog"))
+    reason = system.RaftlogSystem().unavailable_reason(load_cluster("raftlog"))
     assert reason is not None
     assert "kio_that_nobody_has" in reason
     assert extras.install_command("raftlog") in reason
 
 
 def test_tls_is_refused_where_it_is_not_spoken() -> None:
-    assert system.RaftlogSystem().available(load_cluster("raftlog", ["tls=on"])) == (
+    assert system.RaftlogSystem().unavailable_reason(load_cluster("raftlog", ["tls=on"])) == (
         "tls is not set up for raftlog by this version: tls=off"
     )
 
@@ -82,8 +82,8 @@ def test_what_the_timing_promises_follows_the_profile() -> None:
 
 
 def test_of_two_who_say_that_they_lead_the_newer_term_counts() -> None:
-    assert _leader({"a": look("a", 3), "b": look("b", 4), "c": None}) == "b"
-    assert _leader({"a": look("b", 3), "b": None}) is None
+    assert newest_leader({"a": look("a", 3), "b": look("b", 4), "c": None}) == "b"
+    assert newest_leader({"a": look("b", 3), "b": None}) is None
 
 
 def test_what_keeps_a_group_from_being_whole_is_said() -> None:

@@ -45,7 +45,7 @@ def built(folder: Path, version: str, source: str | None = None, *settings: str)
 def test_a_setting_that_this_patroni_would_ignore_is_refused(
     tmp_path: Path, version: str, setting: str, lack: str | None
 ) -> None:
-    reason = SYSTEM.available(built(tmp_path, version, "", setting))
+    reason = SYSTEM.unavailable_reason(built(tmp_path, version, "", setting))
     assert reason == (lack and f"Patroni {version} lacks {lack}")
 
 
@@ -54,7 +54,7 @@ def test_a_build_of_the_main_branch_is_told_by_its_source(
     tmp_path: Path, source: str | None, has: bool
 ) -> None:
     spec = built(tmp_path, "4.1.4", source, "patroni.primary_race_backoff=5")
-    assert (SYSTEM.available(spec) is None) is has
+    assert (SYSTEM.unavailable_reason(spec) is None) is has
 
 
 def test_a_build_that_prints_no_version_is_not_taken_for_an_old_one(tmp_path: Path) -> None:

@@ -127,4 +127,4 @@ async def test_a_refusal_is_told_in_pgpools_own_words() -> None:
 
 def test_a_cluster_without_a_balancer_is_no_pgpool_cluster() -> None:
     spec = ClusterSpec(system="pgpool")
-    assert PgpoolSystem().available(spec) == "the cluster has no service of kind pgpool"
+    assert PgpoolSystem().unavailable_reason(spec) == "the cluster has no service of kind pgpool"

@@ -61,7 +61,7 @@ def test_an_export_has_the_names_of_the_pgpool_that_will_read_it(tmp_path: Path)
 def test_a_watchdog_that_would_hear_no_heartbeat_is_refused(
     tmp_path: Path, preset: str, version: str, sets: list[str], refused: bool
 ) -> None:
-    reason = SYSTEM.available(load_cluster(preset, [pgpool_build(tmp_path, version), *sets]))
+    reason = SYSTEM.unavailable_reason(load_cluster(preset, [pgpool_build(tmp_path, version), *sets]))
     assert "wd_lifecheck_method=query" in str(reason) if refused else reason is None
 
 

@@ -97,7 +97,7 @@ class _Asked:
         spec = with_monitoring(spec) if self._monitored else spec
         check_dataset(spec)
         kind = system(spec.system)
-        if reason := kind.available(with_archive(spec, lab_folder("asked"))):
+        if reason := kind.unavailable_reason(with_archive(spec, lab_folder("asked"))):
             raise ConfigError(f"{spec.system} cannot run here: {reason}")
         return spec
 

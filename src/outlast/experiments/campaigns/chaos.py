@@ -271,7 +271,7 @@ def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -
 def refuse(drill: DrillSpec, cluster: Cluster) -> None:
     """Raise UnavailableError, before anything is touched, for a fault that can't be injected here."""
     for entry in drill.timeline:
-        reason = adapted(fault(str(entry.fault)), cluster).available(cluster)
+        reason = adapted(fault(str(entry.fault)), cluster).unavailable_reason(cluster)
         if reason is not None:
             raise UnavailableError(f"{drill.name}: the fault {entry.fault} cannot be injected here: {reason}")
 

@@ -6,6 +6,7 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from outlast.clusters.system_registry import system
 from outlast.errors import HostError
 from outlast.faults.base import Fault, Injection, Mechanism
 from outlast.faults.host.host_state import power_back
@@ -13,7 +14,6 @@ from outlast.faults.scope import Scope
 from outlast.files import exclusive_lock
 from outlast.history.history import JSON
 from outlast.hosts.base import Ability, Disk
-from outlast.plugins.postgres.servers.wal_disk import volume_name
 from outlast.systems.base import Cluster
 
 LOCK: Final = "disks.lock"
@@ -26,7 +26,7 @@ class DiskFault(Fault):
     mechanism = Mechanism.DISK
     scope = Scope.NODES
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs disks."""
         if reason := cluster.lab.lacks(Ability.DISK):
             return reason
@@ -68,6 +68,11 @@ def disk_of(cluster: Cluster, target: str) -> Disk:
 
 
 def disks_of(cluster: Cluster, target: str) -> list[Disk]:
-    """Return a host's disk and, with ``wal_disks``, the one for its WAL. Raises HostError for a host without any."""
+    """Return a host's disk and those that its system adds. Raises HostError for a host without any."""
     disk = disk_of(cluster, target)
-    return [disk, disk.volume(volume_name(target))] if cluster.spec.wal_disks else [disk]
+    return [disk, *map(disk.volume, volumes_of(cluster, target).values())]
+
+
+def volumes_of(cluster: Cluster, target: str) -> Mapping[str, str]:
+    """Return a node's further disks by purpose, each as its directory below the lab's."""
+    return system(cluster.spec.system).volumes(cluster.spec, target)

@@ -4,32 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import os
-import random
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from outlast.errors import ConfigError, HostError
-from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, pids_of
-from outlast.faults.disk.disk_fault import DiskFault, disk_of
+from outlast.errors import ConfigError
+from outlast.faults.base import Effect, End, Fault, Injection, Param, number
+from outlast.faults.disk.disk_fault import DiskFault, disk_of, volumes_of
 from outlast.faults.host.host_state import bring_back
-from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
-from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
-from outlast.plugins.postgres.servers.wal_disk import volume_name
+from outlast.moved import moved_names
 from outlast.systems.base import Cluster
 
 BALLAST: Final = ".ballast"
 ROOM_BYTES: Final = 32 * 2**20
 """With room for two WAL segments a disk is no longer full."""
-
-SEGMENTS_MAX: Final = 64
-"""More than a server keeps ready to be used again (min_wal_size is 5)."""
-
-_CHECKPOINTER: Final = """
-SELECT pg_is_in_recovery(), pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'
-"""
-_NEXT_SEGMENT: Final = "SELECT pg_logical_emit_message(false, 'outlast', 'x'), pg_switch_wal()"
 
 
 class DiskFull(DiskFault):
@@ -87,68 +76,10 @@ class DiskFull(DiskFault):
         await bring_back(cluster, injection.targets)
 
 
-class WalFull(DiskFull, SqlFault):
-    """The room is taken, and then WAL is written until the server cannot make its next segment.
-
-    PostgreSQL then stops with a PANIC. Its log may be on the same disk and unable to say so: the fault bit when the
-    checkpointer that ran before has gone.
-    """
-
-    name = "wal_full"
-    about = "pg_wal has no room for another segment: the server panics"
-    mechanism = Mechanism.DISK
-    params = ()
-    scope = Scope.PRIMARY
-
-    def available(self, cluster: Cluster) -> str | None:
-        """Needs disks, and a server that can be asked to write."""
-        return DiskFull.available(self, cluster) or SqlFault.available(self, cluster)
-
-    def check_params(self, params: Mapping[str, JSON]) -> None:
-        """It has none."""
-
-    async def prepare(
-        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
-    ) -> Injection:
-        """Note the checkpointers. Raises HostError for a standby: it writes no WAL of its own."""
-        checkpointers: dict[str, JSON] = {}
-        for target in targets:
-            disk_of(cluster, target)
-            standby, pid = await one_row(cluster, target, _CHECKPOINTER)
-            if standby:
-                raise HostError(f"{target} is a standby and writes no WAL of its own")
-            checkpointers[target] = [pid]
-        filled = {**params, "left_bytes": 0, "disk": "wal"}
-        return Injection(self.name, targets, filled, {"checkpointers": checkpointers})
-
-    async def act(self, cluster: Cluster, injection: Injection) -> None:
-        """Take the room, then use up the segments that are there already."""
-        await super().act(cluster, injection)
-        for target in injection.targets:
-            for _segment in range(SEGMENTS_MAX):
-                try:
-                    await rows(cluster, target, _NEXT_SEGMENT)
-                except HostError:
-                    break  # it has panicked, or Patroni has demoted it: what came of it is for effective to say
-
-    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
-        """No room, and the server of before is gone."""
-        full = await super().effective(cluster, injection)
-        if not full.bit:
-            return full
-        for target in injection.targets:
-            alive = {
-                process.pid for process in await cluster.lab.hosts[target].processes() if process.state != "Z"
-            }
-            if alive.intersection(pids_of(injection, "checkpointers", target)):
-                return Effect(False, f"{target}: no room, yet its server lives on")
-        return Effect(True, f"{full.words}; the server has gone down")
-
-
 def _folder(cluster: Cluster, injection: Injection, target: str) -> Path:
     """Return the top folder of the disk that is to be filled."""
-    if injection.params.get("disk") == "wal" and cluster.spec.wal_disks:
-        return cluster.lab.folder / volume_name(target)
+    if volume := volumes_of(cluster, target).get(str(injection.params.get("disk"))):
+        return cluster.lab.folder / volume
     return cluster.lab.hosts[target].folder
 
 
@@ -172,4 +103,8 @@ def _fill(folder: Path, left: int) -> None:
             step //= 2
 
 
-FAULTS: Final[tuple[Fault, ...]] = (DiskFull(), WalFull())
+FAULTS: Final[tuple[Fault, ...]] = (DiskFull(),)
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

@@ -45,9 +45,9 @@ class DiskSlow(DiskFault):
         Param("read_bps", 0, "bytes/s", "that are read past the page cache; 0: no limit"),
     )
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs disks, and a kernel that can hold one to a pace."""
-        return super().available(cluster) or cluster.lab.lacks(Ability.DISK_PACE)
+        return super().unavailable_reason(cluster) or cluster.lab.lacks(Ability.DISK_PACE)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """Refuse limits that the kernel does not take, or none at all."""

@@ -46,7 +46,7 @@ class NetFault(Fault):
     async def judge(self, cluster: Cluster, link: Link, rule: Rule, was_ms: float | None) -> Effect:
         """Measure one link of a rule in force. was_ms: its delay before, None when it was not measured."""
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Ask the lab, which has tried it on its kernel."""
         return cluster.lab.net.unavailable(self.needs)
 

@@ -26,7 +26,7 @@ class NetReset(Fault):
     )
     scope = Scope.HOSTS
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Ask the lab, which has tried it on its kernel."""
         return cluster.lab.net.unavailable_reset()
 

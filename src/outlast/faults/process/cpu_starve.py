@@ -37,7 +37,7 @@ class CpuStarve(AgentFault):
             Param("period_ms", 200.0, "ms", "of stopping and going on"),
         )
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """The one for the DCS needs one."""
         return f"{cluster.spec.system} has no DCS here" if self._dcs and not cluster.spec.dcs else None
 

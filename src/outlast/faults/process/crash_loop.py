@@ -15,7 +15,7 @@ from outlast.systems.base import Cluster, Killable
 
 
 class CrashLoop(AgentFault):
-    """It bit when those that ran are gone and the killer lives, ready for the next."""
+    """It took effect when those that ran are gone and the killer lives, ready for the next."""
 
     name = "crash_loop"
     about = "a process is killed, and again every few seconds, whoever starts it"
@@ -29,7 +29,7 @@ class CrashLoop(AgentFault):
         Param("every_s", 2.0, "s", "between two kills"),
     )
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a system that can tell its processes apart."""
         return None if isinstance(cluster, Killable) else f"{cluster.spec.system} has no process to name"
 

@@ -12,10 +12,9 @@ from typing import Final
 
 from outlast.errors import HostError
 from outlast.faults.base import Effect, Fault, Injection, Param
-from outlast.faults.process.process_signal import ProcessSignal, find
+from outlast.faults.process.process_signal import SERVER, ProcessSignal, find, process_name
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
-from outlast.plugins.etcd.member import PROCESS
 from outlast.systems.base import Cluster, HasConsensus
 
 
@@ -30,11 +29,11 @@ class DcsSignal(ProcessSignal):
         self.on = on
         self.lasts = True  # nobody starts a member again
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a DCS."""
         if not cluster.spec.dcs or not isinstance(cluster, HasConsensus):
             return f"{cluster.spec.system} has no DCS here"
-        return super().available(cluster)
+        return super().unavailable_reason(cluster)
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -43,8 +42,9 @@ class DcsSignal(ProcessSignal):
         strangers = set(targets) - {member.name for member in cluster.spec.dcs}
         if strangers:
             raise HostError(f"{', '.join(sorted(strangers))} is not a member of the DCS")
-        injection = await super().prepare(cluster, targets, {"process": PROCESS}, rng)
-        return Injection(self.name, targets, {"process": PROCESS}, injection.details)
+        return await super().prepare(
+            cluster, targets, {"process": process_name(cluster, targets[0], SERVER)}, rng
+        )
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Look at the members, and ask the store who leads."""
@@ -52,9 +52,10 @@ class DcsSignal(ProcessSignal):
         if not members.bit or not isinstance(cluster, HasConsensus):
             return members
         if self.number is signal.SIGKILL:
+            process = str(injection.params["process"])
             for target in injection.targets:
-                if await find(cluster, target, PROCESS):
-                    return Effect(False, f"{target}: {PROCESS} runs again")
+                if await find(cluster, target, process):
+                    return Effect(False, f"{target}: {process} runs again")
         leader = await cluster.dcs_leader()
         lost = len(injection.targets)
         if lost > len(cluster.spec.dcs) // 2 and leader is not None:

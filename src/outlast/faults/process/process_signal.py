@@ -1,6 +1,6 @@
 """Faults that are one signal to a process and all that belong to it: kill, stop, pause.
 
-One mechanism, three meanings: SIGKILL is a crash, SIGTERM an orderly end that nobody asked for, SIGSTOP a process that
+One mechanism, three meanings: SIGKILL is a crash, SIGTERM an unplanned clean shutdown, SIGSTOP a process that
 hangs while its host, and so its TCP connections, live on.
 """
 
@@ -9,27 +9,26 @@ from __future__ import annotations
 import random
 import signal
 from collections.abc import Mapping
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from outlast.clusters.service_registry import process_ids, process_names
+from outlast.clusters.system_registry import SYSTEMS
 from outlast.errors import ConfigError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, pids_of
 from outlast.faults.host.host_state import bring_back, end_in_order
 from outlast.faults.probes import pause_ended
 from outlast.history.history import JSON, Ending
+from outlast.moved import moved_names
 from outlast.systems.base import Cluster, Killable
+from outlast.systems.service import SERVICES, Service
 
 MANAGER: Final = "manager"
-"""A word for whatever manages the server on a node: patroni, pg_autoctl."""
+"""The name for whatever manages the server on a node."""
 
 SERVER: Final = "server"
-"""A word for whatever serves a node: postgres, raftlog, etcd."""
+"""The name for a host's server, on any system."""
 
-POSTMASTER: Final = "postmaster"
-"""PostgreSQL's parent process alone: it accepts connections, and open sessions do not depend on it."""
 
-POSTGRES: Final = "postgres"
-PGPOOL: Final = "pgpool"
 END_TIMEOUT_S: Final = 20.0
 
 _WHICH = Param(
@@ -42,7 +41,7 @@ _WHICH = Param(
 
 
 class ProcessSignal(Fault):
-    """Send number to a process; it bit when the processes that were there are gone, or stopped."""
+    """Send number to a process; it took effect when the processes that were there are gone, or stopped."""
 
     mechanism = Mechanism.SIGNAL
     params: tuple[Param, ...] = (_WHICH,)
@@ -53,17 +52,17 @@ class ProcessSignal(Fault):
         self.number = number
         self.lasts = number is signal.SIGSTOP
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a system that can tell its processes apart."""
         return None if isinstance(cluster, Killable) else f"{cluster.spec.system} has no process to name"
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
         """Refuse a process that a target does not have."""
         process = str(params.get("process", SERVER))
-        if self.number is signal.SIGTERM and process == POSTMASTER:
+        if self.number is signal.SIGTERM and (tree := _parents(cluster).get(process)):
             raise ConfigError(
-                "SIGTERM to the postmaster alone waits for every client to leave, so it would not stop",
-                hint="use process: postgres, or process_kill or process_pause",
+                f"SIGTERM to the {process} alone waits for every client to leave, so it would not stop",
+                hint=f"use process: {tree}, or process_kill or process_pause",
             )
         for target in targets:
             # Stopping the manager is the clean way to stop a node; without a manager, that is stopping its server.
@@ -97,9 +96,9 @@ class ProcessSignal(Fault):
                 return Effect(False, f"{target}: pids {spared} still run")
             count += len(pids)
         ended = "stopped" if self.number is signal.SIGSTOP else "gone"
-        if injection.params["process"] == POSTMASTER:
-            return Effect(True, f"the postmaster is {ended}; its child processes got no signal")
-        return Effect(True, f"{count} processes of {injection.params['process']} are {ended}")
+        if (process := str(injection.params["process"])) in _parents(cluster):
+            return Effect(True, f"the {process} is {ended}; its child processes got no signal")
+        return Effect(True, f"{count} processes of {process} are {ended}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """A paused process runs again or is gone; a killed one has been started again."""
@@ -132,9 +131,9 @@ class ProcessSignal(Fault):
 async def find(cluster: Cluster, node: str, process: str) -> list[int]:
     """Return the pids of a named process on a node. Raises ConfigError for a name the system does not know."""
     name = process_name(cluster, node, process)
-    if name != POSTMASTER:
+    if (tree := _parents(cluster).get(name)) is None:
         return await process_ids(cluster, node, name)
-    server = await process_ids(cluster, node, POSTGRES)
+    server = await process_ids(cluster, node, tree)
     running = await cluster.lab.hosts[node].processes()
     return [info.pid for info in running if info.pid in server and info.parent not in server]
 
@@ -147,8 +146,18 @@ def check_process(cluster: Cluster, node: str, process: str) -> None:
 
 
 def has_manager(cluster: Cluster, node: str) -> bool:
-    """Return whether a manager runs PostgreSQL on a host."""
-    return POSTGRES in process_names(cluster, node)[1:]
+    """Return whether a host has a manager: a process that its system names before the server."""
+    kind = _service_kind(cluster, node)
+    return len(process_names(cluster, node)) > 1 and not (kind is not None and kind.processes)
+
+
+def _service_kind(cluster: Cluster, host: str) -> Service | None:
+    return next((SERVICES.get(one.kind) for one in cluster.spec.services if one.name == host), None)
+
+
+def _parents(cluster: Cluster) -> Mapping[str, str]:
+    kind = SYSTEMS.get(cluster.spec.system)
+    return {} if kind is None else kind.parent_processes
 
 
 def process_name(cluster: Cluster, node: str, process: str) -> str:
@@ -160,10 +169,9 @@ def process_name(cluster: Cluster, node: str, process: str) -> str:
     if process == MANAGER and names:
         return names[0]
     if process == SERVER and names:
-        # A manager is named before what it manages, but Pgpool-II before its REST API.
-        return PGPOOL if PGPOOL in names else names[-1]
-    if POSTGRES in names:
-        names = (*names, POSTMASTER)
+        kind = _service_kind(cluster, node)
+        return kind.processes[-1] if kind is not None and kind.processes else names[-1]
+    names = (*names, *(parent for parent, tree in _parents(cluster).items() if tree in names))
     if process not in names:
         has = f"it has: {', '.join(names)}" if names else None
         raise ConfigError(f"{node} has no process {process}", hint=has)
@@ -182,3 +190,7 @@ PROCESS_PAUSE = ProcessSignal(
     signal.SIGSTOP,
 )
 FAULTS: Final[tuple[Fault, ...]] = (PROCESS_KILL, PROCESS_STOP, PROCESS_PAUSE)
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

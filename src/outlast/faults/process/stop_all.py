@@ -28,7 +28,7 @@ class StopAll(Fault):
     )
     on = "all"
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a system that can tell its processes apart."""
         return None if isinstance(cluster, Killable) else f"{cluster.spec.system} has no process to name"
 

@@ -19,11 +19,12 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from outlast.config.cluster import ClusterSpec
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
+from outlast.plugins.postgres.routes.connection import ROLES
 from outlast.plugins.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
+from outlast.plugins.postgres.servers.probed import ProbedServers
 from outlast.plugins.postgres.servers.sighting import ServerSighting, ask
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
-from outlast.routes.base import ROLES
 from outlast.systems.base import ClusterView, OutageModel, RouteView
 from outlast.systems.credentials import Credentials
 
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
 IN_SCHEMA: Final = f"-c search_path={LOAD_NAME}"
 
 
-class AttachedCluster:
+class AttachedCluster(ProbedServers):
     """Servers that replicate, whoever manages them. attached: what a person has written of them.
 
     Once a session has created the load's schema (has_schema), load_options confine a connection to it, and

@@ -11,10 +11,11 @@ from outlast.hosts.runtimes import ATTACHED
 from outlast.plugins.attached.guarded import GuardedCluster, attached_cluster
 from outlast.plugins.attached.spec import attached
 from outlast.systems.base import Progress
+from outlast.systems.system import System
 
 
-class AttachedSystem:
-    """See outlast.systems.system.System. Every step of a bring-up raises UnavailableError."""
+class AttachedSystem(System[GuardedCluster]):
+    """Every step of a bring-up raises UnavailableError."""
 
     name = ATTACHED
     cluster_type = GuardedCluster
@@ -27,16 +28,14 @@ class AttachedSystem:
         """Refuse."""
         raise unknown_system(self.name)
 
-    available = illegal
+    def may_be_synchronous(self, spec: ClusterSpec) -> bool:
+        """Return True: the settings of the user's cluster are unknown."""
+        return True
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Refuse."""
         raise unknown_system(self.name)
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> GuardedCluster:
-        """Refuse."""
-        raise unknown_system(self.name)
-
-    async def complete(self, cluster: GuardedCluster, progress: Progress) -> None:
         """Refuse."""
         raise unknown_system(self.name)

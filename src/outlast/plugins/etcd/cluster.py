@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import base64
 import contextlib
-from collections.abc import Mapping
-from pathlib import Path
 from typing import ClassVar, Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
@@ -15,8 +13,9 @@ from outlast.hosts.base import Lab
 from outlast.plugins.etcd import member
 from outlast.systems import http
 from outlast.systems.base import OutageModel, RouteView
-from outlast.systems.consensus import LOOK_TIMEOUT_S, ConsensusCluster, MemberLook
+from outlast.systems.consensus import ConsensusCluster
 from outlast.systems.credentials import Credentials
+from outlast.systems.members import LOOK_TIMEOUT_S, MemberLook
 
 MARGIN_S: Final = 5.0
 RELINK_S: Final = 5.0
@@ -118,10 +117,6 @@ class EtcdCluster(ConsensusCluster):
         """Return the client addresses, for both kinds of load."""
         addresses = ",".join(f"{node.address}:{member.CLIENT_PORT}" for node in self.spec.nodes)
         return tuple(RouteView(name, "etcd", addresses, None) for name in ("log-primary", "kv-primary"))
-
-    def log_files(self, node: str) -> Mapping[str, Path]:
-        """Return a node's log."""
-        return {"etcd": self.lab.hosts[node].folder / member.LOG}
 
     async def _key_request(self, node: str, path: str, body: object) -> http.Answer:
         try:

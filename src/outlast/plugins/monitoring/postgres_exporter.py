@@ -13,12 +13,12 @@ from importlib.resources import files
 from typing import Final
 
 from outlast.errors import ClusterError
+from outlast.files import last_lines
 from outlast.former_name import is_former_command
 from outlast.hosts.base import Host, Lab, Program
 from outlast.plugins.monitoring.exporter.config import ExporterConfig
 from outlast.plugins.monitoring.prometheus import GO_ENV
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.plugins.postgres.servers.server import last_lines
 from outlast.systems import http
 from outlast.systems.programs import program, self_description
 from outlast.systems.wait import wait_for

@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec, ServiceKind, ServiceSpec
 from outlast.errors import ClusterError
+from outlast.files import last_lines
+from outlast.history.history import JSON
 from outlast.hosts.base import Host
 from outlast.plugins.monitoring import alertmanager, exporter_service, postgres_exporter, prometheus
+from outlast.plugins.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
 from outlast.plugins.monitoring.jobs import jobs, receiver
-from outlast.plugins.postgres.servers.server import last_lines
 from outlast.systems import http
 from outlast.systems.base import Cluster, Role
 from outlast.systems.programs import missing
+from outlast.systems.service import Service
 from outlast.systems.wait import wait_for
 
 READY_TIMEOUT_S: Final = 20.0
@@ -23,18 +26,15 @@ LOOK_TIMEOUT_S: Final = 2.0
 NEEDED: Final[tuple[ServiceKind, ...]] = ("exporter", "prometheus", "alertmanager")
 
 
-class _HttpService:
+class _HttpService(Service):
     """One program that says over HTTP whether it serves."""
 
-    kind: str
     role = Role.EXPORTER
-    ports: Mapping[str, int]
-    processes: tuple[str, ...]
-    logs: Mapping[str, str]
+    page = ""
     path: str
     programs: tuple[str, ...] = ()
 
-    def available(self, spec: ClusterSpec) -> str | None:
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Needs its programs, and one cluster that allows plaintext."""
         if spec.tls or spec.standby_cluster:
             return f"monitoring does not work with {'tls=on' if spec.tls else 'a standby cluster'}"
@@ -79,6 +79,20 @@ class ExporterService(_HttpService):
     processes: tuple[str, ...] = (exporter_service.PROCESS,)
     logs: Mapping[str, str] = {"exporter": exporter_service.LOG}
     path = "/healthz"
+    page = "/metrics"
+
+    def alert_reader(self, cluster: Cluster, service: ServiceSpec) -> Callable[[], list[Mapping[str, JSON]]]:
+        """Return the reader of the alerts that Alertmanager has sent to the exporter."""
+        log = AlertLog(cluster.lab.hosts[service.name].folder / ALERTS_FILE)
+        return lambda: [
+            {
+                "alert": event.name,
+                "status": "firing" if event.is_firing else "resolved",
+                "labels": dict(event.labels),
+                "annotations": dict(event.annotations),
+            }
+            for event in log.events()
+        ]
 
     async def launch(self, cluster: Cluster, host: Host, running: set[str]) -> None:
         """Start the exporters."""
@@ -145,7 +159,7 @@ class GrafanaService(_HttpService):
     logs: Mapping[str, str] = {}
     path = "/"
 
-    def available(self, spec: ClusterSpec) -> str | None:
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Say where the dashboards are."""
         return "Grafana is not run here; its dashboards are: outlast dashboards FOLDER"
 

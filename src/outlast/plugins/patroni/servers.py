@@ -16,13 +16,14 @@ from outlast.plugins.etcd import member as etcd
 from outlast.plugins.patroni import settings
 from outlast.plugins.patroni.sites import Site, site_of, sites
 from outlast.plugins.postgres.backups.backup import node_command
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers import server, views
 from outlast.plugins.postgres.servers.operations import OperableServers
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.server_group import LOOK_TIMEOUT_S, POSTGRES
 from outlast.systems import hostnames, http, maintenance
 from outlast.systems.base import ClusterView, HealthCheck, NodeView, OutageModel, Role
-from outlast.systems.builds import own_program, postgres_of
+from outlast.systems.builds import own_program
 from outlast.systems.credentials import Credentials
 from outlast.systems.wait import wait_for
 

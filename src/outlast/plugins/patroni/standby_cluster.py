@@ -15,9 +15,9 @@ from outlast.files import write_atomic
 from outlast.plugins.etcd import member as etcd
 from outlast.plugins.patroni.cluster import MOVE_TIMEOUT_S, SYNC_TIMEOUT_S, PatroniCluster
 from outlast.plugins.patroni.sites import Site, site_of, sites
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers.server import PostgresServer
 from outlast.systems import operator_log
-from outlast.systems.builds import postgres_of
 from outlast.systems.wait import wait_for
 from outlast.units import parse_lsn
 

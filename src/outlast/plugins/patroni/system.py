@@ -30,14 +30,15 @@ from outlast.plugins.patroni.features import features_used, require
 from outlast.plugins.patroni.sites import illegal_sites, site_of, sites
 from outlast.plugins.patroni.standby_cluster import TwoSiteCluster
 from outlast.plugins.patroni.upgrade import UpgradablePatroni
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.server import PostgresServer
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines, own_parameters
+from outlast.plugins.postgres.system import PostgresSystem
 from outlast.systems import credentials, http
 from outlast.systems.base import Progress
-from outlast.systems.builds import postgres_of
 from outlast.systems.hostnames import illegal_hostnames
 from outlast.systems.system import publish
 from outlast.systems.wait import wait_for, wait_for_with_logs
@@ -71,11 +72,19 @@ PRELOAD: Final = (
 )
 
 
-class PatroniSystem:
+class PatroniSystem(PostgresSystem[PatroniCluster]):
     """PostgreSQL under Patroni."""
 
     name = "patroni"
     cluster_type = PatroniCluster
+    other_builds = ("patroni", "etcd")
+    target_needs: Mapping[str, str] = dict.fromkeys(
+        ("dcs-leader", "dcs-member", "dcs-majority", "dcs-all"),
+        "a DCS, as in a Patroni lab: --system patroni",
+    )
+    dcs_disk_hint = (
+        "to make etcd run out of space, set its quota: cluster: {etcd: {quota-backend-bytes: 98304}}"
+    )
 
     def __init__(self, timeouts: PatroniTimeouts = TIMEOUTS) -> None:
         self._timeouts = timeouts
@@ -92,7 +101,7 @@ class PatroniSystem:
             or refused_parameters(settings.as_run_on(spec, spec.primary()))
         )
 
-    def available(self, spec: ClusterSpec) -> str | None:
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
             postgres_of(spec)
@@ -106,6 +115,10 @@ class PatroniSystem:
         """Return the cluster that runs in a lab that was deployed before."""
         kind = TwoSiteCluster if spec.standby_cluster else UpgradablePatroni
         return kind(lab, spec, credentials.load(lab.folder))
+
+    def may_be_synchronous(self, spec: ClusterSpec) -> bool:
+        """Also count ``synchronous_mode`` that the user has set."""
+        return super().may_be_synchronous(spec) or "synchronous_mode" in spec.patroni
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Return what is published, by name: the port on the member's own host."""

@@ -15,6 +15,7 @@ from typing import Final
 from outlast.errors import ClusterError
 from outlast.plugins.patroni.cluster import COPY_TIMEOUT_S, MOVE_TIMEOUT_S, PatroniCluster
 from outlast.plugins.patroni.servers import PROCESS
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.servers import logical_copy
 from outlast.plugins.postgres.servers.bootstrap import make_empty_data
@@ -22,7 +23,6 @@ from outlast.plugins.postgres.servers.logical_copy import LogicalPeer
 from outlast.plugins.postgres.servers.seed import SUPERUSER, initdb
 from outlast.plugins.postgres.servers.server import SOCKET_DIR, PostgresServer
 from outlast.plugins.postgres.servers.server_group import POSTGRES
-from outlast.systems.builds import postgres_of
 from outlast.systems.wait import wait_for_with_logs, wait_until_ready
 
 NEW_DATA: Final = "data.upgraded"
@@ -35,7 +35,7 @@ REPLICATING: Final = "upgrade-replicates"
 
 
 class UpgradablePatroni(PatroniCluster):
-    """A cluster without a standby cluster. See outlast.systems.upgradable.Upgradable."""
+    """A cluster without a standby cluster. See outlast.plugins.postgres.servers.upgradable.Upgradable."""
 
     async def manager_version(self, node: str) -> str:
         """Return the version that a node's Patroni reports."""

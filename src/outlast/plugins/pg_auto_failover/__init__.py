@@ -4,6 +4,7 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"pg_auto_failover": ".system:SYSTEM"},
+    services={"monitor": ".system:MonitorService"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
     suites={"pgaf": ".suite"},

@@ -22,9 +22,9 @@ from outlast.hosts.base import Host
 from outlast.plugins.pg_auto_failover import keeper, settings
 from outlast.plugins.pg_auto_failover.monitor import WRITES
 from outlast.plugins.pg_auto_failover.servers import STOP_TIMEOUT_S, PgAutoFailoverServers
+from outlast.plugins.postgres.builds.chosen import postgres_origin
 from outlast.plugins.postgres.servers.server import PostgresServer
 from outlast.plugins.postgres.servers.views import Connection, slot_names
-from outlast.systems.builds import postgres_origin
 from outlast.systems.wait import wait_for, wait_for_with_logs
 
 MOVE_TIMEOUT_S: Final = 90.0

@@ -17,10 +17,11 @@ from outlast.plugins.pg_auto_failover.monitor import OUT, WRITES, Monitor, Monit
 from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
 from outlast.plugins.postgres.servers import server
 from outlast.plugins.postgres.servers.operations import OperableServers
-from outlast.plugins.postgres.servers.server_group import POSTGRES, leadership_trouble
+from outlast.plugins.postgres.servers.server_group import POSTGRES
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.systems.base import ClusterView, NodeView, OutageModel, Role
 from outlast.systems.credentials import Credentials
+from outlast.systems.probes import leadership_trouble
 
 STOP_TIMEOUT_S: Final = 60.0
 

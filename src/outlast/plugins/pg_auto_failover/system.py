@@ -21,15 +21,18 @@ from outlast.hosts.agent import exit_watch
 from outlast.hosts.base import Lab
 from outlast.plugins.pg_auto_failover import keeper, settings
 from outlast.plugins.pg_auto_failover.cluster import PgAutoFailoverCluster
+from outlast.plugins.postgres.builds.chosen import postgres_origin
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.servers.bootstrap import identifier, literal, make_data, password, the_seed
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.seed import SUPERUSER, copy_seed, run_single_user
 from outlast.plugins.postgres.servers.server import PostgresServer, postmaster_pids
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR
+from outlast.plugins.postgres.system import PostgresSystem
 from outlast.systems import credentials
-from outlast.systems.base import Progress
-from outlast.systems.builds import postgres_origin, program_of
+from outlast.systems.base import Progress, Role
+from outlast.systems.builds import program_of
+from outlast.systems.service import SystemService
 from outlast.systems.system import publish
 from outlast.systems.wait import wait_for_with_logs
 
@@ -47,11 +50,14 @@ class KeeperTimeouts:
 TIMEOUTS: Final = KeeperTimeouts()
 
 
-class PgAutoFailoverSystem:
+class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
     """PostgreSQL under pg_auto_failover."""
 
     name = "pg_auto_failover"
     cluster_type = PgAutoFailoverCluster
+    other_builds = ("pg_autoctl",)
+    needs_extension = True
+    target_needs: Mapping[str, str] = {"monitor": "a monitor: --system pg_auto_failover"}
 
     def __init__(self, timeouts: KeeperTimeouts = TIMEOUTS) -> None:
         self._timeouts = timeouts
@@ -60,7 +66,7 @@ class PgAutoFailoverSystem:
         """Return what of spec no machine can give it, None when it is sound."""
         return settings.illegal(spec) or refused_parameters(spec, keeper.find)
 
-    def available(self, spec: ClusterSpec) -> str | None:
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
             program_of(spec, keeper.PROCESS)
@@ -206,6 +212,14 @@ class PgAutoFailoverSystem:
 
     async def _missing(self, cluster: PgAutoFailoverCluster) -> str:
         return (await cluster.view()).missing
+
+
+class MonitorService(SystemService):
+    """The monitor, which decides for all nodes."""
+
+    kind = "monitor"
+    role = Role.MONITOR
+    owner = "pg_auto_failover"
 
 
 SYSTEM: Final = PgAutoFailoverSystem()

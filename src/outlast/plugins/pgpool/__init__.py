@@ -7,6 +7,7 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"pgpool": ".system:SYSTEM"},
+    services={"pgpool": ".system:PgpoolService"},
     importers={"pgpool": ".importer:PgpoolImporter"},
     presets="presets/*.yaml",
     suites={"watchdog": ".suite"},

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import ClusterError
+from outlast.files import last_lines
 from outlast.hosts.base import Host, Program
 from outlast.plugins.pgpool import orders, settings
 from outlast.plugins.pgpool.command import STATUS
@@ -76,7 +77,7 @@ class BalancerProcess:
         try:
             await wait_for(unmet, READY_TIMEOUT_S, f"Pgpool-II on {host.name} to serve")
         except ClusterError as error:
-            raise ClusterError(f"{error.message}\n{server.last_lines(host.folder / settings.LOG)}") from error
+            raise ClusterError(f"{error.message}\n{last_lines(host.folder / settings.LOG)}") from error
 
     async def stop(self) -> None:
         """End it, and its clients' sessions, in order; kill what has not ended in time."""

@@ -10,10 +10,10 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, with_parameters
 from outlast.errors import ClusterError
+from outlast.files import last_lines
 from outlast.plugins.pgpool import command, settings
 from outlast.plugins.pgpool.pcp import PcpError
 from outlast.plugins.pgpool.servers import ATTACH_TIMEOUT_S, BalancedServers
-from outlast.plugins.postgres.servers.server import last_lines
 from outlast.plugins.streaming import settings as servers
 from outlast.systems.wait import wait_for
 

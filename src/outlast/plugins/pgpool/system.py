@@ -8,6 +8,7 @@ from functools import partial
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec
+from outlast.config.drill import WATCHDOG_LEADER, WATCHDOG_STANDBY
 from outlast.errors import UnavailableError
 from outlast.hosts.base import Host, Lab
 from outlast.pace import scaled
@@ -20,12 +21,14 @@ from outlast.plugins.pgpool.rest import program as rest
 from outlast.plugins.pgpool.servers import BALANCER_AGENT, NODE_AGENT
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.settings import text
+from outlast.plugins.postgres.system import PostgresSystem
 from outlast.plugins.streaming.cluster import StreamingCluster
 from outlast.plugins.streaming.replication import ReplicationCluster
 from outlast.plugins.streaming.system import StreamingSystem, start_servers, users
 from outlast.systems import credentials, http
-from outlast.systems.base import Progress
+from outlast.systems.base import Progress, Role
 from outlast.systems.programs import missing
+from outlast.systems.service import SystemService
 from outlast.systems.system import publish
 from outlast.systems.wait import wait_for_with_logs, wait_until_ready
 
@@ -36,11 +39,15 @@ SQL_TIMEOUT_S: Final = 30.0
 TOOLS: Final = ("pgpool", "pcp_node_info", "pcp_attach_node")
 
 
-class PgpoolSystem:
+class PgpoolSystem(PostgresSystem[ReplicationCluster]):
     """A Pgpool-II over a primary and its standbys. Without the program the servers come up alone."""
 
     name = "pgpool"
     cluster_type = ReplicationCluster
+    other_builds = ("pgpool",)
+    target_needs: Mapping[str, str] = dict.fromkeys(
+        (WATCHDOG_LEADER, WATCHDOG_STANDBY), "Pgpool-II's watchdog: --system pgpool-watchdog"
+    )
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
@@ -55,10 +62,10 @@ class PgpoolSystem:
             return "watchdog=on is for Patroni; the preset pgpool-watchdog has Pgpool-II's: watchdog=off"
         return _illegal_watchdog(spec) or _illegal_lease(spec) or refused_parameters(spec)
 
-    def available(self, spec: ClusterSpec) -> str | None:
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can. Pgpool-II itself may be missing."""
         broken = broken_life_check(spec) if settings.uses_watchdog(spec) else None
-        return self.illegal(spec) or broken or StreamingSystem().available(spec)
+        return self.illegal(spec) or broken or StreamingSystem().unavailable_reason(spec)
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> ReplicationCluster:
         """Return the cluster that runs in a lab that was deployed before."""
@@ -67,6 +74,11 @@ class PgpoolSystem:
         if not balancers or (lab.hosts and balancers[0].name not in lab.hosts):
             return StreamingCluster(lab, spec, passwords)
         return PgpoolCluster(lab, spec, passwords)
+
+    def target_hosts(self, spec: ClusterSpec, target: str) -> tuple[str, ...]:
+        """Return the balancers for a target of the watchdog."""
+        has_target = target in self.target_needs and spec.virtual_address()
+        return tuple(balancer.name for balancer in settings.balancers(spec)) if has_target else ()
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Return what is published, by name: the port on the member's own host."""
@@ -169,6 +181,16 @@ async def _rest_missing(lab: Lab, host: Host) -> str:
     except OSError as error:
         return f"no answer ({error})"
     return "" if answer.status == 401 else f"it says {answer.status}"
+
+
+class PgpoolService(SystemService):
+    """A Pgpool-II."""
+
+    kind = "pgpool"
+    role = Role.BALANCER
+    owner = "pgpool"
+    processes = ("pgpool",)
+    runs_operator_scripts = True
 
 
 SYSTEM: Final = PgpoolSystem()

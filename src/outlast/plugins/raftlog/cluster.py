@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
@@ -14,8 +13,9 @@ from outlast.hosts.base import Lab, Program
 from outlast.plugins.raftlog import settings
 from outlast.systems import http
 from outlast.systems.base import RouteView
-from outlast.systems.consensus import LOOK_TIMEOUT_S, ConsensusCluster, MemberLook
+from outlast.systems.consensus import ConsensusCluster
 from outlast.systems.credentials import Credentials
+from outlast.systems.members import LOOK_TIMEOUT_S, MemberLook
 
 ENTRY: Final = "raftlog.cli:main"
 KEY_TIMEOUT_S: Final = 12.0
@@ -156,10 +156,6 @@ class RaftlogCluster(ConsensusCluster):
                 ("kv-primary", "raftlog", settings.ADMIN_PORT),
             )
         )
-
-    def log_files(self, node: str) -> Mapping[str, Path]:
-        """Return a node's log."""
-        return {"raftlog": self.lab.hosts[node].folder / settings.LOG}
 
     async def _status(self, node: NodeSpec, path: str = "/status") -> Mapping[str, Any]:
         answer = await self._request(node, "GET", path)

@@ -4,5 +4,6 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"repmgr": ".system:SYSTEM"},
+    services={"witness": ".system:WitnessService"},
     presets="presets/*.yaml",
 )

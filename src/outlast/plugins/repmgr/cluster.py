@@ -21,6 +21,7 @@ from outlast.config.cluster import NodeSpec, with_parameters, without_node
 from outlast.errors import ClusterError, HostError
 from outlast.hosts.base import Host
 from outlast.pace import scaled
+from outlast.plugins.postgres.builds.chosen import postgres_origin
 from outlast.plugins.postgres.servers import views
 from outlast.plugins.postgres.servers.operations import OperableServers
 from outlast.plugins.postgres.servers.server import PostgresServer, log_file
@@ -31,7 +32,6 @@ from outlast.plugins.repmgr.member import COMMAND_LOG, DAEMON, DAEMON_LOG, START
 from outlast.plugins.streaming.settings import eligible
 from outlast.systems import maintenance, operator_log
 from outlast.systems.base import ClusterView, NodeView, OutageModel, Progress, Role
-from outlast.systems.builds import postgres_origin
 from outlast.systems.wait import accepted, wait_for, wait_for_with_logs
 
 OPERATOR_LOOK_S: Final = 1.0

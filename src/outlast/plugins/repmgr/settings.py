@@ -16,13 +16,13 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import UnavailableError
+from outlast.plugins.postgres.builds.chosen import postgres_origin
 from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, installed
 from outlast.plugins.postgres.servers import settings as servers
 from outlast.plugins.postgres.servers.server import NODE_SETTING, quote
 from outlast.plugins.streaming.promotion import synchronous_standby_names
 from outlast.plugins.streaming.settings import eligible
 from outlast.systems.base import OutageModel
-from outlast.systems.builds import postgres_origin
 from outlast.systems.programs import postgres_package_hint
 
 Member = NodeSpec | ServiceSpec

@@ -14,33 +14,36 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
+from outlast.plugins.postgres.builds.chosen import postgres_origin
 from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming, password
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.seed import SUPERUSER, initdb, run_single_user
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines
+from outlast.plugins.postgres.system import PostgresSystem
 from outlast.plugins.repmgr import settings
 from outlast.plugins.repmgr.cluster import RepmgrCluster
 from outlast.plugins.repmgr.member import RepmgrMember
 from outlast.systems import credentials
-from outlast.systems.base import Progress
-from outlast.systems.builds import postgres_origin
+from outlast.systems.base import Progress, Role
+from outlast.systems.service import SystemService
 from outlast.systems.system import publish
 from outlast.systems.wait import wait_for, wait_for_with_logs
 
 TIMEOUT_S: Final = 90.0
 
 
-class RepmgrSystem:
+class RepmgrSystem(PostgresSystem[RepmgrCluster]):
     """PostgreSQL under repmgr."""
 
     name = "repmgr"
     cluster_type = RepmgrCluster
+    needs_extension = True
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
         return settings.illegal(spec) or refused_parameters(spec, settings.find)
 
-    def available(self, spec: ClusterSpec) -> str | None:
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
             settings.find(spec.version, postgres_origin(spec))
@@ -51,6 +54,10 @@ class RepmgrSystem:
     def attach(self, lab: Lab, spec: ClusterSpec) -> RepmgrCluster:
         """Return the cluster that runs in a lab that was deployed before."""
         return RepmgrCluster(lab, spec, credentials.load(lab.folder))
+
+    def server_build(self, spec: ClusterSpec) -> str:
+        """repmgr installs itself into a PostgreSQL, so a build of it names that server too."""
+        return "repmgr" if "repmgr" in spec.bin else super().server_build(spec)
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Return what is published, by name: the port on the member's own host."""
@@ -130,6 +137,14 @@ async def _add_witness(cluster: RepmgrCluster, witness: ServiceSpec) -> None:
     member = await _configured(cluster, witness.name)
     await member.start_server()
     await member.run("witness", "register", "-d", settings.conninfo(spec.primary().address))
+
+
+class WitnessService(SystemService):
+    """A witness, which votes and holds no data."""
+
+    kind = "witness"
+    role = Role.MONITOR
+    owner = "repmgr"
 
 
 SYSTEM: Final = RepmgrSystem()

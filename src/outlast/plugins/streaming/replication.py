@@ -16,6 +16,7 @@ from outlast.clock import timestamp
 from outlast.config.cluster import ClusterSpec, NodeSpec, with_parameters, without_node
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Lab
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers import server, standby_server
 from outlast.plugins.postgres.servers.operations import OperableServers
 from outlast.plugins.postgres.servers.server import PostgresServer
@@ -27,7 +28,6 @@ from outlast.plugins.streaming.leadership import Leadership, Record
 from outlast.plugins.streaming.promotion import synchronous_standby_names
 from outlast.systems import maintenance, operator_log
 from outlast.systems.base import ClusterView, OutageModel, Role
-from outlast.systems.builds import postgres_of
 from outlast.systems.credentials import Credentials
 from outlast.systems.wait import accepted, wait_for
 

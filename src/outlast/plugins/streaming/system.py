@@ -9,18 +9,19 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers import standby_server
 from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR
+from outlast.plugins.postgres.system import PostgresSystem
 from outlast.plugins.streaming import settings
 from outlast.plugins.streaming.cluster import StreamingCluster
 from outlast.plugins.streaming.leadership import Record
 from outlast.plugins.streaming.replication import ReplicationCluster
 from outlast.systems import credentials
 from outlast.systems.base import Progress
-from outlast.systems.builds import postgres_of
 from outlast.systems.system import no_watchdog, publish
 from outlast.systems.wait import wait_for, wait_until_ready
 
@@ -28,7 +29,7 @@ PRIMARY_TIMEOUT_S: Final = 120.0
 REPLICA_TIMEOUT_S: Final = 90.0
 
 
-class StreamingSystem:
+class StreamingSystem(PostgresSystem[StreamingCluster]):
     """PostgreSQL's own replication, with nobody in charge."""
 
     name = "streaming"
@@ -38,7 +39,7 @@ class StreamingSystem:
         """Return what of spec no machine can give it, None when it is sound."""
         return no_watchdog(spec) or refused_parameters(spec)
 
-    def available(self, spec: ClusterSpec) -> str | None:
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
             postgres_of(spec)

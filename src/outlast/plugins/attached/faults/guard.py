@@ -30,14 +30,14 @@ class GuardedFault(Fault):
         self._breaks = isinstance(self._inner, SteppedFault)
         self.probe_s = 0.5 if isinstance(self._inner, CarriedSignal) else 2.0
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Return why it is not offered, not allowed or not possible here."""
         attached = self._cluster.attached
         if self.name not in ("switchover", *OFFERED_FAULTS, *attached.hooks):
             return "it is not offered on attached clusters without a hook"
         if refusal := attached.refusal(self.name if self.name == "switchover" else f"faults={self.name}"):
             return f"it is not allowed ({refusal.hint})"
-        return self._inner.available(cluster)
+        return self._inner.unavailable_reason(cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """It takes the values that it takes in a lab."""
@@ -51,7 +51,7 @@ class GuardedFault(Fault):
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
         """Decide what to do. Raises UnavailableError when it may not be done."""
-        if reason := self.available(cluster):
+        if reason := self.unavailable_reason(cluster):
             raise UnavailableError(f"the fault {self.name} cannot be injected here: {reason}")
         self.check_hosts(cluster, targets, params)
         if self._breaks:

@@ -19,7 +19,7 @@ def is_container_switch(name: str, attached: AttachedSpec) -> bool:
 class HookFault(SteppedFault):
     """Runs a hook on this machine. It bit when ``prove`` succeeds, having failed just before."""
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs the agent on this machine."""
         return self.machines.problems.get(HERE)
 
@@ -57,7 +57,7 @@ class HookFault(SteppedFault):
 class ContainerPowerOff(HookFault):
     """``docker kill``, and ``docker start`` to heal. An agent inside would die with the container."""
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs the agents inside all the same, to prove that these are the right containers."""
         return self.machines.lacks(filters=False)
 

@@ -29,7 +29,7 @@ _STANDBYS: Final = "SELECT host(client_addr) FROM pg_stat_replication"
 class CarriedCut(SteppedFault):
     """net_partition and net_blackhole, between the nodes and the ``dcs`` of the cluster's file."""
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs agents that may filter packets, and the addresses of whoever elects the primary."""
         if reason := self.machines.lacks(filters=True):
             return reason

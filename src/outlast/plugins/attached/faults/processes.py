@@ -34,7 +34,7 @@ class CarriedSignal(SteppedFault):
     def _whole_host(self) -> bool:
         return self.name.startswith("host_")
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs agents, and a way to start what it kills."""
         if reason := self.machines.lacks(filters=self._whole_host):
             return reason

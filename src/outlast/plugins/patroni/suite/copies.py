@@ -19,9 +19,9 @@ from outlast.plugins.patroni.suite.script import (
 )
 from outlast.plugins.patroni.suite.slots import LOGICAL, PERMANENT, has_slots
 from outlast.plugins.postgres.backups.backups import archive_all, back_up
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers.server import PostgresServer, conninfo
 from outlast.plugins.postgres.servers.settings import REPLICATOR
-from outlast.systems.builds import postgres_of
 
 _FOLLOWERS: Final = "SELECT application_name FROM pg_stat_replication ORDER BY 1"
 

@@ -14,7 +14,7 @@ from outlast.plugins.patroni.suite.script import (
     PatroniScript,
     check,
 )
-from outlast.systems.builds import postgres_of
+from outlast.plugins.postgres.builds.chosen import postgres_of
 
 LOGICAL: Final = ("sync=off", "postgresql.parameters.wal_level=logical")
 PERMANENT: Final = (

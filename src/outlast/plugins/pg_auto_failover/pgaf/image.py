@@ -19,9 +19,10 @@ from outlast.plugins.pg_auto_failover import keeper
 from outlast.plugins.pg_auto_failover.pgaf.autoctl import HOME, PGDATA, SSL, refuse_newer_features
 from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile, PgafMember
 from outlast.plugins.pg_auto_failover.pgaf.mounts import ROOT
+from outlast.plugins.postgres.builds.chosen import postgres_origin
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.systems.builds import postgres_origin, program_of
+from outlast.systems.builds import program_of
 from outlast.systems.programs import self_description
 
 RELEASES: Final = "/usr/local/bin/pgaf"

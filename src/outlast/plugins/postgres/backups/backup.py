@@ -22,11 +22,11 @@ from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Completed, Host, Lab, Program
 from outlast.plugins.postgres.backups.backup_options import global_section, refused_backup
+from outlast.plugins.postgres.builds.chosen import postgres_of, postgres_origin
 from outlast.plugins.postgres.builds.install import find, installed
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID, SUPERUSER
 from outlast.plugins.postgres.servers.server import PostgresServer, quote
 from outlast.systems.base import Cluster, HasPrimary
-from outlast.systems.builds import postgres_of, postgres_origin
 from outlast.systems.programs import postgres_package_hint, program, self_description
 from outlast.systems.wait import wait_for
 

@@ -23,13 +23,14 @@ from outlast.clusters.lookup import RESTORED_MARK
 from outlast.clusters.operation import one_operator
 from outlast.config.cluster import NodeSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError
+from outlast.files import last_lines
 from outlast.hosts.base import Host
 from outlast.plugins.postgres.backups.backup import Backup, Kind, RecoveryTarget, Repository, primary_server
-from outlast.plugins.postgres.servers.server import LOG, PostgresServer, last_lines
+from outlast.plugins.postgres.builds.chosen import postgres_of
+from outlast.plugins.postgres.servers.server import LOG, PostgresServer
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, hba_lines, own_parameters
 from outlast.plugins.postgres.servers.views import server_view, timeline_starts
 from outlast.systems.base import Cluster, HasPrimary, HasServers, Progress
-from outlast.systems.builds import postgres_of
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.wait import wait_for
 from outlast.units import format_lsn, parse_lsn

@@ -3,19 +3,15 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Final
 
 from outlast import extras
 from outlast.config import ClusterSpec
 from outlast.errors import UnavailableError
+from outlast.plugins.postgres.builds.chosen import postgres_of, preloaded_libraries
 from outlast.plugins.postgres.builds.fetch import fetch, fetched
 from outlast.plugins.postgres.builds.fetch_consent import VARIABLE, may_fetch
 from outlast.plugins.postgres.builds.install import CONTRIB, FETCHED, NEWEST_MAJOR, OLDEST_MAJOR
 from outlast.systems.base import Progress
-from outlast.systems.builds import postgres_of, preloaded_libraries
-
-_PLAIN_SYSTEMS: Final = ("patroni", "streaming", "pgpool")
-"""Systems that need no extension of their own in the server: conda-forge has neither pg_auto_failover nor repmgr."""
 
 
 async def provide_postgres(spec: ClusterSpec, progress: Progress) -> ClusterSpec:
@@ -26,7 +22,7 @@ async def provide_postgres(spec: ClusterSpec, progress: Progress) -> ClusterSpec
     Raises:
         UnavailableError: A download is needed and was not allowed, or failed.
     """
-    if spec.system not in _PLAIN_SYSTEMS or spec.image or "postgres" in spec.bin:
+    if spec.image or "postgres" in spec.bin:
         return spec
     if (need := _need(spec)) is not None and fetched(need[0]) is None:
         version, lack = need

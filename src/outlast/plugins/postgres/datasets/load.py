@@ -17,6 +17,7 @@ from outlast.plugins.postgres.datasets.healthcare import HealthcareDataset
 from outlast.plugins.postgres.datasets.shop import ShopDataset
 from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems.base import Cluster, HasServers, Progress
+from outlast.systems.system import check_dataset_rows
 
 DATASETS: Final[dict[str, Dataset]] = {
     dataset.name: dataset for dataset in (HealthcareDataset(), ShopDataset(), HaTestDataset())
@@ -32,12 +33,9 @@ def check_dataset(spec: ClusterSpec) -> None:
     """Raise ConfigError when a spec asks for a dataset where none can be, or for made rows that it has not."""
     if spec.dataset is not None and spec.system in WITHOUT_SERVERS:
         raise ConfigError(f"{spec.system} has no PostgreSQL servers to hold it", key="dataset")
-    if spec.dataset_rows == 0:
+    check_dataset_rows(spec)
+    if spec.dataset is None or spec.dataset_rows == 0:
         return
-    if spec.dataset is None:
-        raise ConfigError(
-            "says how many rows, but not of what", key="dataset_rows", hint="--set dataset=healthcare"
-        )
     if spec.dataset_rows < ROWS_MIN:
         raise ConfigError(f"must be 0, or {ROWS_MIN} and more", key="dataset_rows")
     next(DATASETS[spec.dataset].generated(ROWS_MIN, SEED))

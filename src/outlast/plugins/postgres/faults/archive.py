@@ -37,7 +37,7 @@ class MakeBackup(Fault):
     lasts = False
     scope = Scope.PRIMARY
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs an archive."""
         return None if cluster.spec.backup else _NO_ARCHIVE
 
@@ -80,9 +80,9 @@ class ArchiveSilent(SqlFault):
     about = "archive_command says that it has archived, and keeps nothing"
     mechanism = Mechanism.SQL
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs an archive."""
-        return super().available(cluster) if cluster.spec.backup else _NO_ARCHIVE
+        return super().unavailable_reason(cluster) if cluster.spec.backup else _NO_ARCHIVE
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -128,9 +128,9 @@ class ArchiveLost(SqlFault):
     lasts = False
     scope = Scope.PRIMARY
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs an archive."""
-        return super().available(cluster) if cluster.spec.backup else _NO_ARCHIVE
+        return super().unavailable_reason(cluster) if cluster.spec.backup else _NO_ARCHIVE
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

@@ -39,7 +39,7 @@ class CertificateFault(Fault):
     verify_codes: tuple[int, ...]
     scope = Scope.SERVERS
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a lab with certificates."""
         return None if cluster.spec.tls else "the cluster has no certificates: --set tls=on"
 

@@ -27,7 +27,7 @@ class ConnectionsExhausted(AgentFault):
     about = "all connection slots of a server are taken; new clients are turned away"
     scope = Scope.SERVERS
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs servers to connect to."""
         return None if isinstance(cluster, HasServers) else f"{cluster.spec.system} has no PostgreSQL servers"
 

@@ -11,10 +11,10 @@ from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Program
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.systems.base import Cluster
-from outlast.systems.builds import postgres_of
 from outlast.systems.credentials import PASSFILE
 
 _HOLDER: Final = """

@@ -42,11 +42,11 @@ class Mistake(SqlFault):
     lasts = False
     scope = Scope.PRIMARY
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs something that can bring the rows back."""
         if not cluster.spec.backup:
             return "nothing could bring the rows back: it needs a lab with backup=on"
-        return super().available(cluster)
+        return super().unavailable_reason(cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """Refuse an unknown statement, and a table name that would need quoting."""

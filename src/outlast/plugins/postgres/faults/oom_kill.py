@@ -15,11 +15,12 @@ from typing import Final
 from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, number, pids_of
 from outlast.faults.host.host_state import bring_back
-from outlast.faults.process.process_signal import POSTMASTER, find
+from outlast.faults.process.process_signal import find
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.hosts.base import Ability
 from outlast.plugins.postgres.faults.sql_fault import rows
+from outlast.plugins.postgres.servers.server_group import POSTMASTER
 from outlast.systems.base import Cluster, HasServers, Killable
 
 MIB: Final = 1024 * 1024
@@ -47,7 +48,7 @@ class OomKill(Fault):
     )
     scope = Scope.SERVERS
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a control group for memory, and a server that can be asked to grow."""
         if not isinstance(cluster, HasServers) or not isinstance(cluster, Killable):
             return f"{cluster.spec.system} has no PostgreSQL servers"

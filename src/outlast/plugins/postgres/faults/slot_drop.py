@@ -39,12 +39,12 @@ class SlotDrop(SqlFault):
     probe_s = 1.0
     scope = Scope.PRIMARY
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a standby, whose slot it drops."""
         alone = (
             "a single node has no replication slot: --set nodes=3" if len(cluster.spec.nodes) < 2 else None
         )
-        return super().available(cluster) or alone
+        return super().unavailable_reason(cluster) or alone
 
     def scope_in(self, cluster: Cluster) -> Scope:
         """With cascading replication, standbys have slots too."""

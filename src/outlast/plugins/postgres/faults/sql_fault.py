@@ -30,7 +30,7 @@ class SqlFault(Fault):
     mechanism = Mechanism.SQL
     scope = Scope.NODES
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs servers to connect to."""
         return None if isinstance(cluster, HasServers) else f"{cluster.spec.system} has no PostgreSQL servers"
 
@@ -65,3 +65,7 @@ async def one_row(
     if len(answer) != 1:
         raise HostError(f"{node}: {query!r} returned {len(answer)} rows")
     return answer[0]
+
+
+one = one_row
+"""The name that ``outlast.faults.sql`` released."""

@@ -15,10 +15,10 @@ from outlast.errors import HostError, UnavailableError
 from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param, flag, number
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.faults.sql_fault import one_row
+from outlast.plugins.postgres.servers.upgradable import Upgradable
 from outlast.systems.base import Cluster
-from outlast.systems.builds import postgres_of
-from outlast.systems.upgradable import Upgradable
 from outlast.systems.wait import wait_until_ready
 
 UNFINISHED: Final = "upgrading"
@@ -45,7 +45,7 @@ class Upgrade(Fault):
     async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:
         """Upgrade; nodes may be left stopped. Raises ClusterError."""
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a cluster that can be upgraded, and other programs."""
         if not isinstance(cluster, Upgradable):
             return f"this {cluster.spec.system} cluster cannot be upgraded; Patroni without a standby cluster can"

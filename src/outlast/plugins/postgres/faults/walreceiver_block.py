@@ -88,11 +88,15 @@ class StatementCancelInSyncWait(WalReceiverBlock):
     lasts = False  # what was reported stays reported
     scope = Scope.PRIMARY
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs synchronous replication, and logs in which the server says what it did."""
         if cluster.spec.sync == "off":
             return "no commit waits for a standby while sync is off"
-        return super().available(cluster) if isinstance(cluster, HasLogs) else "the server's log is needed"
+        return (
+            super().unavailable_reason(cluster)
+            if isinstance(cluster, HasLogs)
+            else "the server's log is needed"
+        )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """Refuse a negative wait, and fewer than one commit."""

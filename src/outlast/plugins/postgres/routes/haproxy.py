@@ -18,20 +18,22 @@ from typing import Final
 
 from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec, NodeSpec, ServiceSpec, preferred_nodes
 from outlast.errors import ClusterError
+from outlast.files import last_lines
 from outlast.hosts import certificates
 from outlast.hosts.base import Host, Program, PublishedPort
 from outlast.pace import scaled
+from outlast.plugins.postgres.routes.connection import view
 from outlast.plugins.postgres.routes.haproxy_spec import HaproxySpec
 from outlast.plugins.postgres.routes.health import CheckedNode, HealthConfig
 from outlast.plugins.postgres.servers.answering import answers_query
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.plugins.postgres.servers.server import last_lines
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.routes.base import services_of, view
+from outlast.routes.base import services_of
 from outlast.systems import http
 from outlast.systems.base import Cluster, HasHealthChecks, HealthCheck, Role, RouteView
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.programs import missing, program, self_description
+from outlast.systems.service import Service
 from outlast.systems.wait import wait_for
 
 WRITE_PORT: Final = 5000
@@ -76,7 +78,7 @@ class HaproxyRoute:
         )
 
 
-class HaproxyService:
+class HaproxyService(Service):
     """The program. For a system whose nodes have no health check, a second one asks them for it."""
 
     kind = "haproxy"
@@ -84,8 +86,13 @@ class HaproxyService:
     ports: Mapping[str, int] = {"": WRITE_PORT, "read": READ_PORT, "stats": STATS_PORT}
     processes: tuple[str, ...] = (HEALTH_PROCESS, PROCESS)
     logs: Mapping[str, str] = {"haproxy": "log/haproxy.log", "health": "log/health.log"}
+    relays_tls = True
 
-    def available(self, spec: ClusterSpec) -> str | None:
+    def illegal(self, spec: ClusterSpec) -> str | None:
+        """Return what the installed HAProxy refuses of its settings, or None."""
+        return refusal(spec)
+
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Needs the program, and PostgreSQL servers to lead to."""
         if spec.system in WITHOUT_SERVERS:
             return f"{spec.system} has no PostgreSQL servers to lead to"

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 
 from outlast.config.cluster import ClusterSpec, preferred_nodes
 from outlast.hosts.base import PublishedPort
+from outlast.plugins.postgres.routes.connection import ROLES, view
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.routes.base import ROLES, view
 from outlast.systems.base import RouteView
 
 

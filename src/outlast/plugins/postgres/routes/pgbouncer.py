@@ -16,17 +16,19 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.errors import ClusterError
+from outlast.files import last_lines
 from outlast.hosts import certificates
 from outlast.hosts.base import Program, PublishedPort
 from outlast.pace import scaled
+from outlast.plugins.postgres.routes.connection import view
 from outlast.plugins.postgres.routes.haproxy import READ_PORT, WRITE_PORT
 from outlast.plugins.postgres.servers.answering import answers_query
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
-from outlast.plugins.postgres.servers.server import last_lines
 from outlast.plugins.postgres.servers.settings import text
-from outlast.routes.base import services_of, view
+from outlast.routes.base import services_of
 from outlast.systems.base import Cluster, Role, RouteView
 from outlast.systems.programs import missing, program
+from outlast.systems.service import Service
 from outlast.systems.wait import wait_for
 
 CLIENT_PORT: Final = 6432
@@ -67,7 +69,7 @@ class PgbouncerRoute:
         )
 
 
-class PgbouncerService:
+class PgbouncerService(Service):
     """The program."""
 
     kind = "pgbouncer"
@@ -76,7 +78,12 @@ class PgbouncerService:
     processes: tuple[str, ...] = (PROCESS,)
     logs: Mapping[str, str] = {"pgbouncer": "log/pgbouncer.log"}
 
-    def available(self, spec: ClusterSpec) -> str | None:
+    def illegal(self, spec: ClusterSpec) -> str | None:
+        """Return what the installed PgBouncer refuses of its settings, or None."""
+        own = {name: text(value) for name, value in spec.pgbouncer.items()}
+        return next((f"pgbouncer.{name}: {reason}" for name, reason in refusals(own).items()), None)
+
+    def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Needs the program, and an HAProxy that knows the primary."""
         if not services_of(spec, "haproxy"):
             return "it leads through HAProxy, and the cluster has none: add {name: haproxy, kind: haproxy} to services"

@@ -14,10 +14,10 @@ from outlast.clusters.operation import WHOLE_TIMEOUT_S, one_operator, restart_al
 from outlast.config.cluster import with_parameters
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Program
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID, cached_seed
 from outlast.plugins.postgres.servers.views import settings_of
 from outlast.systems.base import Cluster, Configurable, HasServers, Progress
-from outlast.systems.builds import postgres_of
 from outlast.systems.wait import wait_for, wait_until_ready
 
 CHECK_TIMEOUT_S: Final = 20.0

@@ -18,6 +18,7 @@ from typing import Final
 from psycopg.conninfo import make_conninfo
 
 from outlast.errors import ClusterError, StalledError
+from outlast.files import last_lines
 from outlast.hosts.agent import exit_watch
 from outlast.hosts.base import Completed, Host, Program
 from outlast.pace import scaled
@@ -254,15 +255,3 @@ async def postmaster_pids(host: Host, data: Path) -> list[int]:
         for process in running
         if process.pid == pid and process.name == "postgres" and process.state != "Z"
     ]
-
-
-def last_lines(path: Path, lines: int = 8, bytes_max: int = 16384) -> str:
-    """Return the last lines of a log, for an error message; "" when there is none."""
-    try:
-        with path.open("rb") as file:
-            file.seek(0, 2)
-            file.seek(max(0, file.tell() - bytes_max))
-            text = file.read().decode(errors="replace")
-    except OSError:
-        return ""
-    return "\n".join(text.splitlines()[-lines:])

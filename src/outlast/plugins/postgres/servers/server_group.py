@@ -13,15 +13,20 @@ from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.errors import ClusterError, HostError
 from outlast.hosts.base import Host, Lab
 from outlast.plugins.postgres.servers import server, views
+from outlast.plugins.postgres.servers.probed import ProbedServers
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.systems import maintenance
 from outlast.systems.base import NodeView, Role
 from outlast.systems.credentials import Credentials
+from outlast.systems.probes import leadership_trouble
 from outlast.systems.wait import wait_for
 
 POSTGRES: Final = "postgres"
 """What process_ids calls PostgreSQL."""
+
+POSTMASTER: Final = "postmaster"
+"""PostgreSQL's parent process alone: it accepts connections, and open sessions do not depend on it."""
 
 LOOK_TIMEOUT_S: Final = 2.0
 _STARTED: Final = "SELECT pg_postmaster_start_time()::text"
@@ -30,7 +35,7 @@ Look = tuple[views.ServerView | None, tuple[views.StandbyView, ...]]
 """What a node's server says of itself and of the standbys that stream from it; None: it does not answer."""
 
 
-class ServerGroup:
+class ServerGroup(ProbedServers):
     """The nodes of a lab that run PostgreSQL, reached through their published ports."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, credentials: Credentials) -> None:
@@ -230,11 +235,3 @@ class ServerGroup:
         if self.spec.sync != "off" and len(self.spec.nodes) > 1 and not waited_for:
             return "no standby is synchronous yet"
         return ""
-
-
-def leadership_trouble(nodes: Sequence[NodeView], primary: str | None) -> str:
-    """Say what is wrong with who accepts writes; "" when exactly one node does."""
-    if primary is None:
-        return "no node accepts writes"
-    primaries = [node.name for node in nodes if node.role is Role.PRIMARY]
-    return f"several nodes accept writes: {', '.join(primaries)}" if len(primaries) > 1 else ""

@@ -1,6 +1,6 @@
-"""What a PostgreSQL server says of itself: role, timeline, position, its standbys and slots.
+"""The SQL that probes a PostgreSQL server: its role, timeline, position, standbys and slots.
 
-One query a server, one round trip, and it works on a primary and on a standby. Source: PostgreSQL manual,
+Each probe is one round trip, and works on a primary and on a standby. Source: PostgreSQL manual,
 "System Administration Functions" and "The Cumulative Statistics System".
 """
 
@@ -30,13 +30,36 @@ TIMELINE: Final = """
             ELSE ('x' || substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8))::bit(32)::int
        END"""
 
-_SERVER: Final = f"""
-SELECT pg_is_in_recovery(),
-{TIMELINE},
+LSN: Final = """
+CASE WHEN pg_is_in_recovery() THEN coalesce(pg_last_wal_replay_lsn(), '0/0') ELSE pg_current_wal_lsn() END
+"""
+"""SQL for a server's position: written on a primary, replayed on a standby."""
+
+REPLAY_PAUSED: Final = "CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END"
+"""SQL for whether a server is a standby whose replay is paused."""
+
+IS_STANDBY: Final = "SELECT pg_is_in_recovery()"
+IS_PRIMARY: Final = "SELECT NOT pg_is_in_recovery()"
+
+_SERVER: Final = f"SELECT pg_is_in_recovery(), {TIMELINE}, ({LSN})::text"
+
+RECEIVED: Final = f"""
+SELECT ({TIMELINE})::int,
        (CASE WHEN pg_is_in_recovery()
-             THEN coalesce(pg_last_wal_replay_lsn(), '0/0')
+             THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), '0/0')
              ELSE pg_current_wal_lsn() END)::text
 """
+"""The timeline and the position that a server has received: a standby may be told to replay late."""
+
+COMMIT_SETTING: Final = (
+    "SELECT setting FROM pg_file_settings WHERE name = 'synchronous_commit' AND applied "
+    "ORDER BY seqno DESC LIMIT 1"
+)
+"""synchronous_commit as the files have it, because our own sessions set it for themselves."""
+
+STANDBY_NAMES: Final = "SELECT current_setting('synchronous_standby_names')"
+FSYNC: Final = "SELECT current_setting('fsync')"
+CLOCK: Final = "SELECT extract(epoch FROM clock_timestamp())::float8"
 
 _STANDBYS: Final = """
 SELECT r.application_name, r.state, r.sync_state,

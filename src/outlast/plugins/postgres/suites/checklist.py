@@ -116,7 +116,7 @@ async def _query(stage: Stage, expression: str, label: str = "node") -> dict[str
     service = next((service for service in spec.services if service.kind == "prometheus"), None)
     if service is None:
         raise UnavailableError("no Prometheus beside this cluster: outlast up … --with monitoring")
-    if reason := SERVICES["prometheus"].available(spec):
+    if reason := SERVICES["prometheus"].unavailable_reason(spec):
         raise UnavailableError(reason)
     try:
         answer = await http.request(

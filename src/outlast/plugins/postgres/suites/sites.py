@@ -16,11 +16,11 @@ from outlast.experiments.suites.expected import Case, Expected
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
 from outlast.hosts.base import Program
 from outlast.pace import scaled
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.server import NODE_SETTING
 from outlast.routes.registry import route
 from outlast.systems.base import HasServers, Role
-from outlast.systems.builds import postgres_of
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.wait import wait_for
 

@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Final
 
 from outlast.errors import ClusterError, HarnessError
+from outlast.files import last_lines
 from outlast.history.changes import StreamBroke, StreamStarted, read_changes
 from outlast.hosts.base import Host, Process, Program
 from outlast.pace import scaled
 from outlast.plugins.patroni.settings import may_lead, member_tags
 from outlast.plugins.postgres.faults.sql_fault import SqlError, rows
-from outlast.plugins.postgres.servers.server import last_lines
 from outlast.plugins.postgres.servers.settings import text
 from outlast.plugins.postgres.workloads.cdc.follower import THE_SLOT
 from outlast.plugins.postgres.workloads.cdc.subscriber_server import SubscriberServer

@@ -7,11 +7,11 @@ import shutil
 from typing import Final
 
 from outlast.hosts.base import Host
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers.bootstrap import make_empty_data
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.server import SOCKET_DIR, PostgresServer, conninfo
 from outlast.systems.base import Cluster
-from outlast.systems.builds import postgres_of
 
 START_TIMEOUT_S: Final = 30.0
 _PARAMETERS: Final = {

@@ -47,7 +47,7 @@ class CdcWorkload(AppendWorkload):
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError when the cluster cannot serve the consumer."""
-        from outlast.systems.builds import postgres_of  # here: no worker needs it
+        from outlast.plugins.postgres.builds.chosen import postgres_of  # here: no worker needs it
 
         if spec.system == "attached":
             raise UnavailableError("the workload cdc would create a replication slot on an attached cluster")

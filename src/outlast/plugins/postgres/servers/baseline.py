@@ -89,6 +89,10 @@ class Baseline:
     objects: Rows
     facts: Mapping[str, Rows]
 
+    async def restore(self, cluster: Cluster, *, same_primary: bool) -> None:
+        """Reset a cluster, as ``return_to`` does."""
+        await return_to(self, cluster, same_primary=same_primary)
+
 
 async def take_baseline(cluster: Cluster) -> Baseline:
     """Return the present state of a healthy cluster. Raises ClusterError."""

@@ -32,7 +32,7 @@ class MemoryLimit(AgentFault):
     params = (Param("headroom_bytes", 32 * MIB, "bytes", "that each program may still map"),)
     scope = Scope.SERVERS
 
-    def available(self, cluster: Cluster) -> str | None:
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Its proof is a statement."""
         return None if isinstance(cluster, HasServers) else f"{cluster.spec.system} has no PostgreSQL servers"
 

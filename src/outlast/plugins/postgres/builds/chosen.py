@@ -1,0 +1,38 @@
+"""Which PostgreSQL a cluster runs: the user's build, an image's, or this machine's."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+from outlast.clusters.system_registry import SYSTEMS
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, find
+from outlast.systems.builds import own_program
+
+PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries")
+
+
+def postgres_origin(spec: ClusterSpec) -> Origin:
+    """Return where a cluster's PostgreSQL is from: the folder of a build's programs, an image, None for this machine.
+
+    Raises UnavailableError.
+    """
+    kind = SYSTEMS.get(spec.system)
+    own = own_program(spec, kind.server_build(spec) if kind else "postgres")
+    return spec.image if own is None else own.parent
+
+
+def postgres_of(spec: ClusterSpec) -> PostgresInstall:
+    """Return a cluster's PostgreSQL by its version, origin and needs. Raises UnavailableError."""
+    libraries = preloaded_libraries(spec)
+    return find(
+        spec.version, postgres_origin(spec), tls=spec.tls, libraries=libraries, prefer=spec.production_version
+    )
+
+
+def preloaded_libraries(spec: ClusterSpec) -> list[str]:
+    """Return the names of the libraries that a cluster's servers preload, without directories."""
+    lists = [str(spec.postgresql.parameters.get(setting, "")) for setting in PRELOADS]
+    names = (Path(name.strip().strip("\"'")).name for name in ",".join(lists).split(","))
+    return [name for name in names if name]

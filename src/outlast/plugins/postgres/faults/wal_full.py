@@ -1,0 +1,86 @@
+"""A pg_wal without room for another segment."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.errors import HostError
+from outlast.faults.base import Effect, Fault, Injection, Mechanism, pids_of
+from outlast.faults.disk.disk_fault import disk_of
+from outlast.faults.disk.disk_full import DiskFull
+from outlast.faults.scope import Scope
+from outlast.history.history import JSON
+from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
+from outlast.systems.base import Cluster
+
+SEGMENTS_MAX: Final = 64
+"""More than a server keeps ready to be used again (min_wal_size is 5)."""
+
+_CHECKPOINTER: Final = """
+SELECT pg_is_in_recovery(), pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'
+"""
+
+_NEXT_SEGMENT: Final = "SELECT pg_logical_emit_message(false, 'outlast', 'x'), pg_switch_wal()"
+
+
+class WalFull(DiskFull, SqlFault):
+    """The room is taken, and then WAL is written until the server cannot make its next segment.
+
+    PostgreSQL then stops with a PANIC. Its log may be on the same disk and unable to say so: the fault bit when the
+    checkpointer that ran before has gone.
+    """
+
+    name = "wal_full"
+    about = "pg_wal has no room for another segment: the server panics"
+    mechanism = Mechanism.DISK
+    params = ()
+    scope = Scope.PRIMARY
+
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
+        """Needs disks, and a server that can be asked to write."""
+        return DiskFull.unavailable_reason(self, cluster) or SqlFault.unavailable_reason(self, cluster)
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """It has none."""
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Note the checkpointers. Raises HostError for a standby: it writes no WAL of its own."""
+        checkpointers: dict[str, JSON] = {}
+        for target in targets:
+            disk_of(cluster, target)
+            standby, pid = await one_row(cluster, target, _CHECKPOINTER)
+            if standby:
+                raise HostError(f"{target} is a standby and writes no WAL of its own")
+            checkpointers[target] = [pid]
+        filled = {**params, "left_bytes": 0, "disk": "wal"}
+        return Injection(self.name, targets, filled, {"checkpointers": checkpointers})
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Take the room, then use up the segments that are there already."""
+        await super().act(cluster, injection)
+        for target in injection.targets:
+            for _segment in range(SEGMENTS_MAX):
+                try:
+                    await rows(cluster, target, _NEXT_SEGMENT)
+                except HostError:
+                    break  # it has panicked, or Patroni has demoted it: what came of it is for effective to say
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """No room, and the server of before is gone."""
+        full = await super().effective(cluster, injection)
+        if not full.bit:
+            return full
+        for target in injection.targets:
+            alive = {
+                process.pid for process in await cluster.lab.hosts[target].processes() if process.state != "Z"
+            }
+            if alive.intersection(pids_of(injection, "checkpointers", target)):
+                return Effect(False, f"{target}: no room, yet its server lives on")
+        return Effect(True, f"{full.words}; the server has gone down")
+
+
+FAULTS: Final[tuple[Fault, ...]] = (WalFull(),)

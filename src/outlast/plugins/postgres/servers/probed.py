@@ -1,0 +1,163 @@
+"""The probes of a cluster of PostgreSQL servers: for the observer, the test of health and clock faults."""
+
+from __future__ import annotations
+
+import asyncio
+from abc import ABC, abstractmethod
+from collections.abc import Collection
+from typing import Final, cast
+
+import psycopg
+
+from outlast.clock import now_ns, seconds_between
+from outlast.errors import HostError
+from outlast.history.history import NodeObservation
+from outlast.pace import scaled, scaled_deadline_ns
+from outlast.plugins.postgres.servers import views
+from outlast.plugins.postgres.servers.views import Connection, fetch_within, within
+from outlast.systems.base import ClusterView, HasServers, NodeView, Role
+from outlast.systems.probes import ObservationSink
+from outlast.units import NS_PER_S, parse_lsn
+
+RECONNECT_S: Final = 0.2
+LAGS_EVERY_NS: Final = NS_PER_S // 2
+SAMPLE_TIMEOUT_S: Final = 1.0
+LOOK_TIMEOUT_S: Final = 2.0
+CLOCK_TIMEOUT_S: Final = 5.0
+ARRIVAL_S: Final = 2.0
+"""How long a record may take to every server, on a quiet machine, before the probe starts again."""
+POLL_S: Final = 0.02
+_SERVING: Final = (Role.PRIMARY, Role.STANDBY, Role.READ_ONLY)
+_NOT_STREAMED: Final = ("maintenance", "in archive recovery")
+# A transaction ID makes the commit write WAL even on an idle server. Our sessions do not wait for a standby.
+_MOVE: Final = "SELECT txid_current()"
+
+
+class ProbedServers(ABC):
+    """Gives a cluster that can connect to its servers the capabilities of ``outlast.systems.probes``."""
+
+    @abstractmethod
+    async def connect(
+        self, node: str, *, database: str = ..., user: str = ..., timeout_s: float = ...
+    ) -> Connection:
+        """Connect to a node; see ``HasServers``."""
+
+    async def observe(self, node: str, sink: ObservationSink) -> None:
+        """Sample a server over one connection until cancelled, and reconnect when that fails."""
+        while True:
+            try:
+                connection = await self.connect(node, timeout_s=SAMPLE_TIMEOUT_S)
+            except (psycopg.Error, OSError, TimeoutError):
+                sink.note(NodeObservation(now_ns(), node, "node", "", 0, 0, "unreachable"))
+                await asyncio.sleep(RECONNECT_S)
+                continue
+            try:
+                await _sample(node, connection, sink)
+            except (psycopg.Error, OSError, TimeoutError):
+                sink.note(NodeObservation(now_ns(), node, "node", "", 0, 0, "unreachable"))
+            finally:
+                await connection.close()
+
+    async def replication_trouble(self, view: ClusterView, without: Collection[str]) -> str:
+        """Have the primary write a WAL record, and return which server does not receive it; "" if all do."""
+        if view.primary is None:
+            return "no primary"
+        try:
+            await _asked(self, view.primary, _MOVE)
+            goal = await _position(self, view.primary)
+        except (psycopg.Error, OSError, TimeoutError) as error:
+            return f"{view.primary} does not write: {str(error).strip()}"
+        others = [
+            node for node in view.nodes if node.name not in (view.primary, *without) and _should_follow(node)
+        ]
+        troubles = await asyncio.gather(*(_behind(self, node.name, goal) for node in others))
+        return "; ".join(filter(None, troubles))
+
+    async def wall_clock_s(self, node: str) -> float:
+        """Return the time of a node's server. Raises HostError."""
+        try:
+            ((seconds,),) = await _asked(self, node, views.CLOCK, scaled(CLOCK_TIMEOUT_S))
+        except (psycopg.Error, OSError, TimeoutError) as error:
+            raise HostError(f"{node}: {str(error).strip() or type(error).__name__}") from error
+        return cast("float", seconds)
+
+
+async def _sample(node: str, connection: Connection, sink: ObservationSink) -> None:
+    try:
+        commit = await _text(connection, views.COMMIT_SETTING)
+    except psycopg.errors.InsufficientPrivilege:
+        commit = ""  # only superusers see the files: PostgreSQL's default is assumed
+    synced = await _text(connection, views.FSYNC) != "off"
+    lags_ns = 0
+    while True:
+        asked_ns = now_ns()
+        seen = await within(connection, views.server_view(connection), SAMPLE_TIMEOUT_S)
+        sink.note_latency(seconds_between(asked_ns, now_ns()))
+        role, waits = "standby", ""
+        if not seen.in_recovery:
+            names = await within(connection, _text(connection, views.STANDBY_NAMES), SAMPLE_TIMEOUT_S)
+            role, waits = "primary", durability(commit, names)
+        sink.note(
+            NodeObservation(
+                now_ns(), node, "node", role, seen.timeline, seen.lsn, "running", waits, synced=synced
+            )
+        )
+        if now_ns() >= lags_ns:
+            lags_ns = now_ns() + LAGS_EVERY_NS
+            for standby in await within(connection, views.standby_views(connection), SAMPLE_TIMEOUT_S):
+                sink.note_lag(standby.name, standby.state, standby.replay_lag_s or 0.0, standby.lag_bytes)
+        await sink.pause(may_slow_down=seen.in_recovery)
+
+
+def durability(synchronous_commit: str, synchronous_standby_names: str) -> str:
+    """Return what a primary with these settings waits for, as ``NodeObservation`` says it.
+
+    PostgreSQL takes every spelling of a boolean for synchronous_commit; "" is its default, on.
+    """
+    if synchronous_commit.lower() in ("off", "false", "no", "0"):
+        return "off"
+    if not synchronous_standby_names:
+        return "async"
+    return "local" if synchronous_commit.lower() == "local" else "sync"
+
+
+async def _text(connection: Connection, query: str) -> str:
+    row = await (await connection.execute(query.encode())).fetchone()
+    return "" if row is None else str(row[0])
+
+
+def _should_follow(node: NodeView) -> bool:
+    """Return whether a node should get each record soon. The view reports one that should stream and does not."""
+    return node.role in _SERVING and node.state not in _NOT_STREAMED
+
+
+async def _behind(cluster: HasServers, node: str, goal: tuple[int, int]) -> str:
+    """Return what keeps a server from having reached goal, a (timeline, LSN), within ARRIVAL_S; "" once it has."""
+    deadline = scaled_deadline_ns(ARRIVAL_S)
+    while True:
+        try:
+            timeline, lsn = await _position(cluster, node)
+            said = f"{node} is on timeline {timeline}, {goal[1] - lsn} bytes behind the primary's {goal[0]}"
+            if timeline == goal[0] and lsn >= goal[1]:
+                return ""
+        except (psycopg.Error, OSError, TimeoutError) as error:
+            said = f"{node} does not answer: {str(error).strip()}"
+        if now_ns() > deadline:
+            return said
+        await asyncio.sleep(POLL_S)
+
+
+async def _position(cluster: HasServers, node: str) -> tuple[int, int]:
+    (row,) = await _asked(cluster, node, views.RECEIVED)
+    timeline, lsn = cast("tuple[int, str]", row)
+    return timeline, parse_lsn(lsn)
+
+
+async def _asked(
+    cluster: HasServers, node: str, query: str, timeout_s: float = LOOK_TIMEOUT_S
+) -> list[tuple[object, ...]]:
+    connection = await cluster.connect(node, timeout_s=timeout_s)
+    try:
+        return await fetch_within(connection, query, timeout_s)
+    finally:
+        await connection.close()

@@ -1,0 +1,67 @@
+"""What all systems of PostgreSQL servers share: builds, datasets, backups, WAL disks and the reset of a lab."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.postgres.backups import backup
+from outlast.plugins.postgres.builds.provisioning import provide_postgres
+from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
+from outlast.plugins.postgres.servers.server_group import POSTGRES, POSTMASTER
+from outlast.plugins.postgres.servers.wal_disk import volume_name
+from outlast.systems.base import Progress
+from outlast.systems.system import ClusterState, ClusterT, System
+
+
+class PostgresSystem(System[ClusterT]):
+    """The base class of a PostgreSQL manager.
+
+    Attributes:
+        needs_extension: Whether its servers need an extension that a fetched PostgreSQL lacks.
+    """
+
+    needs_extension = False
+    manager_starts_server = True
+    parent_processes: Mapping[str, str] = {POSTMASTER: POSTGRES}
+
+    def check(self, spec: ClusterSpec) -> None:
+        """Refuse rows that the dataset cannot generate."""
+        check_dataset(spec)
+
+    async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
+        """Fetch PostgreSQL if this machine lacks it, and set up WAL archiving."""
+        provided = spec if self.needs_extension else await provide_postgres(spec, progress)
+        return backup.with_archive(provided, folder)
+
+    def server_build(self, spec: ClusterSpec) -> str:
+        """Return ``postgres``."""
+        return POSTGRES
+
+    def shared_folders(self, spec: ClusterSpec) -> tuple[str, ...]:
+        """Return the backup repository, with ``backup=on``."""
+        return (backup.FOLDER,) if spec.backup else ()
+
+    def volumes(self, spec: ClusterSpec, node: str) -> Mapping[str, str]:
+        """Return the disk for pg_wal, with ``wal_disks=on``."""
+        return {"wal": volume_name(node)} if spec.wal_disks else {}
+
+    async def populate(self, cluster: ClusterT, progress: Progress) -> None:
+        """Create the backup repository and load the dataset."""
+        await backup.prepare_archive(cluster)
+        await load_dataset(cluster, progress)
+
+    def may_be_synchronous(self, spec: ClusterSpec) -> bool:
+        """Also count ``synchronous_standby_names`` that the user has set."""
+        return super().may_be_synchronous(spec) or "synchronous_standby_names" in spec.postgresql.parameters
+
+    def reuse_obstacle(self, spec: ClusterSpec) -> str | None:
+        """Everything but a backup repository can be reset."""
+        return "a cluster's backups and WAL archive cannot be reset" if spec.backup else None
+
+    async def take_baseline(self, cluster: ClusterT) -> ClusterState:
+        """Return the objects, contents and settings that the servers have now."""
+        from outlast.plugins.postgres.servers.baseline import take_baseline  # here: only a kept lab needs it
+
+        return await take_baseline(cluster)

@@ -1,0 +1,290 @@
+"""Base classes for a system without SQL whose members can each be asked what they are.
+
+They fit a primary with replicas, such as Redis with Sentinel; ``consensus.py`` adds what groups that elect share.
+A cluster defines ``ask`` and ``start_process``, and its system needs no more than a name and that class.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import ClassVar, Final, TypeVar
+
+from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.errors import ClusterError
+from outlast.hosts.base import Lab
+from outlast.systems import credentials
+from outlast.systems.base import ClusterView, NodeView, OutageModel, Progress, Role, RouteView
+from outlast.systems.credentials import Credentials
+from outlast.systems.probes import ObservationSink, observation_of
+from outlast.systems.system import System, publish
+from outlast.systems.wait import wait_for, wait_for_with_logs
+
+LOOK_TIMEOUT_S: Final = 1.0
+"""How long ``ask`` should wait for an answer."""
+MOVE_TIMEOUT_S: Final = 30.0
+END_TIMEOUT_S: Final = 20.0
+COME_UP_TIMEOUT_S: Final = 60.0
+LAG_ENTRIES_MAX: Final = 1000
+
+
+@dataclass(frozen=True, slots=True)
+class MemberLook:
+    """What a member reports about itself.
+
+    Attributes:
+        leader: The name of the node that it follows, its own if it is the primary, "" if it knows none.
+        term: A number that grows with every change of primary. Reports show it as the timeline.
+        committed: The newest position that it knows to be committed. Reports show it as the LSN.
+        position: The newest position that it has applied.
+        state: The system's own word for its state.
+        trouble: Why it does not serve; "" if it does.
+    """
+
+    leader: str
+    term: int
+    committed: int
+    position: int
+    state: str
+    trouble: str = ""
+
+
+class MemberCluster(ABC):
+    """A running cluster whose nodes all run the same processes.
+
+    Attributes:
+        process: The name of the server's process.
+        managers: The names of other processes on each node, such as a sentinel.
+        port: Where the server listens.
+        majority_commits: Whether a write is acknowledged only when a majority has it.
+        lag_max: How many positions a replica may be behind in a healthy cluster.
+    """
+
+    process: ClassVar[str]
+    managers: ClassVar[tuple[str, ...]] = ()
+    port: ClassVar[int]
+    majority_commits: ClassVar[bool] = False
+    lag_max: ClassVar[int] = LAG_ENTRIES_MAX
+
+    def __init__(
+        self, lab: Lab, spec: ClusterSpec, credentials: Credentials, model: OutageModel | None = None
+    ) -> None:
+        self.lab = lab
+        self.spec = spec
+        self.credentials = credentials
+        self.model = model or self.outage_model()
+
+    # What a subclass defines
+
+    @abstractmethod
+    async def ask(self, node: NodeSpec) -> MemberLook:
+        """Probe a member. Raises OSError if it does not answer within LOOK_TIMEOUT_S."""
+
+    @abstractmethod
+    async def start_process(self, node: NodeSpec, process: str) -> None:
+        """Start one of a node's processes, under that name. The host is on, and the process does not run."""
+
+    def outage_model(self) -> OutageModel:
+        """Return the longest outage that the cluster's settings allow."""
+        return OutageModel(MOVE_TIMEOUT_S, f"{self.spec.system} states no limit of its own")
+
+    async def takes_writes(self) -> str:
+        """Return "" once the cluster takes writes, or else what was seen."""
+        return "" if await self.primary() else "no member leads"
+
+    def routes(self) -> tuple[RouteView, ...]:
+        """Return how clients in the lab find the primary: by default, ``ADDRESS:PORT`` of all nodes with commas."""
+        addresses = ",".join(f"{node.address}:{self.port}" for node in self.spec.nodes)
+        return (RouteView(f"{self.spec.system}-primary", self.spec.system, addresses, None),)
+
+    def log_files(self, node: str) -> Mapping[str, Path]:
+        """Return a node's logs by name: by default, ``log/PROCESS.log`` in its host's directory."""
+        return {name: self.lab.hosts[node].folder / f"log/{name}.log" for name in self.process_names(node)}
+
+    # Probes
+
+    async def node_view(self, node: str) -> NodeView:
+        """Return what one member shows now."""
+        spec = self.node(node)
+        return self._node_view(spec, await self._look(spec))
+
+    async def view(self) -> ClusterView:
+        """Return what every member shows now, all asked at once."""
+        looks = await self._looks()
+        primary = newest_leader(looks)
+        nodes = tuple(self._node_view(node, looks[node.name]) for node in self.spec.nodes)
+        missing = _missing(looks, primary, self.lag_max)
+        return ClusterView(not missing, primary, nodes, missing)
+
+    async def missing(self) -> str:
+        """Return why the cluster is not healthy; "" if it is."""
+        return (await self.view()).missing
+
+    async def primary(self) -> str | None:
+        """Return the leader; of several that think so, the one of the newest term."""
+        return newest_leader(await self._looks())
+
+    def node(self, name: str) -> NodeSpec:
+        """Return a member's spec. Raises ClusterError for an unknown name."""
+        node_spec = next((node for node in self.spec.nodes if node.name == name), None)
+        if node_spec is None:
+            raise ClusterError(f"{name} is not a member of {self.spec.name}")
+        return node_spec
+
+    async def observe(self, node: str, sink: ObservationSink) -> None:
+        """Report a member's state to the observer until cancelled."""
+        waits = "sync" if self.majority_commits else "async"
+        while True:
+            sink.note(observation_of(await self.node_view(node), waits, synced=self.spec.fsync))
+            await sink.pause()
+
+    # Processes
+
+    def process_names(self, node: str) -> tuple[str, ...]:
+        """Return the names of a node's processes, its server last."""
+        return (*self.managers, self.process)
+
+    async def process_ids(self, node: str, process: str) -> list[int]:
+        """Return the pids of a process; [] if it does not run."""
+        running = await self.lab.hosts[node].processes()
+        return [info.pid for info in running if info.name == process and info.state != "Z"]
+
+    async def start_node(self, node: str) -> None:
+        """Start those of a node's processes that do not run, its server first."""
+        for process in reversed(self.process_names(node)):
+            if not await self.process_ids(node, process):
+                await self.start_process(self.node(node), process)
+
+    async def started_at(self, node: str) -> str | None:
+        """Return which process serves a member, as the pid it has on its host; None when none does."""
+        pids = await self.process_ids(node, self.process) if self.lab.hosts[node].is_on else []
+        return f"pid {pids[0]}" if pids else None
+
+    async def restart(self, node: str) -> None:
+        """End a member with SIGTERM, start it, and wait until it follows or leads."""
+        pids = await self.process_ids(node, self.process)
+        await self.lab.hosts[node].signal(signal.SIGTERM, pids=pids)
+
+        async def runs() -> str:
+            left = await self.process_ids(node, self.process)
+            return f"pids {left}" if left else ""
+
+        await wait_for(runs, END_TIMEOUT_S, f"{node}'s {self.process} to end")
+        await self.start_process(self.node(node), self.process)
+
+        async def away() -> str:
+            look = await self._look(self.node(node))
+            return "it does not answer" if look is None else look.trouble
+
+        await wait_for(away, MOVE_TIMEOUT_S, f"{node} to be back")
+
+    async def _looks(self) -> dict[str, MemberLook | None]:
+        looks = await asyncio.gather(*(self._look(node) for node in self.spec.nodes))
+        return {node.name: look for node, look in zip(self.spec.nodes, looks, strict=True)}
+
+    async def _look(self, node: NodeSpec) -> MemberLook | None:
+        if not self.lab.hosts[node.name].is_on:
+            return None
+        try:
+            return await self.ask(node)
+        except (OSError, ValueError):
+            return None
+
+    def _node_view(self, node: NodeSpec, look: MemberLook | None) -> NodeView:
+        published = self.lab.published.get(node.name)
+        leads = look is not None and look.leader == node.name
+        return NodeView(
+            node.name,
+            Role.PRIMARY if leads else Role.STANDBY,
+            node.address,
+            self.port,
+            published.port if published else None,
+            "unreachable" if look is None else look.state,
+            look is not None and not look.trouble,
+            timeline=look.term if look else None,
+            lsn=look.committed if look else None,
+            sync=None if look is None or leads else "quorum" if self.majority_commits else "async",
+        )
+
+
+MemberClusterT = TypeVar("MemberClusterT", bound=MemberCluster)
+
+
+class MemberSystem(System[MemberClusterT]):
+    """Brings up a ``MemberCluster``: one host for each node, with the server's port published.
+
+    Attributes:
+        preload: Python modules that the members' programs import, to be loaded once for all hosts.
+    """
+
+    preload: tuple[str, ...] = ()
+
+    def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
+        """Return the port of each node's server."""
+        return {node.name: self.cluster_type.port for node in spec.nodes}
+
+    def attach(self, lab: Lab, spec: ClusterSpec) -> MemberClusterT:
+        """Return the cluster that runs in a lab."""
+        return self.cluster_type(lab, spec, credentials.load(lab.folder))
+
+    async def configure(self, cluster: MemberClusterT) -> None:
+        """Write the members' files. It is called once, when all hosts exist and no process runs."""
+
+    async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> MemberClusterT:
+        """Start all members on a fresh lab, and return once the cluster takes writes."""
+        credentials.generate(lab.folder, ())
+        cluster = self.attach(lab, spec)
+        progress("starting the members")
+        if self.preload:
+            await lab.preload(self.preload)
+        for node in spec.nodes:
+            await lab.add_host(node.name, node.address)
+            await publish(lab, spec, self.ports(spec), node)
+        await self.configure(cluster)
+        await asyncio.gather(*(cluster.start_node(node.name) for node in spec.nodes))
+        await come_up(cluster, cluster.takes_writes, "the members to elect a leader")
+        return cluster
+
+    async def complete(self, cluster: MemberClusterT, progress: Progress) -> None:
+        """Wait until every member follows the primary."""
+        await come_up(cluster, cluster.missing, "every member to follow")
+
+    def may_be_synchronous(self, spec: ClusterSpec) -> bool:
+        """Return whether writes wait for a majority."""
+        return self.cluster_type.majority_commits
+
+
+def newest_leader(looks: Mapping[str, MemberLook | None]) -> str | None:
+    """Return the member that reports itself as the leader; of several, the one with the newest term."""
+    leading = {name: look.term for name, look in looks.items() if look is not None and look.leader == name}
+    return max(leading, key=lambda name: leading[name], default=None)
+
+
+def _missing(
+    looks: Mapping[str, MemberLook | None], primary: str | None, lag_max: int = LAG_ENTRIES_MAX
+) -> str:
+    """Return why the cluster is not healthy; "" if it is."""
+    leader = looks[primary] if primary else None
+    if leader is None:
+        return "no member leads"
+    for name, look in looks.items():
+        if look is None:
+            return f"{name} does not answer"
+        if look.trouble:
+            return f"{name}: {look.trouble}"
+        if (look.leader, look.term) != (primary, leader.term):
+            return f"{name} follows {look.leader or 'nobody'} in term {look.term}, not {primary}"
+        if leader.committed - look.position > lag_max:
+            return f"{name} is {leader.committed - look.position} entries behind"
+    return ""
+
+
+async def come_up(cluster: MemberCluster, unmet: Callable[[], Awaitable[str]], what: str) -> None:
+    """Wait until unmet() returns "", else raise ClusterError with every member's last log lines."""
+    await wait_for_with_logs(
+        unmet, COME_UP_TIMEOUT_S, what, cluster, (node.name for node in cluster.spec.nodes)
+    )

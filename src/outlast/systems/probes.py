@@ -1,0 +1,75 @@
+"""Capabilities by which a cluster probes its own nodes, for the observer, the test of health and faults."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import Protocol, runtime_checkable
+
+from outlast.clock import now_ns
+from outlast.history.history import NodeObservation
+from outlast.systems.base import ClusterView, NodeView, Role
+
+
+class ObservationSink(Protocol):
+    """The observer, as the probe of a node sees it."""
+
+    def note(self, seen: NodeObservation) -> None:
+        """Record a node's state."""
+        ...
+
+    def note_lag(self, standby: str, state: str, lag_s: float, lag_bytes: int | None) -> None:
+        """Record how far a standby is behind the node that it replicates from."""
+        ...
+
+    def note_latency(self, probe_s: float) -> None:
+        """Record how long a node took to answer. Slow answers are a sign of an overloaded machine."""
+        ...
+
+    async def pause(self, *, may_slow_down: bool = False) -> None:
+        """Wait until the next probe is due. may_slow_down: wait longer while nothing changes."""
+        ...
+
+
+@runtime_checkable
+class Observable(Protocol):
+    """Probes each node by itself during a run. Any other cluster is observed through its view."""
+
+    async def observe(self, node: str, sink: ObservationSink) -> None:
+        """Report a node's state until cancelled. A node that does not answer is reported without a role."""
+        ...
+
+
+@runtime_checkable
+class ConfirmsHealth(Protocol):
+    """Can test that replication works. Any other cluster is healthy when its view is ready."""
+
+    async def replication_trouble(self, view: ClusterView, without: Collection[str]) -> str:
+        """Return which node, other than those in without, does not get what the primary writes now; "" if all do."""
+        ...
+
+
+@runtime_checkable
+class TellsTime(Protocol):
+    """Has servers that report their wall clock, which proves a clock fault."""
+
+    async def wall_clock_s(self, node: str) -> float:
+        """Return the time of a node's server, in seconds since the epoch. Raises HostError."""
+        ...
+
+
+def observation_of(view: NodeView, durability: str, *, synced: bool) -> NodeObservation:
+    """Return a node's view as an observation made now. durability: what its writes wait for if it is the primary."""
+    if not view.healthy:
+        return NodeObservation(now_ns(), view.name, "node", "", 0, 0, view.state)
+    role, waits = ("primary", durability) if view.role is Role.PRIMARY else ("standby", "")
+    return NodeObservation(
+        now_ns(), view.name, "node", role, view.timeline or 0, view.lsn or 0, view.state, waits, synced=synced
+    )
+
+
+def leadership_trouble(nodes: Sequence[NodeView], primary: str | None) -> str:
+    """Return what is wrong with who accepts writes; "" when exactly one node does."""
+    if primary is None:
+        return "no node accepts writes"
+    primaries = [node.name for node in nodes if node.role is Role.PRIMARY]
+    return f"several nodes accept writes: {', '.join(primaries)}" if len(primaries) > 1 else ""

@@ -1,0 +1,31 @@
+"""The question that faults, systems and services all answer: why can this not be used here?"""
+
+from __future__ import annotations
+
+from typing import Generic, TypeVar
+
+SubjectT = TypeVar("SubjectT")
+
+_NAMES = frozenset({"unavailable_reason", "available"})
+
+
+class MayBeUnavailable(Generic[SubjectT]):
+    """Has ``unavailable_reason``, also under its older name ``available``.
+
+    A subclass may override either name. Both then lead to its method, also through ``super()``.
+    """
+
+    def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
+        nearest = next(vars(base) for base in cls.__mro__ if _NAMES & vars(base).keys())
+        for absent in _NAMES - nearest.keys():
+            (present,) = _NAMES - {absent}
+            setattr(cls, absent, nearest[present])
+
+    def unavailable_reason(self, subject: SubjectT, /) -> str | None:
+        """Return why it cannot be used with this cluster on this machine, or None if it can."""
+        return None
+
+    def available(self, subject: SubjectT, /) -> str | None:
+        """The older name of ``unavailable_reason``. Despite the name, None means that it is available."""
+        return None
