@@ -80,7 +80,9 @@ async def test_appointments_and_their_log_lines_are_kept_together(store: Path, t
 async def test_a_load_that_cannot_start_exits_as_its_stored_verdict_says(
     run: Any, verdict: Verdict, code: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("outlast.run.drill.excused", lambda finding, *_: replace(finding, verdict=verdict))
+    monkeypatch.setattr(
+        "outlast.run.cluster_subject.excused", lambda finding, *_: replace(finding, verdict=verdict)
+    )
     with pytest.raises(ClusterError) as raised:
         await run(drill("{healthcare: {clients: 4}}"))
     assert raised.value.exit_code == code

@@ -9,16 +9,18 @@ from typing import Final
 
 from outlast.clock import now_ns, seconds_between
 from outlast.errors import OutlastError
-from outlast.faults.base import End, Fault, Injection
+from outlast.faults.base import End, Fault, Injection, Mechanism
 from outlast.faults.probes import booted_ns
 from outlast.history.history import Ending, FaultRecord
 from outlast.pace import scaled
 from outlast.systems.base import Cluster
+from outlast.systems.safety import GuardsFaults
 
 PROBE_MAX_S: Final = 1.0
 PROBE_SHARE: Final = 0.1
 """Probes are this share of the fault's age apart: a restart by a supervisor comes early, or not at all."""
 PROBE_TIMEOUT_S: Final = 5.0
+_LOST_IN_A_RESET: Final = frozenset({Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.CABLE, Mechanism.SQL})
 
 
 async def ends(fault: Fault, cluster: Cluster, injection: Injection) -> AsyncGenerator[tuple[str, End], None]:
@@ -50,6 +52,30 @@ async def _probe(fault: Fault, cluster: Cluster, injection: Injection) -> End | 
             return await fault.ended(cluster, injection)
     except (OutlastError, OSError):
         return None  # a target that cannot be asked shows no end
+
+
+async def explained(
+    fault: Fault, cluster: Cluster, record: FaultRecord, records: Sequence[FaultRecord], target: str, end: End
+) -> End:
+    """Return an end with its time and its real cause: what another step or a watchdog did is not a leak."""
+    from outlast.checkers.availability.rejoin import (
+        WIRES,  # here: it imports numpy, which `inject` does without
+    )
+
+    if end.ending is Ending.COMPLETED and record.ending != Ending.HUNG:
+        is_plausible = end.at_ns is not None and record.started_ns <= end.at_ns <= record.at_ns
+        return end if is_plausible else replace(end, at_ns=record.at_ns)
+    end = replace(end, at_ns=end.at_ns or now_ns())
+    if end.ending is Ending.COMPLETED:
+        return end
+    # Network rules neither end another fault nor are ended by one.
+    others = [other for other in records if not other.fault.startswith(WIRES)]
+    if not record.fault.startswith(WIRES) and (step := interruption(record, (target,), others)):
+        return replace(end, ending=Ending.INTERRUPTED, evidence=f"{end.evidence} after {step}")
+    is_lab_host = not isinstance(cluster, GuardsFaults) and fault.mechanism in _LOST_IN_A_RESET
+    if end.ending is Ending.LEAKED and is_lab_host and await was_reset(cluster, target, record.at_ns):
+        return replace(end, ending=Ending.RECOVERED, evidence=f"{target} was reset")
+    return end
 
 
 def interruption(record: FaultRecord, targets: Sequence[str], records: Sequence[FaultRecord]) -> str:

@@ -1,7 +1,7 @@
-"""Faults as they are injected: aimed, recorded, proven, probed while they last, healed.
+"""The one injector: it aims a fault, records it, proves its effect, probes it while it lasts, and heals it.
 
-Every injection is written into the lab's folder before it is made and recorded before its effect is known; what could
-not be injected or healed is a record too. Whoever decides when (a plan, a user's test) is elsewhere.
+Every injection is written into the lab's folder before it is made, and recorded before its effect is known. What could
+not be injected or healed is recorded too. The caller decides when: a timeline, a test, a suite's check or a command.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from outlast.checkers.availability.rejoin import WIRES
 from outlast.clock import now_ns, seconds_between, seconds_until
 from outlast.errors import ClusterError, OutlastError, StalledError
 from outlast.faults import journal
@@ -23,9 +22,9 @@ from outlast.faults.targets import aimed_params, resolve
 from outlast.history.fast_forward import FAST_FORWARD, DetectionSkip
 from outlast.history.history import JSON, POWER_LOSS, Ending, FaultRecord
 from outlast.pace import scaled, scaled_deadline_ns
-from outlast.run.fault_watch import ends, interruption, was_reset
+from outlast.run.fault_watch import ends, explained, interruption
 from outlast.systems.base import Cluster
-from outlast.systems.safety import GuardsFaults, adapted
+from outlast.systems.safety import adapted
 
 POLL_S: Final = 0.1
 HEAL_TIMEOUT_S: Final = 60.0
@@ -43,7 +42,6 @@ _POWERS_ON: Final = frozenset(
     {Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.POWER, Mechanism.CABLE, Mechanism.DISK, Mechanism.CGROUP}
 )
 """Healing these starts what belongs on the target, and powers it on first."""
-_LOST_IN_A_RESET: Final = frozenset({Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.CABLE, Mechanism.SQL})
 OPERATIONS: Final = frozenset({"switchover", "failover", "restart"})
 
 
@@ -67,9 +65,26 @@ class OpenInjection:
 
 
 class Injections:
-    """The injections into one cluster. records: one each, in order. start_ns: from which times are told."""
+    """The injections into one cluster.
 
-    def __init__(self, cluster: Cluster, start_ns: int, say: Callable[[str], None]) -> None:
+    Args:
+        start_ns: The monotonic time that progress messages count from.
+        say: Receives progress messages.
+        probes: Whether to probe each fault until it is healed, to record when and why it really ended.
+
+    Attributes:
+        records: One for each injection, in order.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        start_ns: int = 0,
+        say: Callable[[str], None] = lambda _text: None,
+        *,
+        probes: bool = True,
+    ) -> None:
+        self._probes = probes
         self._cluster = cluster
         self._say = say
         self._open: list[OpenInjection] = []
@@ -92,20 +107,26 @@ class Injections:
     async def inject(
         self,
         kind: Fault,
-        on: str,
+        on: str | tuple[str, ...],
         params: Mapping[str, JSON],
         rng: random.Random,
         *,
-        planned_ns: int,
-        deadline: int,
+        planned_ns: int = 0,
+        deadline: int = 0,
     ) -> OpenInjection:
-        """Inject a fault at planned_ns into whatever ``on`` means then, and return once its effect was probed.
+        """Inject a fault, and return once its effect was probed. Its record says whether it took effect.
 
-        deadline: monotonic ns until which a target is waited for. What came of it, and whether it took effect, is its
-        record. Raises what the fault or its target raises; that is a record as well.
+        Args:
+            on: A target such as ``primary``, resolved when the fault is due, or the names of hosts.
+            planned_ns: When to inject, monotonic; by default now.
+            deadline: Until when to wait for a target, monotonic ns; by default it does not wait.
+
+        Raises:
+            OutlastError: The fault or its target failed. That is recorded as well.
         """
         kind, started = adapted(kind, self._cluster), now_ns()
-        record = FaultRecord(kind.name, (on,), planned_ns, started, started, None, False, "", params)
+        planned_ns, aim = planned_ns or started, (on,) if isinstance(on, str) else on
+        record = FaultRecord(kind.name, aim, planned_ns, started, started, None, False, "", params)
         opened: OpenInjection | None = None
 
         def begins(entry: journal.Entry) -> None:
@@ -113,8 +134,10 @@ class Injections:
             opened = self._begin_record(kind, entry, record)
 
         try:
-            record = replace(record, params=aimed_params(on, params, self._cluster))
-            targets, had_to_wait = await self._targets(on, rng, deadline)
+            targets, had_to_wait = aim, False
+            if isinstance(on, str):
+                record = replace(record, params=aimed_params(on, params, self._cluster))
+                targets, had_to_wait = await self._targets(on, rng, deadline)
             await asyncio.sleep(seconds_until(planned_ns))
             if not had_to_wait:
                 self.late_s = max(self.late_s, seconds_between(planned_ns, now_ns()))
@@ -122,11 +145,13 @@ class Injections:
                 await journal.inject(kind, self._cluster, targets, record.params, rng, begins)
         except OutlastError as error:
             self._record_failure(opened, record, error)
-            self._say(f"{kind.name} on {on}: {error.message}")
+            self._keep_unhealed(opened)
+            self._say(f"{kind.name} on {', '.join(aim)}: {error.message}")
             raise
         except asyncio.CancelledError:
             if opened is not None:
                 self._record_cut_off(opened)
+            self._keep_unhealed(opened)
             raise
         assert opened is not None
         self._open.append(opened)
@@ -138,6 +163,18 @@ class Injections:
         proof.add_done_callback(self._proofs.discard)
         await proof
         return opened
+
+    def record(self, opened: OpenInjection) -> FaultRecord:
+        """Return the record of an injection as it stands now."""
+        return self.records[opened.place]
+
+    def require_healed(self) -> None:
+        """Raise NotHealedError if an injection is still open."""
+        if left := [self.record(opened) for opened in self._open]:
+            raise journal.NotHealedError(
+                "; ".join(f"{one.fault} on {', '.join(one.targets)}: {one.evidence}" for one in left),
+                hint=f"outlast heal --lab {self._cluster.lab.name}",
+            )
 
     async def fast_forward(self, opened: OpenInjection) -> list[DetectionSkip]:
         """Skip the detection of the nodes that an injection is proved to have powered off, and record that."""
@@ -245,6 +282,11 @@ class Injections:
         elif not (isinstance(error, StalledError) and self._record_hang(opened, error.message)):
             self._update(opened, **changes)
 
+    def _keep_unhealed(self, opened: OpenInjection | None) -> None:
+        """Keep an injection open that failed half-way and could not be healed at once, for another attempt."""
+        if opened is not None and opened.entry.path.exists() and opened not in self._open:
+            self._open.append(opened)
+
     def _record_cut_off(self, opened: OpenInjection) -> None:
         """Record an injection that the end of the run cancelled. The journal has healed it if its entry is gone."""
         if not (self._is_out_of_patience and self._record_hang(opened, "the run ended first")):
@@ -266,7 +308,7 @@ class Injections:
             ending_evidence=evidence,
         )
         self._open.append(opened)
-        opened.watch = asyncio.create_task(self._watch(opened, opened.injection))
+        self._start_watching(opened, opened.injection)
         return True
 
     async def _targets(self, on: str, rng: random.Random, deadline: int) -> tuple[tuple[str, ...], bool]:
@@ -287,8 +329,8 @@ class Injections:
         while True:
             try:
                 effect = await opened.fault.effective(self._cluster, opened.injection)
-            except OutlastError as error:
-                effect = Effect(None, f"its effect could not be seen: {error.message}")
+            except (OutlastError, OSError) as error:
+                effect = Effect(None, f"its effect could not be seen: {str(error) or 'no answer'}")
             # After each probe, since the run may end before the fault has shown.
             details = {**opened.injection.details, **effect.measured}
             record = self._update(opened, effective=effect.bit, evidence=effect.words, details=details)
@@ -300,16 +342,22 @@ class Injections:
         elif effect.bit and _is_operation(opened.fault):
             self._update(opened, ended_ns=record.at_ns, ending=Ending.COMPLETED)
         elif effect.bit and not opened.is_due:
-            opened.watch = asyncio.create_task(
-                self._watch(opened, replace(opened.injection, details=details))
-            )
+            self._start_watching(opened, replace(opened.injection, details=details))
+
+    def _start_watching(self, opened: OpenInjection, injection: Injection) -> None:
+        if self._probes:
+            opened.watch = asyncio.create_task(self._watch(opened, injection))
 
     async def _watch(self, opened: OpenInjection, injection: Injection) -> None:
         """Record when the fault has ended on all of its targets, or has leaked on one."""
         seen: list[End] = []
         async with contextlib.aclosing(ends(opened.fault, self._cluster, injection)) as ending:
             async for target, end in ending:
-                seen.append(await self._explained(opened, target, end))
+                seen.append(
+                    await explained(
+                        opened.fault, self._cluster, self.record(opened), self.records, target, end
+                    )
+                )
                 if self.records[opened.place].ending != Ending.HUNG:
                     evidence = dict.fromkeys(end.evidence for end in seen if end.evidence)
                     self._update(opened, ending_evidence="; ".join(evidence))
@@ -325,30 +373,6 @@ class Injections:
         if last.ending is not Ending.COMPLETED:
             held_s = seconds_between(record.started_ns, last.at_ns or now_ns())
             self._say(f"{record.fault} held for only {held_s:.1f} s: {record.ending_evidence}")
-
-    async def _explained(self, opened: OpenInjection, target: str, end: End) -> End:
-        """Return an end with its time and its real cause: what another step or a watchdog did is not a leak."""
-        record = self.records[opened.place]
-        if end.ending is Ending.COMPLETED and record.ending != Ending.HUNG:
-            is_plausible = end.at_ns is not None and record.started_ns <= end.at_ns <= record.at_ns
-            return end if is_plausible else replace(end, at_ns=record.at_ns)
-        end = replace(end, at_ns=end.at_ns or now_ns())
-        if end.ending is Ending.COMPLETED:
-            return end
-        # Network rules neither end another fault nor are ended by one.
-        others = [other for other in self.records if not other.fault.startswith(WIRES)]
-        if not record.fault.startswith(WIRES) and (step := interruption(record, (target,), others)):
-            return replace(end, ending=Ending.INTERRUPTED, evidence=f"{end.evidence} after {step}")
-        is_lab_host = (
-            not isinstance(self._cluster, GuardsFaults) and opened.fault.mechanism in _LOST_IN_A_RESET
-        )
-        if (
-            end.ending is Ending.LEAKED
-            and is_lab_host
-            and await was_reset(self._cluster, target, record.at_ns)
-        ):
-            return replace(end, ending=Ending.RECOVERED, evidence=f"{target} was reset")
-        return end
 
     def _stop_watching(self, opened: OpenInjection) -> None:
         if opened.watch is not None:

@@ -1,4 +1,4 @@
-"""``outlast inject`` and ``outlast heal``: a fault in a lab that is up, for as long as a person wants it."""
+"""``outlast inject`` and ``outlast heal``: a fault in a lab that is up, for as long as the user wants it."""
 
 from __future__ import annotations
 
@@ -28,18 +28,17 @@ from outlast.errors import ConfigError, HostError
 from outlast.faults import journal
 from outlast.faults.aim import check_injection
 from outlast.faults.base import Injection, with_defaults
-from outlast.faults.fast_forward import skip_detection, unavailable_reason
+from outlast.faults.fast_forward import unavailable_reason
 from outlast.faults.registry import fault
-from outlast.faults.targets import aimed_params, resolve
 from outlast.history.history import means
+from outlast.run.injections import Injections
 from outlast.systems.base import Cluster
 from outlast.systems.safety import Reservable, adapted, in_use
-from outlast.systems.wait import wait_for, wait_until_ready
+from outlast.systems.wait import wait_until_ready
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
 
-SHOW_TIMEOUT_S: Final = 3.0
 HOLD_S: Final = 30.0
 
 
@@ -80,56 +79,41 @@ async def inject(name: str, options: InjectOptions) -> int:
     cluster = lookup.attach(options.lab, lookup.LOOK)
     if options.fast_forward and (reason := unavailable_reason(cluster.spec, [(fault(name), target)])):
         raise ConfigError(reason, key="--fast-forward")
+    injections = Injections(cluster, probes=False)
     if hold_s is None and not isinstance(cluster, Reservable):
-        return await _inject(cluster, name, target, options)
+        return await _inject(cluster, injections, name, target, options)
     async with in_use(cluster):
-        earlier = journal.entries(cluster.lab)
         try:
-            code = await _inject(cluster, name, target, options)
+            code = await _inject(cluster, injections, name, target, options)
             if code == 0:
                 click.echo(f"healing in {hold_s or HOLD_S:g} s, or at Ctrl-C", err=True)
                 await asyncio.sleep(hold_s or HOLD_S)
         finally:
-            for entry in journal.entries(cluster.lab):
-                if entry not in earlier and entry.injection.fault == name:
-                    await journal.heal(fault(name), cluster, entry.injection)
-                    entry.remove()
+            await injections.heal_all()
+            injections.require_healed()
     return code
 
 
-async def _inject(cluster: Cluster, name: str, target: str, options: InjectOptions) -> int:
+async def _inject(
+    cluster: Cluster, injections: Injections, name: str, target: str, options: InjectOptions
+) -> int:
     kind = adapted(fault(name), cluster)
     params = with_defaults(kind, dict(_setting(text) for text in options.sets))
     check_injection(kind, target, params, cluster)
-    rng = random.Random(options.seed)
-    targets = await resolve(target, cluster, rng)
-    params = dict(aimed_params(target, params, cluster))
-    entry = await journal.inject(kind, cluster, targets, params, rng)
-    evidence = "its effect could not be seen"
-    bit: bool | None = None
-
-    async def unseen() -> str:
-        nonlocal evidence, bit
-        effect = await kind.effective(cluster, entry.injection)
-        evidence, bit = effect.words, effect.bit
-        return "" if bit else evidence
-
-    try:
-        await wait_for(unseen, SHOW_TIMEOUT_S, f"{name} to show")
-    except Exception as error:  # noqa: BLE001 - the fault is in; that its effect can't be seen is an answer, too
-        evidence = evidence if bit is False else f"{error}"
-    skips = await skip_detection(cluster, kind, targets) if bit and options.fast_forward else []
-    evidence = "; ".join([evidence, *map(str, skips)])
+    opened = await injections.inject(kind, target, params, random.Random(options.seed))
+    skips = await injections.fast_forward(opened) if options.fast_forward else []
+    record = injections.record(opened)
+    evidence = "; ".join([record.evidence, *map(str, skips)])
     is_skipped = any(skip.skipped for skip in skips)
     if options.as_json:
-        hit: list[JSON] = list(entry.injection.targets)
-        print_json({"lab": cluster.lab.name, "fault": name, "targets": hit, "params": params,
-                    "fast_forward": is_skipped, "effective": bit, "evidence": evidence,
-                    "means": list(means(entry.injection.details))})  # fmt: skip
+        hit: list[JSON] = list(record.targets)
+        print_json({"lab": cluster.lab.name, "fault": name, "targets": hit, "params": dict(record.params),
+                    "fast_forward": is_skipped, "effective": record.effective, "evidence": evidence,
+                    "means": list(means(opened.injection.details))})  # fmt: skip
     else:
-        verb = {True: "took effect", False: "did not take effect", None: "may have taken effect"}[bit]
-        say(f"{name} on {', '.join(entry.injection.targets)} {verb}: {evidence}")
-    return 0 if bit and is_skipped == options.fast_forward else EXIT_CODES[Verdict.INVALID]
+        verb = {True: "took effect", False: "did not take effect", None: "may have taken effect"}
+        say(f"{name} on {', '.join(record.targets)} {verb[record.effective]}: {evidence}")
+    return 0 if record.effective and is_skipped == options.fast_forward else EXIT_CODES[Verdict.INVALID]
 
 
 @click.command()

@@ -21,6 +21,7 @@ from outlast.errors import ClusterError
 from outlast.faults import journal
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
+from outlast.run.injections import Injections
 from outlast.systems.base import Cluster, Maintainable
 from outlast.systems.wait import wait_for
 
@@ -51,7 +52,7 @@ async def stop(nodes: tuple[str, ...], lab: str | None, as_json: bool) -> None:
                 continue
             progress(node)
             params = with_defaults(kind, {"dcs": False})
-            await journal.inject(kind, cluster, (node,), params, random.Random(0))
+            await Injections(cluster, probes=False).inject(kind, (node,), params, random.Random(0))
     _print_done(cluster, "stopped", nodes, start_ns, as_json)
 
 

@@ -21,7 +21,6 @@ from outlast.clusters.wholeness import wait_until_whole
 from outlast.config.cluster import ATTACHED
 from outlast.errors import ClusterError, HostError
 from outlast.experiments.suites.suite import Stage, expect
-from outlast.faults import journal
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.history.history import JSON
@@ -29,11 +28,10 @@ from outlast.pace import scaled
 from outlast.plugins.attached.spec import LOAD_NAME
 from outlast.plugins.postgres.servers import contents
 from outlast.plugins.postgres.servers.views import Connection
+from outlast.run.injections import Injections
 from outlast.systems.base import HasServers
-from outlast.systems.safety import adapted
 from outlast.systems.wait import wait_for
 
-BITE_TIMEOUT_S: Final = 5.0
 WHOLE_TIMEOUT_S: Final = 120.0
 STATEMENT_TIMEOUT_S: Final = 15.0
 LOOK_TIMEOUT_S: Final = 1.0
@@ -57,23 +55,19 @@ def within_limit(
 
 @asynccontextmanager
 async def injected(stage: Stage, name: str, targets: Sequence[str], **params: JSON) -> AsyncIterator[None]:
-    """Have a fault in force for the length of a with block. Raises ClusterError when it does not bite."""
-    kind = adapted(fault(name), stage.cluster)
+    """Have a fault in force for the length of a with block. Raises ClusterError when it does not take effect."""
+    kind, injections = fault(name), Injections(stage.cluster, probes=False)
     stage.say(f"{name} on {', '.join(targets)}")
-    entry = await journal.inject(
-        kind, stage.cluster, tuple(targets), with_defaults(kind, params), random.Random(stage.seed)
-    )
     try:
-
-        async def unseen() -> str:
-            effect = await kind.effective(stage.cluster, entry.injection)
-            return "" if effect.bit else effect.words
-
-        await wait_for(unseen, BITE_TIMEOUT_S, f"{name} to bite")
+        opened = await injections.inject(
+            kind, tuple(targets), with_defaults(kind, params), random.Random(stage.seed)
+        )
+        if not (record := injections.record(opened)).effective:
+            raise ClusterError(f"{name} did not take effect: {record.evidence}")
         yield
     finally:
-        await asyncio.shield(kind.heal(stage.cluster, entry.injection))
-        entry.remove()
+        await asyncio.shield(injections.heal_all())
+        injections.require_healed()
 
 
 async def primary(stage: Stage) -> str:

@@ -19,6 +19,7 @@ from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
 from outlast.history.history import JSON
+from outlast.run.injections import Injections
 from outlast.systems.base import Cluster, HasConsensus, HasPrimary, HasServers, Killable
 from outlast.systems.wait import wait_for
 
@@ -38,9 +39,10 @@ class AlertStage:
 
     async def inject(self, name: str, on: tuple[str, ...], **params: JSON) -> int:
         """Inject a fault; returns the monotonic ns at which that was done."""
-        kind = fault(name)
-        await journal.inject(kind, self.cluster, on, with_defaults(kind, params), self.rng)
-        return now_ns()
+        kind, injections = fault(name), Injections(self.cluster, probes=False)
+        return injections.record(
+            await injections.inject(kind, on, with_defaults(kind, params), self.rng)
+        ).at_ns
 
     async def heal(self) -> None:
         """Heal everything. Raises ClusterError with what could not be."""

@@ -1,4 +1,4 @@
-"""Runs a soak on a cluster that is up: everything at its time, told line by line, and a verdict however it ends."""
+"""Drives a soak through the run loop: each step at its time, logged line by line, with a verdict however it ends."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from typing import Final
 from outlast.checkers.base import Finding
 from outlast.clock import now_ns, seconds_between, seconds_until
 from outlast.clusters.observation import Observer
-from outlast.config import DrillSpec, WorkloadSpec
+from outlast.config import WorkloadSpec
 from outlast.errors import ClusterError, OutlastError
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.soak_rows import INSERT
 from outlast.history.store import RECORDINGS
-from outlast.pace import scaled, unscaled
+from outlast.pace import scaled
 from outlast.plugins.postgres.soak import figures
 from outlast.plugins.postgres.soak.acked import Acked
 from outlast.plugins.postgres.soak.cost import Meter
@@ -25,15 +25,14 @@ from outlast.plugins.postgres.soak.plan import ANY_STANDBY, NAME, SoakTimes, pro
 from outlast.plugins.postgres.soak.rotation import Rotation
 from outlast.plugins.postgres.soak.summary import close
 from outlast.plugins.postgres.soak.validation import Validation, Validator, not_healthy
-from outlast.run.conclude import RunRecord, RunResult, RunStart, conclude, recover
-from outlast.run.live_feed import LiveFeed, announced
-from outlast.run.load import Load
+from outlast.run.cluster_subject import ClusterSubject
+from outlast.run.conclude import More, RunRecord, RunResult
+from outlast.run.loop import RunDriver
 from outlast.run.operator import operator
-from outlast.run.own_watch import OwnWatch
 from outlast.run.prepare import plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.systems.base import Cluster, HasCandidates
-from outlast.systems.safety import ConfinesLoad, GuardsFaults, within_limits
+from outlast.systems.safety import ConfinesLoad, GuardsFaults
 from outlast.systems.wait import wait_until_ready
 from outlast.units import NS_PER_S
 
@@ -66,8 +65,8 @@ class _Due:
 _ORDER: Final = ("prepare", "readers", "failover", "validation")
 
 
-class Director:
-    """One soak. progress: is shown the line that changes; the diary gets all others."""
+class Director(RunDriver):
+    """One soak. progress: shows the status line; all other lines go to the diary."""
 
     def __init__(
         self,
@@ -88,14 +87,15 @@ class Director:
         self._observer = Observer(cluster, max(1.0, times.duration_s / OBSERVATIONS_A_NODE))
         self._folder = request.new_folder(NAME)
         self._validator = Validator(cluster, Acked(self._folder / RECORDINGS / INSERT))
-        self._load = Load(cluster, self._folder / RECORDINGS, request.seed)
+        self._subject: ClusterSubject
+        self._targets: Sequence[str] = ()
         self._faults: list[FaultRecord] = []
         self._looks: list[tuple[float, Validation]] = []
         self._start_ns = 0
         self._readers_ns = 0
         self._first_primary = ""
         self._meter = Meter()
-        self._watch = OwnWatch()
+        self._ended = ""
         self._figures: figures.SoakFigures | None = None
 
     async def run(self) -> RunResult:
@@ -105,100 +105,77 @@ class Director:
         when the cluster is not healthy to begin with.
         """
         cluster = self._cluster
-        feed = LiveFeed(
-            self._folder,
-            self._folder / RECORDINGS,
-            cluster.lab.name,
-            NAME,
-            cluster.spec.system,
-            self._times.duration_s,
-            announced(cluster.lab),
-        )
-        async with feed.publishing():
-            result = await self._run(feed)
-            feed.phase, feed.verdict = "done", result.verdict
+        await wait_until_ready(cluster, SETTLE_S)
+        primary = self._first_primary = (await cluster.view()).primary or cluster.spec.primary().name
+        nodes = promotable(cluster.spec, isinstance(cluster, HasCandidates))
+        targets = rotation(nodes, primary, len(self._times.failovers()))
+        # A cluster that guards itself allows a switchover at most, never a forced promotion.
+        self._targets = (ANY_STANDBY,) * len(targets) if isinstance(cluster, GuardsFaults) else targets
+        drill = soak_drill(self._times, self._targets, self._request.drill_overrides)
+        prepared = prepare_drill(plan_drill(drill, cluster.spec), cluster)
+        if isinstance(cluster, ConfinesLoad):
+            await cluster.prepare_load()  # a missing privilege is a refusal, not a soak that failed
+        self._subject = ClusterSubject(cluster, prepared, self._request, self._folder, self._observer)
+        self._open(primary, self._targets)
+        result = await self._subject.run(self)
         assert self._figures is not None, "a run that is stored was measured"
         close(self._diary, result, cluster, self._figures)
         return result
 
-    async def _run(self, feed: LiveFeed) -> RunResult:
-        cluster, say = self._cluster, self._diary.line
-        await wait_until_ready(cluster, SETTLE_S)
-        primary = (await cluster.view()).primary or cluster.spec.primary().name
-        self._first_primary = primary
-        nodes = promotable(cluster.spec, isinstance(cluster, HasCandidates))
-        targets = rotation(nodes, primary, len(self._times.failovers()))
-        if isinstance(cluster, GuardsFaults):
-            targets = (ANY_STANDBY,) * len(targets)
-        drill = soak_drill(self._times, targets, self._request.drill_overrides)
-        prepared = prepare_drill(plan_drill(drill, cluster.spec), cluster)
-        if isinstance(cluster, ConfinesLoad):
-            await cluster.prepare_load()  # a missing privilege is a refusal, not a soak that failed
-        start = RunStart.now(self._folder)
-        self._open(primary, targets)
-        ended = ""
-        async with self._watch.running(), self._observer.running(), operator(cluster, self._diary.line):
-            try:
-                await within_limits(
-                    cluster, self._folder / RECORDINGS, self._drive(prepared.drill, targets, feed)
-                )
-            except asyncio.CancelledError:
-                task = asyncio.current_task()
-                assert task is not None
-                task.uncancel()
-                ended = figures.INTERRUPTED
-            except OutlastError as error:
-                ended = f"ended early: {error.message}"
-            if ended:
-                say(ended, "WARNING")
-            end_ns = now_ns()
-            feed.end(end_ns)
-            await self._stop()
-            rejoin_s, trouble = await recover(
-                cluster, EARLY_RECOVERY_S if ended else unscaled(drill.recovery_s), self._faults
-            )
-        if not ended and not trouble:
-            await self._last_look()
-        ran_s = seconds_between(self._start_ns, end_ns) if self._start_ns else 0.0
-        counted = figures.Counted(
-            self._times,
-            len(cluster.spec.nodes),
-            self._looks,
-            await self._ill(),
-            self._readers_ns,
-            ran_s,
-            ended,
-        )
-        record = RunRecord(
-            tuple(self._faults),
-            tuple(self._observer.observations),
-            self._start_ns or end_ns,
-            end_ns,
-            not ended,
-            rejoin_s,
-            trouble,
-            lateness=self._watch.lateness(look_s=self._observer.look_s),
-            probes=self._load.probes,
-        )
-        return await conclude(
-            cluster, prepared, self._request, start, record, lambda history: self._more(history, counted)
-        )
+    @property
+    def records(self) -> Sequence[FaultRecord]:
+        """The failovers so far."""
+        return self._faults
 
-    # what happens
+    def watching(self) -> contextlib.AbstractAsyncContextManager[None]:
+        """Provide the operator for a system without a manager."""
+        return operator(self._cluster, self._diary.line)
 
-    async def _drive(self, drill: DrillSpec, targets: Sequence[str], feed: LiveFeed) -> None:
-        say = self._diary.line
-        say("Starting write workload...")
-        writer, reader = drill.workloads()
-        self._start_ns = await self._load.start((writer,))
-        feed.begin(self._start_ns, self._faults)
-        say("✓ Write workload started")
-        for due in self._schedule(targets):
+    async def start_load(self) -> int:
+        """Start the writer. The readers come later."""
+        self._diary.line("Starting write workload...")
+        writer, _reader = self._subject.prepared.drill.workloads()
+        self._start_ns = await self._subject.load.start((writer,))
+        self._diary.line("✓ Write workload started")
+        return self._start_ns
+
+    async def drive(self) -> None:
+        """Carry the schedule out."""
+        _writer, reader = self._subject.prepared.drill.workloads()
+        for due in self._schedule(self._targets):
             await self._wait(due.at_s)
             if self._elapsed_s() >= self._times.duration_s + OVERRUN_MAX_S:
                 break  # what did not come to its time is missing in the count
             await self._do(due, reader)
         await self._wait(self._times.duration_s)
+
+    def is_judged_after(self, error: BaseException) -> bool:
+        """Return True for an interruption and for Outlast's errors: hours of a soak are worth a verdict."""
+        if isinstance(error, OutlastError):
+            self._ended = f"ended early: {error.message}"
+        elif isinstance(error, asyncio.CancelledError) and (task := asyncio.current_task()) is not None:
+            task.uncancel()
+            self._ended = figures.INTERRUPTED
+        else:
+            return False
+        self._diary.line(self._ended, "WARNING")
+        self.recovery_s = EARLY_RECOVERY_S
+        return True
+
+    async def review(self, record: RunRecord) -> tuple[RunRecord, More]:
+        """Validate once more, and add the soak's own criteria and figures."""
+        if record.complete and not record.trouble:
+            await self._last_look()
+        counted = figures.Counted(
+            self._times,
+            len(self._cluster.spec.nodes),
+            self._looks,
+            await self._ill(),
+            self._readers_ns,
+            seconds_between(record.start_ns, record.end_ns),
+            self._ended,
+        )
+        return record, lambda history: self._more(history, counted)
 
     def _schedule(self, targets: Sequence[str]) -> list[_Due]:
         times = self._times
@@ -216,7 +193,7 @@ class Director:
             with contextlib.suppress(ClusterError):  # tried again, and told, when its turn comes
                 await self._rotation.prepare(due.target)
         elif due.kind == "readers":
-            await self._load.start((reader,))
+            await self._subject.load.start((reader,))
             self._readers_ns = now_ns()
             self._diary.line("✓ Read load started")
         elif due.kind == "failover":
@@ -241,7 +218,7 @@ class Director:
 
     async def _validate(self) -> None:
         at_s = self._elapsed_s()
-        await self._meter.look(self._load)
+        await self._meter.look(self._subject.load)
         self._report(at_s, await self._validator.look())
 
     async def _last_look(self) -> None:
@@ -293,11 +270,11 @@ class Director:
     def _elapsed_s(self) -> float:
         return seconds_between(self._start_ns, now_ns())
 
-    async def _stop(self) -> None:
-        """Stop the clients and put back what was borrowed, to the end even when asked to stop again."""
-        if self._load.running:
-            await self._meter.look(self._load)
-            await asyncio.shield(self._load.stop())
+    async def stop_load(self) -> None:
+        """Stop the clients, and forbid again the promotions that were allowed for one turn."""
+        if self._subject.load.running:
+            await self._meter.look(self._subject.load)
+            await self._subject.load.stop()
         await self._validator.close()
         try:
             async with asyncio.timeout(scaled(PUT_BACK_S)):

@@ -1,0 +1,158 @@
+"""A cluster as the subject of a run: observed, published, recovered, read back and judged."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncIterator, Coroutine, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.checkers.availability.rejoin import back_in_service
+from outlast.checkers.base import Finding
+from outlast.checkers.too_busy import excused
+from outlast.clusters import lookup
+from outlast.clusters.observation import Observer
+from outlast.config import to_document
+from outlast.errors import ClusterError
+from outlast.history.history import FaultRecord, excused_nodes
+from outlast.history.store import RECORDINGS
+from outlast.pace import unscaled
+from outlast.run.conclude import More, RunRecord, RunResult, RunStart, conclude, recover
+from outlast.run.live_feed import LiveFeed, announced
+from outlast.run.load import Load
+from outlast.run.loop import RunDriver, Subject, run_loop
+from outlast.run.own_watch import OwnWatch
+from outlast.run.permanent_faults import PermanentFaults
+from outlast.run.prepare import PreparedDrill
+from outlast.run.request import RunRequest
+from outlast.run.unjudged import Unjudged, error_finding, store_unjudged
+from outlast.systems.base import Cluster
+from outlast.systems.safety import within_limits
+from outlast.systems.wait import wait_for, wait_until_ready
+
+SEEN_TIMEOUT_S: Final = 3.0
+
+
+class ClusterSubject(Subject):
+    """One run on a cluster that is up. Its driver may use the public attributes.
+
+    Attributes:
+        watch: Measures how overloaded this machine is.
+        fault_late_s: How late the latest fault was injected. The driver sets it.
+    """
+
+    def __init__(
+        self, cluster: Cluster, prepared: PreparedDrill, request: RunRequest, folder: Path, observer: Observer
+    ) -> None:
+        drill = prepared.drill
+        self.cluster = cluster
+        self.prepared = prepared
+        self.request = request
+        self.folder = folder
+        self.observer = observer
+        self.start = RunStart.now(folder)
+        self.load = Load(cluster, folder / RECORDINGS, request.seed)
+        self.watch = OwnWatch()
+        self.permanent = PermanentFaults(cluster, drill, request.say)
+        self.fault_late_s = 0.0
+        self._feed = LiveFeed(
+            folder,
+            folder / RECORDINGS,
+            cluster.lab.name,
+            drill.name,
+            cluster.spec.system,
+            drill.duration_s,
+            announced(cluster.lab),
+        )
+
+    async def run(self, driver: RunDriver) -> RunResult:
+        """Go through the loop while the live feed is published. Raises what ``run_loop`` raises."""
+        async with self._feed.publishing():
+            result = await run_loop(self, driver, self.request.say)
+            self._feed.phase, self._feed.verdict = "done", result.verdict
+        return result
+
+    def held(self) -> contextlib.AbstractAsyncContextManager[None]:
+        """Hold the drill's restrictions on the operator, and the faults that it never heals."""
+        return self.permanent.held()
+
+    @contextlib.asynccontextmanager
+    async def watched(self) -> AsyncIterator[None]:
+        """Wait until the cluster is healthy, and observe it for a with block."""
+        self.request.say("waiting for a healthy cluster")
+        async with self.watch.running():
+            await wait_until_ready(self.cluster, unscaled(self.prepared.drill.settle_s))
+            async with self.observer.running():
+                yield
+
+    async def within_limits(self, work: Coroutine[Any, Any, None]) -> None:
+        """Await work under the cluster's safety limits."""
+        await within_limits(self.cluster, self.folder / RECORDINGS, work)
+
+    def load_began(self, start_ns: int, faults: Sequence[FaultRecord]) -> None:
+        """Publish that."""
+        self._feed.begin(start_ns, faults)
+
+    def load_ended(self, end_ns: int) -> None:
+        """Publish that."""
+        self._feed.end(end_ns)
+
+    async def recover(
+        self, faults: Sequence[FaultRecord], timeout_s: float | None
+    ) -> tuple[float | None, str]:
+        """Wait until every node is back, and has been observed to be."""
+        self.request.say("waiting for every node to be back")
+        self.cluster = lookup.reload(self.cluster)  # a node may have been added, or removed, under load
+        self.observer.look_closely()
+        timeout_s = timeout_s or unscaled(self.prepared.drill.recovery_s)
+        rejoin_s, trouble = await recover(self.cluster, timeout_s, faults)
+        if not trouble:
+            await _seen_following(self.observer, faults)
+        return rejoin_s, trouble
+
+    async def judge(self, record: RunRecord, more: More | None) -> RunResult:
+        """Read everything back, judge the history and store the run."""
+        record = replace(
+            record,
+            observations=tuple(self.observer.observations),
+            routed=tuple(self.load.routed),
+            lateness=self.watch.lateness(self.fault_late_s, self.observer.look_s),
+            probes=self.load.probes,
+        )
+        self._feed.phase = "judging"
+        return await conclude(self.cluster, self.prepared, self.request, self.start, record, more)
+
+    async def store_error(self, record: RunRecord, error: Exception) -> Finding:
+        """Store the recordings, observations and logs, with a finding on the error."""
+        cluster, drill, request = self.cluster, self.prepared.drill, self.request
+        what = Unjudged(
+            *(drill.name, drill.title, cluster.spec, request.seed, request.replay),
+            self.start.began_ns,
+            self.start.started,
+            cluster,
+            to_document(drill),
+            record.faults,
+            tuple(self.observer.observations),
+            record.start_ns or self.start.began_ns,
+            record.end_ns,
+            self.watch.lateness(),
+        )
+        finding = excused(error_finding(error), what.lateness, what.faults, what.start_ns)
+        await store_unjudged(self.folder, what, [finding])
+        return finding
+
+
+async def _seen_following(observer: Observer, faults: Sequence[FaultRecord]) -> None:
+    """Wait briefly until the observations, too, show that every node is back in service."""
+    healed = [fault.healed_ns for fault in faults if fault.healed_ns is not None]
+    if not healed:
+        return
+
+    async def unseen() -> str:
+        seen = observer.observations
+        nodes = {look.node for look in seen if look.source == "node" and look.role} - excused_nodes(faults)
+        return ", ".join(node for node in nodes if back_in_service(seen, node, max(healed)) is None)
+
+    with contextlib.suppress(ClusterError):
+        await wait_for(unseen, SEEN_TIMEOUT_S, "nodes to be seen following")

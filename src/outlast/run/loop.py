@@ -1,0 +1,157 @@
+"""The one loop that every run goes through.
+
+    watch ─▶ load ─▶ drive ─▶ stop ─▶ recover ─▶ read back ─▶ judge ─▶ store
+
+Two parts differ between runs. The ``Subject`` is what is tested: a cluster, or an endpoint that only clients can reach.
+The ``RunDriver`` decides what happens under load: a drill's timeline, a user's test, a soak's director, or nobody.
+However a run ends, its clients are stopped and what was recorded is stored.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from abc import ABC, abstractmethod
+from collections.abc import Coroutine, Sequence
+from contextlib import AbstractAsyncContextManager, nullcontext
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from outlast.checkers.base import Finding, Verdict
+from outlast.clock import now_ns
+from outlast.errors import ClusterError, ConfigError, HistoryError, TooBusyError, UnavailableError
+from outlast.history.history import FaultRecord
+from outlast.run.conclude import More, RunRecord, RunResult
+from outlast.systems.base import Progress
+
+
+class RunDriver(ABC):
+    """Starts and stops the load, and decides what happens while it runs.
+
+    Attributes:
+        recovery_s: How long the subject may take to recover, if not as long as its drill allows.
+    """
+
+    recovery_s: float | None = None
+
+    @property
+    def records(self) -> Sequence[FaultRecord]:
+        """The faults so far. From ``start_load`` on it is one list, which changes in place."""
+        return ()
+
+    def watching(self) -> AbstractAsyncContextManager[object]:
+        """Return watchers of its own, which run until the subject has recovered."""
+        return nullcontext()
+
+    @abstractmethod
+    async def start_load(self) -> int:
+        """Start the clients, and return the monotonic ns of their first acknowledgement."""
+
+    @abstractmethod
+    async def drive(self) -> None:
+        """Return when the load is to end. Heal the faults first, also when this fails or is cancelled."""
+
+    @abstractmethod
+    async def stop_load(self) -> None:
+        """Stop the clients. It is called even if ``start_load`` failed."""
+
+    def is_judged_after(self, error: BaseException) -> bool:
+        """Return whether a run that an error or a cancellation cut short is still read back and judged."""
+        return False
+
+    async def review(self, record: RunRecord) -> tuple[RunRecord, More | None]:
+        """Return the record with what its own watchers saw, and any findings and notes of its own."""
+        return record, None
+
+
+class Subject(ABC):
+    """What a run tests.
+
+    Attributes:
+        folder: Where the run is stored.
+    """
+
+    folder: Path
+
+    def held(self) -> AbstractAsyncContextManager[object]:
+        """Return what stays in force until the run is judged."""
+        return nullcontext()
+
+    def watched(self) -> AbstractAsyncContextManager[object]:
+        """Wait until it is healthy, and observe it for a with block."""
+        return nullcontext()
+
+    async def within_limits(self, work: Coroutine[Any, Any, None]) -> None:
+        """Await work. Raises AbortedError once the run passes a safety limit."""
+        await work
+
+    def load_began(self, start_ns: int, faults: Sequence[FaultRecord]) -> None:  # noqa: B027 - optional
+        """Note when the load began."""
+
+    def load_ended(self, end_ns: int) -> None:  # noqa: B027 - optional
+        """Note when the load ended."""
+
+    async def recover(
+        self, faults: Sequence[FaultRecord], timeout_s: float | None
+    ) -> tuple[float | None, str]:
+        """Wait until it is healthy again. Return the seconds since the last healing, and what is still wrong."""
+        return None, ""
+
+    @abstractmethod
+    async def judge(self, record: RunRecord, more: More | None) -> RunResult:
+        """Read everything back, judge the history and store the run."""
+
+    @abstractmethod
+    async def store_error(self, record: RunRecord, error: Exception) -> Finding:
+        """Store a run that ended with an error, and return the finding on it. Raises HistoryError."""
+
+
+async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunResult:
+    """Carry a run out, and return it judged and stored.
+
+    Raises:
+        UnavailableError, ConfigError: It cannot run here. Nothing is stored.
+        Exception: Whatever else ended it, after what was recorded has been stored. A ClusterError that overload of
+            this machine may have caused becomes a TooBusyError.
+    """
+    record = RunRecord((), (), 0, 0, complete=False, rejoin_s=None, trouble="")
+
+    async def load_and_drive() -> None:
+        nonlocal record
+        record = replace(record, start_ns=await driver.start_load())
+        subject.load_began(record.start_ns, driver.records)
+        await driver.drive()
+
+    try:
+        async with subject.held():
+            async with subject.watched(), driver.watching():
+                try:
+                    await subject.within_limits(load_and_drive())
+                    record = replace(record, complete=True)
+                except BaseException as error:
+                    if not driver.is_judged_after(error):
+                        raise
+                finally:
+                    record = replace(record, end_ns=now_ns())
+                    subject.load_ended(record.end_ns)
+                    await asyncio.shield(driver.stop_load())
+                rejoin_s, trouble = await subject.recover(driver.records, driver.recovery_s)
+            record = replace(
+                record,
+                faults=tuple(driver.records),
+                start_ns=record.start_ns or record.end_ns,
+                rejoin_s=rejoin_s,
+                trouble=trouble,
+            )
+            return await subject.judge(*await driver.review(record))
+    except (UnavailableError, ConfigError):
+        raise
+    except Exception as error:
+        with contextlib.suppress(HistoryError):  # what ended the run matters more
+            record = replace(record, faults=tuple(driver.records), end_ns=now_ns(), complete=False)
+            finding = await subject.store_error(record, error)
+            say(f"what was recorded until then: {subject.folder}")
+            if isinstance(error, ClusterError) and finding.verdict is Verdict.INVALID:
+                raise TooBusyError(finding.summary, hint=error.hint) from error
+        raise
