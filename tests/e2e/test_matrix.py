@@ -38,6 +38,28 @@ def test_a_matrix_sets_systems_side_by_side_and_says_why_one_is_left_out(tmp_pat
     assert outlast("ls", "labs", "--json").json == {"labs": []}
 
 
+@pytest.mark.slow
+def test_a_cell_runs_through_the_route_of_its_drill() -> None:
+    words = ("--systems", "patroni", "--profiles", "fast", "--drills", "balancer-through-failover")
+    ran = outlast("matrix", *words, "--json", timeout_s=300)
+    (cell,), (run,) = ran.json["cells"], ran.json["drills"]
+    assert (cell["verdict"], cell["runs"], cell["acked_lost"]) == ("pass", 1, 0), ran.err
+    assert run["route"] == "haproxy"
+    assert "starting haproxy" in ran.err
+
+
+def test_a_route_that_a_system_cannot_have_skips_its_cell_once() -> None:
+    words = ("--systems", "etcd", "--drills", "kv-partition", "--set", "route=haproxy", "--runs", "3")
+    done = outlast_in_process("matrix", *words, "--json")
+    assert (done.json["verdict"], done.json["complete"], done.json["drills"]) == ("invalid", True, [])
+    assert [(cell["profile"], cell["verdict"]) for cell in done.json["cells"]] == [
+        ("default", "skipped"),
+        ("fast", "skipped"),
+    ]
+    assert all("haproxy" in cell["reason"] for cell in done.json["cells"])
+    assert "run 2 of 3" not in done.err
+
+
 @pytest.mark.parametrize(
     ("words", "message"),
     [

@@ -88,17 +88,37 @@ class CampaignRun:
     is_repeat: bool = False
 
 
-class CampaignStore:
+class CampaignRows:
+    """A campaign's plan and its rows, in memory. repeats: by the settings and number of the run that each repeats."""
+
+    def __init__(self, plan: CampaignPlan, runs: Sequence[CampaignRun] = ()) -> None:
+        self.plan = plan
+        self.runs = [run for run in runs if not run.is_repeat]
+        self.repeats = {(run.settings, run.number): run for run in runs if run.is_repeat}
+
+    def add(self, run: CampaignRun) -> None:
+        """Add the row of a run that has ended."""
+        if run.is_repeat:
+            self.repeats[run.settings, run.number] = run
+        else:
+            self.runs.append(run)
+
+    def discard(self, store: str) -> None:
+        """Give up the store of a run that passed or is started again. By default, it stays."""
+
+    def close(self) -> None:
+        """Finish after the last run."""
+
+
+class CampaignStore(CampaignRows):
     """A campaign's folder: its plan, and its rows as they come."""
 
     def __init__(
         self, folder: Path, plan: CampaignPlan, runs: Sequence[CampaignRun] = (), end: int = 0
     ) -> None:
         """end: bytes of the file of rows that hold whole ones."""
+        super().__init__(plan, runs)
         self.folder = folder
-        self.plan = plan
-        self.runs = [run for run in runs if not run.is_repeat]
-        self.repeats = {(run.settings, run.number): run for run in runs if run.is_repeat}
         self._end = end
 
     @classmethod
@@ -153,10 +173,7 @@ class CampaignStore:
                 self._end = file.tell()
         except OSError as error:
             raise HistoryError(f"cannot store a run: {error}", file=str(path)) from error
-        if run.is_repeat:
-            self.repeats[run.settings, run.number] = run
-        else:
-            self.runs.append(run)
+        super().add(run)
 
     def discard(self, store: str) -> None:
         """Remove the store of a run that is not kept, with all that the run had beside it."""

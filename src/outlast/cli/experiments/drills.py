@@ -39,6 +39,7 @@ from outlast.config import ClusterSpec, DrillSpec, load_cluster, split_overrides
 from outlast.config.document import Document
 from outlast.config.loader import NEEDS_PLACE, drill_document, load_drill_to_run
 from outlast.errors import ConfigError, UnavailableError, UnsuitableError
+from outlast.experiments.single_drill import plan_requested
 from outlast.history.history import JSON
 from outlast.plugins.monitoring.services import with_monitoring
 from outlast.report.junit import junit
@@ -46,13 +47,11 @@ from outlast.report.run_report import RunReport
 from outlast.report.suite_report import CodeCheckReport
 from outlast.report.tap import tap
 from outlast.report.terminal import print_brief, print_run
-from outlast.routes.registry import with_route
 from outlast.run.by_hand import BY_HAND, by_hand_drill
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
 from outlast.run.kept_lab import KEPT_LAB
-from outlast.run.preflight import preflight
-from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
+from outlast.run.prepare import PlannedDrill, prepare_drill
 from outlast.run.request import RunRequest
 
 ALERTS: Final = "alerts"
@@ -157,21 +156,15 @@ def _conclude(reports: Sequence[RunReport | CodeCheckReport], options: DrillOpti
 
 def plan(name: str, options: RunOptions, overrides: Sequence[str]) -> tuple[PlannedDrill, ClusterSpec]:
     """Return a drill with its plan, and the cluster it is to run on. Raises ConfigError, UnavailableError."""
-    for_cluster, for_drill = split_overrides(overrides)
+    _, for_drill = split_overrides(overrides)
     drill = by_hand_drill(for_drill) if name == BY_HAND else load_drill_to_run(name, for_drill)
+    request = RunRequest(options.seed, system=options.system, lab=options.lab, overrides=overrides)
     try:
-        if options.lab is not None:
-            spec = lookup.attach(options.lab, lookup.LOOK).spec
-        else:
-            source = options.system or drill.cluster.preset or "patroni"
-            spec = with_route(load_cluster(source, for_cluster, needs=drill.cluster), drill.route)
-        planned = plan_drill(drill, spec)
-        preflight(planned, spec, is_up=options.lab is not None)
+        return plan_requested(drill, request)
     except ConfigError as error:
         if name == BY_HAND:
             raise
         raise _located(error, drill, drill_document(name, for_drill)) from error
-    return planned, spec
 
 
 def _located(error: ConfigError, drill: DrillSpec, document: Document) -> ConfigError:

@@ -21,15 +21,16 @@ from outlast.cli.options import (
 )
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json
 from outlast.cli.results.stored_runs import write_matrix
+from outlast.clusters.system_registry import SYSTEMS
 from outlast.config import split_overrides
 from outlast.errors import ConfigError
 from outlast.experiments.campaigns.matrix import LAB, MatrixPlan, run_matrix
 from outlast.former_name import is_former_command
 from outlast.report.matrix import print_matrix
 from outlast.report.matrix_report import CellReport
+from outlast.systems.base import HasServers
 
 PROFILES: Final = ("default", "fast")
-SYSTEMS: Final = "patroni,pg_auto_failover,repmgr,streaming,pgpool"
 FORMER_SYSTEMS: Final = "patroni,pg_auto_failover,streaming,pgpool"
 """The default of the holdfast command."""
 RUNS_MAX: Final = 100
@@ -52,7 +53,7 @@ class MatrixOptions(RunOptions):
     click.option(
         "--systems",
         metavar="S,…",
-        help=f"Presets or cluster files. Without --lab: {SYSTEMS.replace(',', ', ')}.",
+        help="Presets or cluster files. Without --lab: every system of PostgreSQL servers.",
     ),
     click.option("--lab", metavar="L", help="A lab that is up or attached, beside the systems."),
     click.option(
@@ -91,8 +92,7 @@ async def matrix(options: MatrixOptions) -> int:
     for profile in profiles:
         if profile not in PROFILES:
             raise ConfigError(f"there is no profile {profile}", key="--profiles", hint=", ".join(PROFILES))
-    default = FORMER_SYSTEMS if is_former_command() else SYSTEMS
-    asked = default if options.systems is None and options.lab is None else options.systems
+    asked = _default_systems() if options.systems is None and options.lab is None else options.systems
     systems = ([LAB + options.lab] if options.lab else []) + (
         [] if asked is None else _names(asked, "--systems")
     )
@@ -115,6 +115,13 @@ async def matrix(options: MatrixOptions) -> int:
     else:
         print_matrix(OUT, report)
     return EXIT_CODES[report.verdict]
+
+
+def _default_systems() -> str:
+    """Return the systems that the default drills, which load PostgreSQL, can run on."""
+    if is_former_command():
+        return FORMER_SYSTEMS
+    return ",".join(name for name, kind in SYSTEMS.items() if issubclass(kind.cluster_type, HasServers))
 
 
 def _names(text: str, option: str) -> list[str]:

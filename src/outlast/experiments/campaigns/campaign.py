@@ -17,12 +17,12 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from itertools import product
-from typing import Final
+from typing import Final, Protocol, runtime_checkable
 
 from outlast.clock import deadline_ns, now_ns
 from outlast.experiments.campaigns.executor import TRIES_MAX, Executor, ReusesLabs
 from outlast.experiments.campaigns.outcome import RunEnd, row
-from outlast.history.campaigns import DRILL, SYSTEM, CampaignRun, CampaignStore
+from outlast.history.campaigns import DRILL, SYSTEM, CampaignRows, CampaignRun
 from outlast.report.statistics import wilson
 from outlast.report.suite_report import SKIPPED
 
@@ -58,16 +58,42 @@ class _Run:
         return " ".join(self.cell)
 
 
+@runtime_checkable
+class RunsCells(Protocol):
+    """An executor that knows the campaign's cells, and so needs no command line."""
+
+    places: int
+
+    async def run_cell(self, settings: str, seed: int) -> RunEnd:
+        """Make one run of the cell with these settings. When cancelled, leave nothing of it."""
+        ...
+
+
 class Campaign:
-    """Runs what a stored plan still lacks. say: is told of each run that has ended, and of what is begun again."""
+    """Makes the runs that a plan has no rows for yet.
+
+    Args:
+        say: Reports each run that has ended or is started again.
+        round_runs: The runs of each cell in a round. By default one, or REUSE_ROUND where labs are reused.
+        tries: How often a run is started at most while it proves nothing.
+    """
 
     def __init__(
-        self, store: CampaignStore, executor: Executor, until: Until, say: Callable[[str], None]
+        self,
+        store: CampaignRows,
+        executor: Executor | RunsCells,
+        until: Until,
+        say: Callable[[str], None],
+        *,
+        round_runs: int | None = None,
+        tries: int = TRIES_MAX,
     ) -> None:
         self._store = store
         self._executor = executor
         self._until = until
         self._say = say
+        self._round_runs = round_runs or (REUSE_ROUND if store.plan.reuse_labs else 1)
+        self._tries = tries
         self._places_max = sys.maxsize
         self._again: list[_Run] = []
         self._repeats = [self._repeat_of(run) for run in store.runs if self._needs_repeat(run)]
@@ -99,6 +125,8 @@ class Campaign:
             self._store.close()
 
     async def _make(self, run: _Run) -> RunEnd:
+        if isinstance(self._executor, RunsCells):
+            return await self._executor.run_cell(run.settings, self._store.plan.seed + run.number)
         if self._store.plan.reuse_labs and not run.is_repeat and isinstance(self._executor, ReusesLabs):
             return await self._executor.run_reusing_lab(self._words(run))
         return await self._executor.run(self._words(run))
@@ -114,8 +142,7 @@ class Campaign:
     def _missing(self) -> Iterator[_Run]:
         """Yield the runs that have no row yet, in rounds."""
         done = {(run.settings, run.number) for run in self._store.runs}
-        plan, runs = self._store.plan, self._until.runs
-        step = REUSE_ROUND if plan.reuse_labs else 1
+        plan, runs, step = self._store.plan, self._until.runs, self._round_runs
         for first in range(0, runs, step):
             for cell, number in product(plan.cells, range(first, min(first + step, runs))):
                 run = _Run(cell, number)
@@ -152,7 +179,7 @@ class Campaign:
     def _take(self, run: _Run, places: int, end: RunEnd) -> None:
         """Store what came of a run, or have it begun again. places: when it began; runs starved together cost one."""
         why = end.disturbed
-        again = why and run.tries < TRIES_MAX
+        again = why and run.tries < self._tries
         if again or end.document.get("verdict") == "pass":
             self._store.discard(str(end.document.get("store") or ""))
         if again:

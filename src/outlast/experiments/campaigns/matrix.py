@@ -1,8 +1,8 @@
-"""A matrix: the same drills on each system and profile, side by side, each beside its manager's own model.
+"""A matrix: a view of a campaign whose cells are drills on systems with profiles, each beside its manager's model.
 
-A cell is one drill on one system with one profile, run as often as asked, each time on a fresh lab with a seed of its
-own. What cannot be run there is skipped and says why. The document is written after every cell, so what was
-measured before an interruption can be read.
+The campaign makes one run at a time, in this process, cell after cell. Each run has a fresh lab and its own seed, and
+keeps its store. A cell that cannot run is skipped with the reason. The document is written after every cell, so what
+was measured before an interruption can be read.
 
     matrix.json  {"format": "outlast-matrix", "version": 1, "document": {
       "matrix": name, "verdict", "complete": whether all cells are there,
@@ -24,25 +24,26 @@ from __future__ import annotations
 import shlex
 import statistics
 from collections.abc import Callable, Sequence
-from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from outlast.checkers.base import Verdict, worst
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters import lookup
-from outlast.config import ClusterSpec, DrillSpec, check_targets, load_cluster
+from outlast.config import ClusterSpec, DrillSpec, check_targets
 from outlast.config.loader import load_drill_to_run
-from outlast.errors import ClusterError, ConfigError, HostError, UnavailableError
+from outlast.errors import ClusterError, ConfigError, HostError, OutlastError, UnavailableError
+from outlast.experiments.campaigns.campaign import Campaign, Until
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.experiments.single_drill import plan_requested, requested_cluster
 from outlast.extras import MissingExtraError
+from outlast.history.campaigns import CampaignPlan, CampaignRows, CampaignRun
 from outlast.history.matrices import save_matrix
 from outlast.report.matrix_report import CellFigures, CellReport, FigureRange, MatrixReport
 from outlast.report.run_report import RunReport
 from outlast.report.suite_report import SKIPPED
-from outlast.routes.registry import with_route
 from outlast.run.drill import run_drill
-from outlast.run.preflight import preflight
-from outlast.run.prepare import PlannedDrill, check_fast_forward, plan_drill, prepare_drill
+from outlast.run.prepare import check_fast_forward, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 
 LAB: Final = "lab:"
@@ -61,61 +62,126 @@ class MatrixPlan:
 
 @dataclass(frozen=True, slots=True)
 class _Cell:
+    """A drill on a system with a profile. request: what ``outlast drill`` would be asked, without the seed."""
+
     source: str
     name: str
-    planned: PlannedDrill
+    drill: DrillSpec
     spec: ClusterSpec
+    request: RunRequest
+    runs: list[RunReport] = field(default_factory=list)
+    errors: list[OutlastError] = field(default_factory=list)
 
-    @property
-    def drill(self) -> DrillSpec:
-        """The cell's drill."""
-        return self.planned.drill
+    def report(self) -> CellReport:
+        """Return its verdict and figures."""
+        verdicts = [run.verdict for run in self.runs]
+        reason = None
+        for error in self.errors:
+            reason = error.reason if isinstance(error, MissingExtraError) else error.message
+            if not isinstance(error, UnavailableError):  # a HostError is our fault, not the system's
+                verdicts.append(Verdict.FAIL if isinstance(error, ClusterError) else Verdict.UNKNOWN)
+        return CellReport(
+            *(self.source, self.spec.profile, self.drill.name, self.drill.title, self.spec.sync),
+            *(worst(verdicts).value if verdicts else SKIPPED, reason, summarise(self.runs)),
+        )
+
+
+class _Matrix(CampaignRows):
+    """Runs the cells for the campaign, and stores the matrix whenever the campaign has finished one."""
+
+    places = 1
+
+    def __init__(
+        self,
+        plan: MatrixPlan,
+        cells: Sequence[_Cell],
+        request: RunRequest,
+        shown: Callable[[CellReport], None],
+    ) -> None:
+        self._cells = {f"{number}/{len(cells)}": cell for number, cell in enumerate(cells, start=1)}
+        self._began, self._shown, self._folder = now_ns(), shown, request.new_folder("matrix")
+        names = tuple(dict.fromkeys(cell.drill.name for cell in cells))
+        self.report = MatrixReport(
+            matrix=self._folder.name,
+            verdict=Verdict.INVALID.value,
+            complete=False,
+            systems=tuple(plan.systems),
+            profiles=tuple(dict.fromkeys(cell.spec.profile for cell in cells)),
+            names=names,
+            runs=plan.runs,
+            seed=request.seed,
+            replay=request.replay,
+            store=str(self._folder),
+            started=timestamp(),
+            duration_s=0.0,
+            cells=(),
+            drills=[],
+        )
+        keys = tuple((key,) for key in self._cells)
+        super().__init__(
+            CampaignPlan(" ".join(names), keys, (), request.seed, request.replay, self.report.started, "")
+        )
+
+    async def run_cell(self, settings: str, seed: int) -> RunEnd:
+        """See RunsCells."""
+        cell = self._cells[settings]
+        place = f"{settings} {cell.drill.name} on {cell.source}, {cell.spec.profile}"
+        cell.request.say(f"{place}, run {seed - self.plan.seed + 1} of {self.report.runs}")
+        request = replace(
+            cell.request,
+            seed=seed,
+            replay=f"{cell.request.replay} --seed {seed}",
+            say=lambda text: cell.request.say(f"{place}: {text}"),
+        )
+        try:
+            planned, spec = plan_requested(cell.drill, request)
+            async with request.cluster(spec, f"matrix-{cell.drill.name}"[:37]) as cluster:
+                result = await run_drill(cluster, prepare_drill(planned, cluster), request)
+        except (UnavailableError, ClusterError, HostError) as error:
+            cell.errors.append(error)
+            return RunEnd(error.exit_code, {"error": {"message": error.message}})
+        cell.runs.append(result.report())
+        return RunEnd(0, cell.runs[-1].to_document())
+
+    def add(self, run: CampaignRun) -> None:
+        """Add a row. If it is the last of its cell, show the cell and store the matrix."""
+        super().add(run)
+        if run.verdict != SKIPPED and run.number + 1 < self.report.runs:
+            return
+        cell = self._cells[run.settings]
+        done = (*self.report.cells, cell.report())
+        ran = [Verdict(one.verdict) for one in done if one.verdict != SKIPPED]
+        self.report = replace(
+            self.report,
+            verdict=(worst(ran) if ran else Verdict.INVALID).value,
+            complete=len(done) == len(self._cells),
+            duration_s=round(seconds_between(self._began, now_ns()), 3),
+            cells=done,
+            drills=[*self.report.drills, *(report.to_document() for report in cell.runs)],
+        )
+        self._shown(done[-1])
+        save_matrix(self._folder, self.report.to_document())
 
 
 async def run_matrix(
     plan: MatrixPlan, request: RunRequest, shown: Callable[[CellReport], None] = lambda _cell: None
 ) -> MatrixReport:
-    """Run all cells and return the report. shown: is given each cell as soon as it is there.
+    """Run all cells and return the report. shown: is given each cell as soon as it is finished.
 
-    Raises ConfigError, before anything is made, for what can't be read."""
-    began, started = now_ns(), timestamp()
+    Raises ConfigError, before anything is started, for a mistake in the plan or in its files.
+    """
     cells = [
         _cell(request, source, profile, name)
         for name in plan.drills
         for source in plan.systems
         for profile in (plan.profiles[:1] if source.startswith(LAB) else plan.profiles)
     ]
-    for name in plan.drills:
-        _check_names([cell for cell in cells if cell.name == name])
+    for name in plan.drills:  # a target that no system has is a mistake, not a limit of the systems
+        _check_some([cell for cell in cells if cell.name == name], check_targets)
     _check_some(cells, check_fast_forward)
-    folder = request.new_folder("matrix")
-    done: list[CellReport] = []
-    reports: list[RunReport] = []
-    for number, cell in enumerate(cells, start=1):
-        place = f"{number}/{len(cells)} {cell.drill.name} on {cell.source}, {cell.spec.profile}"
-        report, runs = await _run_cell(cell, plan.runs, request, place)
-        done.append(report)
-        reports += runs
-        shown(report)
-        ran = [Verdict(result.verdict) for result in done if result.verdict != SKIPPED]
-        whole = MatrixReport(
-            matrix=folder.name,
-            verdict=(worst(ran) if ran else Verdict.INVALID).value,
-            complete=len(done) == len(cells),
-            systems=tuple(plan.systems),
-            profiles=tuple(dict.fromkeys(cell.spec.profile for cell in cells)),
-            names=tuple(dict.fromkeys(cell.drill.name for cell in cells)),
-            runs=plan.runs,
-            seed=request.seed,
-            replay=request.replay,
-            store=str(folder),
-            started=started,
-            duration_s=round(seconds_between(began, now_ns()), 3),
-            cells=tuple(done),
-            drills=[run.to_document() for run in reports],
-        )
-        save_matrix(folder, whole.to_document())
-    return whole
+    matrix = _Matrix(plan, cells, request, shown)
+    await Campaign(matrix, matrix, Until(plan.runs), lambda _text: None, round_runs=plan.runs, tries=1).run()
+    return matrix.report
 
 
 def figure_range(values: Sequence[float]) -> FigureRange | None:
@@ -151,18 +217,17 @@ def summarise(runs: Sequence[RunReport]) -> CellFigures:
 
 def _cell(request: RunRequest, source: str, profile: str, name: str) -> _Cell:
     drill = load_drill_to_run(name, request.drill_overrides)
+    plan_drill(drill, None)
     if source.startswith(LAB):
-        spec = lookup.attach(source.removeprefix(LAB), "load").spec
+        lab = source.removeprefix(LAB)
+        lookup.open_lab(lab, "load")  # refuses a cluster on which no load is allowed
+        where, sets = ["--lab", lab], request.drill_overrides
+        own = replace(request, lab=lab, system=None, overrides=sets)
     else:
-        spec = load_cluster(source, [*request.cluster_overrides, f"profile={profile}"], needs=drill.cluster)
-        with suppress(UnavailableError):  # the cell is skipped with the same reason
-            spec = with_route(spec, drill.route)
-    return _Cell(source, name, plan_drill(drill, None), spec)
-
-
-def _check_names(cells: Sequence[_Cell]) -> None:
-    """Raise ConfigError when no cell of a drill has all its targets: that is a mistake, not a system's limit."""
-    _check_some(cells, check_targets)
+        where, sets = ["--system", source, "--profile", profile], tuple(request.overrides)
+        own = replace(request, lab=None, system=source, overrides=(*sets, f"profile={profile}"))
+    replay = ["outlast", "drill", name, *where, *(word for text in sets for word in ("--set", text))]
+    return _Cell(source, name, drill, requested_cluster(drill, own), replace(own, replay=shlex.join(replay)))
 
 
 def _check_some(cells: Sequence[_Cell], check: Callable[[DrillSpec, ClusterSpec], None]) -> None:
@@ -175,54 +240,3 @@ def _check_some(cells: Sequence[_Cell], check: Callable[[DrillSpec, ClusterSpec]
             errors.append(error)
     if errors and len(errors) == len(cells):
         raise errors[0]
-
-
-async def _run_cell(
-    cell: _Cell, count: int, request: RunRequest, place: str
-) -> tuple[CellReport, list[RunReport]]:
-    """Run a cell as often as asked; a reason to skip it shows before its first run has begun."""
-    runs: list[RunReport] = []
-    reason: str | None = None
-    ended: list[Verdict] = []
-    for index in range(count):
-        request.say(f"{place}, run {index + 1} of {count}")
-        try:
-            runs.append(await _once(cell, replace(request, seed=request.seed + index), place))
-        except UnavailableError as error:
-            reason = error.reason if isinstance(error, MissingExtraError) else error.message
-            break
-        except ClusterError as error:
-            reason = error.message
-            ended.append(Verdict.FAIL)
-        except HostError as error:  # ours, not the system's: the other cells may fare better
-            reason = error.message
-            ended.append(Verdict.UNKNOWN)
-    verdicts = [run.verdict for run in runs] + ended
-    verdict = worst(verdicts).value if verdicts else SKIPPED
-    drill, spec = cell.drill, cell.spec
-    return CellReport(
-        *(cell.source, spec.profile, drill.name, drill.title, spec.sync, verdict, reason), summarise(runs)
-    ), runs
-
-
-async def _once(cell: _Cell, request: RunRequest, place: str) -> RunReport:
-    preflight(cell.planned, cell.spec, is_up=cell.source.startswith(LAB))
-    lab = cell.source.removeprefix(LAB) if cell.source.startswith(LAB) else None
-    where = ("--lab", lab) if lab else ("--system", cell.source, "--profile", cell.spec.profile)
-    overrides = request.drill_overrides if lab else request.overrides
-    replay = [
-        "outlast",
-        "drill",
-        cell.name,
-        *where,
-        *(word for text in overrides for word in ("--set", text)),
-    ]
-    own = replace(
-        request,
-        lab=lab,
-        replay=shlex.join([*replay, "--seed", str(request.seed)]),
-        say=lambda text: request.say(f"{place}: {text}"),
-    )
-    async with own.cluster(cell.spec, f"matrix-{cell.drill.name}"[:37]) as cluster:
-        result = await run_drill(cluster, prepare_drill(cell.planned, cluster), own)
-    return result.report()

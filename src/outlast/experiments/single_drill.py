@@ -1,0 +1,32 @@
+"""Chooses the cluster for one drill and plans the drill on it, for ``drill``, ``campaign`` and ``matrix`` alike."""
+
+from __future__ import annotations
+
+from outlast.clusters import lookup
+from outlast.config import ClusterSpec, DrillSpec, load_cluster
+from outlast.experiments.suites.suite import DEFAULT_SYSTEM
+from outlast.routes.registry import with_route
+from outlast.run.preflight import preflight
+from outlast.run.prepare import PlannedDrill, plan_drill
+from outlast.run.request import RunRequest
+
+
+def requested_cluster(drill: DrillSpec, request: RunRequest) -> ClusterSpec:
+    """Return the running lab's cluster, or the one that the user and the drill ask for. Raises ConfigError."""
+    if request.lab is not None:
+        return lookup.attach(request.lab, lookup.LOOK).spec
+    source = request.system or drill.cluster.preset or DEFAULT_SYSTEM
+    return load_cluster(source, request.cluster_overrides, needs=drill.cluster)
+
+
+def plan_requested(drill: DrillSpec, request: RunRequest) -> tuple[PlannedDrill, ClusterSpec]:
+    """Return a drill's plan, and its cluster with the proxies that its route needs.
+
+    Raises ConfigError for what is wrong on any cluster, and UnavailableError for what cannot run on this one.
+    """
+    spec = requested_cluster(drill, request)
+    if request.lab is None:
+        spec = with_route(spec, drill.route)
+    planned = plan_drill(drill, spec)
+    preflight(planned, spec, is_up=request.lab is not None)
+    return planned, spec
