@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -44,7 +45,8 @@ def test_a_cell_runs_through_the_route_of_its_drill() -> None:
     ran = outlast("matrix", *words, "--json", timeout_s=300)
     (cell,), (run,) = ran.json["cells"], ran.json["drills"]
     assert (cell["verdict"], cell["runs"], cell["acked_lost"]) == ("pass", 1, 0), ran.err
-    assert run["route"] == "haproxy"
+    stored = json.loads((Path(run["store"]) / "run.json").read_text())["document"]
+    assert stored["notes"]["route"] == "haproxy"
     assert "starting haproxy" in ran.err
 
 

@@ -104,7 +104,7 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     shortest time between two calls of ``ended``. scope: the kinds of host that it applies to; any other target is
     refused before a lab starts. heal_powers_on: False if healing never powers a target on, so that it need not wait
     while another fault keeps the target off. keeps_power_off: its targets are off until it is healed, so that it can
-    be fast-forwarded.
+    be fast-forwarded. needs_servers: ``chaos`` and ``search`` draw it only for a system with ``HasServers``.
     """
 
     name: str
@@ -117,6 +117,7 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     probe_s: float = 0.2
     heal_powers_on: bool = True
     keeps_power_off: bool = False
+    needs_servers: bool = False
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Return why it can't be injected here, None when it can. The cluster may not be started yet."""

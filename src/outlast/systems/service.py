@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from typing import Final, Protocol, runtime_checkable
 
 from outlast.config.cluster import ClusterSpec, ServiceSpec
@@ -26,6 +27,7 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
         page: The path of a page on its main port for the user to open. That port keeps its number if it is free.
         relays_tls: Whether clients reach the nodes' TLS at its address, so that their certificates must name it.
         runs_operator_scripts: Whether scripts on its host act as an operator, so that they need a run's restrictions.
+        monitors: Whether it is part of the monitoring that a suite with ``watched`` gives its clusters.
     """
 
     kind: str
@@ -37,6 +39,7 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
     page: str | None = None
     relays_tls: bool = False
     runs_operator_scripts: bool = False
+    monitors: bool = False
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return which of its settings it refuses, or None."""
@@ -86,3 +89,14 @@ class ReceivesAlerts(Protocol):
 
 SERVICES: Final[Registry[Service]] = Registry("services")
 """The services that plugins offer, by kind."""
+
+
+def with_kinds(spec: ClusterSpec, kinds: Iterable[str]) -> ClusterSpec:
+    """Return the cluster with a service of each of these kinds. Those that it has stay as they are."""
+    taken = {member.name for member in spec.members()}
+    added = []
+    for kind in kinds:
+        if all(service.kind != kind for service in spec.services):
+            names = (kind, *(f"{kind}-{number}" for number in range(2, 99)))
+            added.append(ServiceSpec(name=next(name for name in names if name not in taken), kind=kind))
+    return replace(spec, services=(*spec.services, *added)) if added else spec

@@ -15,6 +15,8 @@ from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems.base import Cluster, Progress
+from outlast.systems.tuning import Knob
+from outlast.systems.weaknesses import Weakness
 from outlast.unavailable import MayBeUnavailable
 
 ClusterT = TypeVar("ClusterT", bound=Cluster)
@@ -39,6 +41,10 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         parent_processes: Names for a process without its children, each with the name of the whole tree.
         target_needs: For a symbolic target that this system offers, what another cluster needs to have it.
         dcs_disk_hint: What to do instead of a disk fault on a member of the DCS, which has no disk.
+        workload: The workload of ``chaos`` and ``search``. By default, the first that the system's plugin lists.
+        weaknesses: What drills are expected to find on it. For each drill, the first that applies counts.
+        knob: The timeout that ``tune`` varies. Without one, ``tune`` refuses the system.
+        fails_over_slowly: Whether suites allow a failover the time of its outage model, where that is longer.
     """
 
     name: str
@@ -48,6 +54,10 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     parent_processes: Mapping[str, str] = {}
     target_needs: Mapping[str, str] = {}
     dcs_disk_hint: str | None = None
+    workload: str | None = None
+    weaknesses: tuple[Weakness, ...] = ()
+    knob: Knob | None = None
+    fails_over_slowly: bool = False
 
     # Before there is a lab
 

@@ -16,7 +16,7 @@ from outlast.config import ClusterSpec, load_cluster, load_drill
 from outlast.errors import OutlastError
 from outlast.experiments.campaigns.executor import LocalExecutor
 from outlast.experiments.campaigns.outcome import RunEnd
-from outlast.experiments.campaigns.timings import KNOBS, timings_within
+from outlast.experiments.campaigns.timings import knob_of, timings_within
 from outlast.experiments.campaigns.tune import Boundary, Tolerance, boundary, pareto_front
 from outlast.plugins.patroni.settings import illegal_timing, timing
 from outlast.report.findings import CheckResult
@@ -94,13 +94,13 @@ def test_what_cannot_be_measured_is_an_error(words: str, reason: str) -> None:
 
 
 @pytest.mark.parametrize("profile", ["default", "fast"])
-@pytest.mark.parametrize("system", KNOBS)
+@pytest.mark.parametrize("system", ["patroni", "pg_auto_failover", "pgpool", "repmgr"])
 def test_the_most_patient_timing_is_legal_and_within_the_objective(system: str, profile: str) -> None:
     def cluster(settings: Sequence[str]) -> ClusterSpec:
         return load_cluster(system, [f"profile={profile}", *settings])
 
     least, most = map(cluster, timings_within(90, cluster))
-    assert KNOBS[system].model(least).outage_s < 78 < KNOBS[system].model(most).outage_s <= 90
+    assert knob_of(most).model(least).outage_s < 78 < knob_of(most).model(most).outage_s <= 90
     assert illegal_timing(least) == illegal_timing(most) == ""
 
 

@@ -9,19 +9,19 @@ import pytest
 from reports import run_of
 
 from outlast.checkers.base import Verdict
+from outlast.clusters.system_registry import SYSTEMS
 from outlast.config import drill_names, load_cluster, load_drill, split_overrides
 from outlast.experiments.suites.expected import (
     FOUND,
-    LONG_FORK,
     NOT_FOUND,
     TOLD,
     UNPROVEN,
-    WEAKNESSES,
     Expected,
     expected_of,
     judged,
 )
 from outlast.experiments.suites.suite import load_suite, suite_names
+from outlast.plugins.postgres.weaknesses import LONG_FORK
 from outlast.report.findings import CheckResult
 from outlast.report.junit import junit
 from outlast.report.run_report import OpCounts, RunReport
@@ -126,7 +126,11 @@ def test_what_was_skipped_stays_skipped_whatever_was_expected() -> None:
 
 
 def test_weaknesses_are_of_drills_that_there_are_and_of_settings_that_have_them() -> None:
-    assert {one.drill for one in WEAKNESSES} <= set(drill_names())
+    assert {one.drill for system in SYSTEMS.values() for one in system.weaknesses} <= set(drill_names())
+    for name in ("patroni", "pg_auto_failover", "repmgr", "streaming", "pgpool"):
+        assert expected_of("archive-gap", load_cluster(name)) is not None, name
+    assert expected_of("lone-member-power-loss", load_cluster("etcd")) is not None
+    assert expected_of("manager-kill", load_cluster("repmgr")) is None
     exposed = load_cluster("patroni", ["ports={}"])
     guarded = load_cluster("patroni", ["ports={}", "watchdog=on"])
     assert expected_of("manager-kill", exposed) is not None

@@ -17,7 +17,6 @@ from outlast.errors import ClusterError, ConfigError
 from outlast.hosts import certificates
 from outlast.hosts.base import Lab
 from outlast.hosts.runtimes import OwnLab
-from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
 from outlast.plugins.postgres.builds.install import newest_psql
 from outlast.plugins.postgres.servers.dsn import SSL_REQUEST
 from outlast.systems import credentials
@@ -87,17 +86,18 @@ async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) ->
     if spec["system"] in WITHOUT_SERVERS:
         raise ConfigError(f"{spec['system']} has no PostgreSQL servers")
     nodes = [member["name"] for member in spec["nodes"]]
-    monitors = [member["name"] for member in spec["services"] if member["kind"] == "monitor"]
+    is_service = any(member["name"] == node for member in spec["services"])
+    monitor_database = _monitor_database(opened, node) if is_service else None
     if node is not None and (
-        node not in opened.published or not (node in (*nodes, *monitors) or lookup.is_restored(opened, node))
+        node not in opened.published
+        or not (node in nodes or monitor_database or lookup.is_restored(opened, node))
     ):
         raise ConfigError(f"there is no node {node}", hint=f"nodes: {', '.join(nodes)}")
     targets = await _answering(opened, nodes) if node is None else [node]
     if not targets:
         raise ClusterError(f"no server of {opened.name} answers", hint="outlast status")
-    is_monitor = node in monitors
-    user = "postgres" if superuser or is_monitor else spec["user"]  # the application has no role there
-    usual = MONITOR_DATABASE if is_monitor else spec["database"]
+    user = "postgres" if superuser or monitor_database else spec["user"]  # the application has no role there
+    usual = monitor_database or spec["database"]
     return {name: value for name, value in os.environ.items() if name not in ELSEWHERE} | {
         "PGHOST": ",".join("127.0.0.1" for _ in targets),
         "PGPORT": ",".join(str(opened.published[name].port) for name in targets),
@@ -109,6 +109,16 @@ async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) ->
         "PGPASSFILE": str(credentials.load(opened.folder).passfile),
         **certificates.libpq_environment(opened.folder),
     }
+
+
+def _monitor_database(opened: OwnLab, service: str | None) -> str | None:
+    """Return the database of a service that is the cluster's monitor, or None for any other."""
+    from outlast.systems.base import HasMonitor  # here: psql on a node does without the cluster's classes
+
+    cluster = lookup.attach(opened.name, lookup.LOOK)
+    if isinstance(cluster, HasMonitor) and cluster.monitor_node == service:
+        return cluster.monitor_database
+    return None
 
 
 async def _run(

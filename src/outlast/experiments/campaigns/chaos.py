@@ -19,7 +19,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal
 
-from outlast.clusters.system_registry import system
+from outlast.clusters.system_registry import SYSTEMS, system
 from outlast.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError, UnavailableError
@@ -28,6 +28,7 @@ from outlast.history.history import JSON
 from outlast.run.stated_limits import judgeable
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.safety import adapted
+from outlast.workloads import WORKLOADS
 
 FIRST_S: Final = 3.0
 GAP_S: Final = (5.0, 9.0)
@@ -55,7 +56,6 @@ _TAKES_DOWN: Final = frozenset(
         *("cascading", "dcs_kill", "dcs_pause"),
     }
 )
-_NEEDS_SERVERS: Final = frozenset({"backend_terminate", "replay_pause", "walreceiver_block"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -252,7 +252,7 @@ def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -
         if first.heal == "after_failover":
             held_s = FAILOVER_S[cluster.profile]
         at_s = round(at_s + held_s + rng.uniform(*GAP_S), 1)
-    workload = scenario.workload or ("append" if _has_servers(cluster) else "log")
+    workload = scenario.workload or own_workload(cluster)
     load = WorkloadSpec(
         name=workload, clients=ClientsSpec(follow=scenario.clients), rate_per_s=scenario.rate_per_s
     )
@@ -285,15 +285,24 @@ def _known(scenario: str, choice: Choice) -> None:
         ) from error
 
 
-def _has_servers(cluster: ClusterSpec) -> bool:
-    return issubclass(system(cluster.system).cluster_type, HasServers)
+def own_workload(cluster: ClusterSpec) -> str:
+    """Return the workload for a system when the user names none. Raises UnavailableError if it has none."""
+    if name := system(cluster.system).workload:
+        return name
+    for name in WORKLOADS:
+        if WORKLOADS.plugin_of(name) == SYSTEMS.plugin_of(cluster.system):
+            return name
+    raise UnavailableError(
+        f"{cluster.system} has no workload of its own", hint="run a drill, which names its workload"
+    )
 
 
 def fits(choice: Choice, cluster: ClusterSpec) -> bool:
     """Whether the system has what a fault acts on; what only this machine lacks is refused later, with its reason."""
     if choice.on.startswith(DCS) or choice.params.get("kind") == "dcs-only" or choice == _MANAGER_LOST:
         return bool(cluster.dcs)
-    return choice.fault not in _NEEDS_SERVERS or _has_servers(cluster)
+    needs_servers = fault(choice.fault).needs_servers or choice.params.get("kind") == "replication-only"
+    return not needs_servers or issubclass(system(cluster.system).cluster_type, HasServers)
 
 
 def _can_bite(choice: Choice, first: TimelineEntry, cluster: ClusterSpec) -> bool:

@@ -16,12 +16,13 @@ from typing import Any, Final
 
 from outlast.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
 from outlast.config.writing import written_drill
-from outlast.experiments.campaigns.chaos import Choice, fits
+from outlast.experiments.campaigns.chaos import Choice, fits, own_workload
 from outlast.experiments.campaigns.executor import Executor, judged, together
 from outlast.experiments.campaigns.outcome import signature
+from outlast.faults.process.process_signal import has_manager
 from outlast.faults.registry import fault
 from outlast.run.stated_limits import judgeable
-from outlast.systems.base import Cluster, HasServers
+from outlast.systems.base import Cluster, HasMonitor
 
 Schedule = tuple[TimelineEntry, ...]
 
@@ -31,7 +32,6 @@ FAULTS_MAX: Final = 3
 EXPLORE: Final = 0.2
 """The share of a guided search's runs that are drawn at random all the same."""
 
-_MANAGED: Final = ("patroni", "pg_auto_failover", "repmgr")
 _ON_NODES: Final = (
     Choice("net_partition", ""),
     Choice("process_kill", "", params={"process": "manager"}),
@@ -66,21 +66,18 @@ class FaultSpace:
             replace(choice, on=target)
             for target in ("primary", "one-standby")
             for choice in _ON_NODES
-            if (spec.system in _MANAGED or choice.params.get("process") != "manager")
-            and (isinstance(cluster, HasServers) or choice.params.get("kind") != "replication-only")
+            if choice.params.get("process") != "manager" or has_manager(cluster, spec.nodes[0].name)
         ]
         choices += [Choice("dcs_pause", "dcs-majority"), Choice("dcs_kill", "dcs-all")]
-        choices += [
-            Choice("host_power_off", "monitor") for service in spec.services if service.kind == "monitor"
-        ]
+        choices += [Choice("host_power_off", "monitor")] if isinstance(cluster, HasMonitor) else []
         faults = tuple(
             TimelineEntry(
                 at_s=FIRST_S, fault=choice.fault, on=choice.on, heal=failover_s, params=dict(choice.params)
             )
             for choice in choices
-            if fits(choice, spec) and fault(choice.fault).available(cluster) is None
+            if fits(choice, spec) and fault(choice.fault).unavailable_reason(cluster) is None
         )
-        name = "append" if isinstance(cluster, HasServers) else "log"
+        name = own_workload(spec)
         workload = WorkloadSpec(name=name, clients=ClientsSpec(follow=4, pinned=True), rate_per_s=100.0)
         return cls(spec, workload, faults, failover_s)
 

@@ -1,23 +1,20 @@
-"""Findings that a suite expects: weaknesses that systems really have, which it is the tool's work to find.
-
-A drill that finds one has the verdict ``fail``, on its own and for ever. In a suite it is the outcome that was
-expected, and told as that; what it found besides counts as always. docs/track-record.md tells each in words.
-"""
+"""Judges a suite's test against what it is expected to find: a known weakness of the system, or a case's own."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Final
 
 from outlast.checkers.base import Finding, Verdict, worst
 from outlast.checkers.too_busy import TOO_BUSY
+from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec
 from outlast.history.history import JSON
-from outlast.plugins.etcd.section import chosen_etcd
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import Expectation, RunReport
 from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport
+from outlast.systems.weaknesses import Expected as Expected
 
 FOUND: Final = "expected fail: found"
 NOT_FOUND: Final = "expected fail: not found"
@@ -26,26 +23,12 @@ UNPROVEN: Final = "this run proves nothing either way"
 
 
 @dataclass(frozen=True, slots=True)
-class Expected:
-    """What a drill is expected to find. checks: findings of which at least one fails, and beside which none may.
-
-    why: the weakness, in one sentence. must: whether not finding it fails the suite; without, a pass is a pass.
-    anomalies: where these are given, a finding with any other is none of those expected. told: of a weakness that fails
-    no check because it has an outcome of its own: that outcome, of which there must be some among the ops.
-    """
-
-    checks: tuple[str, ...]
-    why: str
-    must: bool = False
-    anomalies: tuple[str, ...] = ()
-    told: str = ""
-
-
-@dataclass(frozen=True, slots=True)
 class Case:
-    """A drill with settings of its own, as a member of a suite. sets: ``key=value``, of cluster or drill.
+    """A drill with settings of its own, as a test of a suite.
 
-    expected: None for one that must pass: the negative control of another.
+    Attributes:
+        sets: ``key=value`` texts, of the cluster or the drill.
+        expected: None for a case that must pass, such as the control of another.
     """
 
     name: str
@@ -54,108 +37,6 @@ class Case:
     system: str
     sets: tuple[str, ...] = ()
     expected: Expected | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class Weakness:
-    """A finding that a drill of the ordinary suites is expected to have on some systems, with some settings."""
-
-    drill: str
-    systems: tuple[str, ...]
-    expected: Expected
-    when: Callable[[ClusterSpec], bool] = field(default=lambda _spec: True)
-
-
-LONG_FORK: Final = ("long-fork", "G-nonadjacent", "G-nonadjacent-realtime", "G-single-realtime")
-"""What a long fork is called by the checkers that see it."""
-
-_SERVERS: Final = ("patroni", "pg_auto_failover", "repmgr", "streaming", "pgpool")
-
-WEAKNESSES: Final[tuple[Weakness, ...]] = (
-    Weakness(
-        "long-fork",
-        _SERVERS,
-        Expected(
-            ("long_fork", "rw_register"),
-            "a primary and its standbys may show two writes in opposite orders: a standby shows them in the order of "
-            "their commit records, the primary in the order in which they leave the list of running transactions",
-            anomalies=LONG_FORK,
-        ),
-    ),
-    Weakness(
-        "load-through-failover",
-        ("pg_auto_failover",),
-        Expected(
-            ("availability", "outage"),
-            "a primary that is shut down is noticed by time-outs alone, so that the pause is 5 to 8 s of the load's 40",
-        ),
-    ),
-    Weakness(
-        "candidate-behind",
-        ("repmgr",),
-        Expected(
-            ("by_priority",), "repmgr promotes the standby with the most WAL; priority only breaks a tie"
-        ),
-    ),
-    Weakness(
-        "sync-wait-cancelled",
-        _SERVERS,
-        Expected(
-            (),
-            "a commit whose wait for its standby was cancelled is reported as done, with a warning, and may be lost",
-            must=True,
-            told="local",
-        ),
-        lambda spec: spec.sync != "off",
-    ),
-    Weakness(
-        "manager-kill",
-        ("patroni",),
-        Expected(
-            ("split_brain", "lost_writes", "replicas_equal", "outage"),
-            "without a watchdog nothing stops a PostgreSQL whose Patroni has died from taking writes",
-        ),
-        lambda spec: not spec.watchdog,
-    ),
-    Weakness(
-        "quorum-orphan",
-        ("patroni",),
-        Expected(
-            ("lost_writes", "split_brain", "replicas_equal", "outage", "recovery"),
-            "a standby that is cut off from etcd lets another be promoted, yet confirms the old primary's commits",
-            must=True,
-        ),
-        lambda spec: not spec.watchdog,
-    ),
-    Weakness(
-        "archive-gap",
-        _SERVERS,
-        Expected(
-            ("restorable",),
-            "an archive that lacks one segment cannot be restored past it, and nothing but a restore tells",
-            must=True,
-        ),
-    ),
-    Weakness(
-        "primary-partition",
-        _SERVERS,
-        Expected(
-            ("lost_writes", "split_brain"),
-            "without synchronous replication a primary that is cut off acknowledges writes that are lost",
-        ),
-        lambda spec: spec.sync == "off",
-    ),
-    Weakness(
-        "lone-member-power-loss",
-        ("etcd",),
-        Expected(
-            ("lost_writes", "log_order"),
-            "etcd 3.5.1 without peers answers before its log is on the disk",
-            must=True,
-        ),
-        lambda spec: chosen_etcd(spec.etcd) != "machine",
-    ),
-)
 
 
 def _others(failed: Sequence[CheckResult], expected: Expected) -> list[str]:
@@ -179,10 +60,8 @@ def _spoils_experiment(check: CheckResult) -> bool:
 
 def expected_of(drill: str, spec: ClusterSpec) -> Expected | None:
     """Return what a drill is expected to find on a cluster; None: nothing."""
-    for weakness in WEAKNESSES:
-        if weakness.drill == drill and spec.system in weakness.systems and weakness.when(spec):
-            return weakness.expected
-    return None
+    known = system(spec.system).weaknesses
+    return next((one.expected for one in known if one.drill == drill and one.when(spec)), None)
 
 
 def judged(member: MemberReport, expected: Expected | None) -> MemberReport:

@@ -19,6 +19,8 @@ class AttachedSystem(System[GuardedCluster]):
 
     name = ATTACHED
     cluster_type = GuardedCluster
+    workload = "append"
+    fails_over_slowly = True
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> GuardedCluster:
         """Return the cluster that a lab is the record of."""

@@ -8,6 +8,7 @@ from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.plugins.etcd import member
 from outlast.plugins.etcd.cluster import EtcdCluster
+from outlast.plugins.etcd.weaknesses import WEAKNESSES
 from outlast.systems.members import MemberSystem
 
 
@@ -16,6 +17,8 @@ class EtcdSystem(MemberSystem[EtcdCluster]):
 
     name = "etcd"
     cluster_type = EtcdCluster
+    workload = "log"
+    weaknesses = WEAKNESSES
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""

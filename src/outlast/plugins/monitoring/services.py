@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final
@@ -18,7 +17,7 @@ from outlast.plugins.monitoring.jobs import jobs, receiver
 from outlast.systems import http
 from outlast.systems.base import Cluster, Role
 from outlast.systems.programs import missing
-from outlast.systems.service import Service
+from outlast.systems.service import Service, with_kinds
 from outlast.systems.wait import wait_for
 
 READY_TIMEOUT_S: Final = 20.0
@@ -75,6 +74,7 @@ class ExporterService(_HttpService):
     """Our exporter and, where it is installed, one of Debian's for each PostgreSQL server."""
 
     kind = "exporter"
+    monitors = True
     ports: Mapping[str, int] = {"": exporter_service.PORT}
     processes: tuple[str, ...] = (exporter_service.PROCESS,)
     logs: Mapping[str, str] = {"exporter": exporter_service.LOG}
@@ -119,6 +119,7 @@ class PrometheusService(_HttpService):
     """Prometheus, with our alerting rules."""
 
     kind = "prometheus"
+    monitors = True
     ports: Mapping[str, int] = {"": prometheus.PORT}
     processes: tuple[str, ...] = (prometheus.PROCESS,)
     logs: Mapping[str, str] = {"prometheus": prometheus.LOG}
@@ -138,6 +139,7 @@ class AlertmanagerService(_HttpService):
     """Alertmanager: tells the exporter, and whom the person wants told."""
 
     kind = "alertmanager"
+    monitors = True
     ports: Mapping[str, int] = {"": alertmanager.PORT}
     processes: tuple[str, ...] = (alertmanager.PROCESS,)
     logs: Mapping[str, str] = {"alertmanager": alertmanager.LOG}
@@ -171,10 +173,4 @@ def watcher(spec: ClusterSpec, kind: str) -> ServiceSpec | None:
 
 def with_monitoring(spec: ClusterSpec, *more: ServiceKind) -> ClusterSpec:
     """Return a specification that has an exporter, Prometheus, Alertmanager and more; those it has stay as they are."""
-    taken = {member.name for member in spec.members()}
-    added = []
-    for kind in (*NEEDED, *more):
-        if watcher(spec, kind) is None:
-            names = (kind, *(f"{kind}-{number}" for number in range(2, 99)))
-            added.append(ServiceSpec(name=next(name for name in names if name not in taken), kind=kind))
-    return dataclasses.replace(spec, services=(*spec.services, *added)) if added else spec
+    return with_kinds(spec, (*NEEDED, *more))

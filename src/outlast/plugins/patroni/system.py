@@ -29,7 +29,9 @@ from outlast.plugins.patroni.cluster import PatroniCluster
 from outlast.plugins.patroni.features import features_used, require
 from outlast.plugins.patroni.sites import illegal_sites, site_of, sites
 from outlast.plugins.patroni.standby_cluster import TwoSiteCluster
+from outlast.plugins.patroni.tuning import KNOB
 from outlast.plugins.patroni.upgrade import UpgradablePatroni
+from outlast.plugins.patroni.weaknesses import WEAKNESSES
 from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
@@ -77,6 +79,8 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
 
     name = "patroni"
     cluster_type = PatroniCluster
+    knob = KNOB
+    weaknesses = WEAKNESSES
     other_builds = ("patroni", "etcd")
     target_needs: Mapping[str, str] = dict.fromkeys(
         ("dcs-leader", "dcs-member", "dcs-majority", "dcs-all"),

@@ -21,6 +21,8 @@ from outlast.hosts.agent import exit_watch
 from outlast.hosts.base import Lab
 from outlast.plugins.pg_auto_failover import keeper, settings
 from outlast.plugins.pg_auto_failover.cluster import PgAutoFailoverCluster
+from outlast.plugins.pg_auto_failover.tuning import KNOB
+from outlast.plugins.pg_auto_failover.weaknesses import WEAKNESSES
 from outlast.plugins.postgres.builds.chosen import postgres_origin
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.servers.bootstrap import identifier, literal, make_data, password, the_seed
@@ -55,6 +57,9 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
 
     name = "pg_auto_failover"
     cluster_type = PgAutoFailoverCluster
+    fails_over_slowly = True
+    knob = KNOB
+    weaknesses = WEAKNESSES
     other_builds = ("pg_autoctl",)
     needs_extension = True
     target_needs: Mapping[str, str] = {"monitor": "a monitor: --system pg_auto_failover"}

@@ -19,6 +19,7 @@ from outlast.plugins.pgpool.refusals import refusals
 from outlast.plugins.pgpool.releases import broken_life_check
 from outlast.plugins.pgpool.rest import program as rest
 from outlast.plugins.pgpool.servers import BALANCER_AGENT, NODE_AGENT
+from outlast.plugins.pgpool.tuning import KNOB
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.settings import text
 from outlast.plugins.postgres.system import PostgresSystem
@@ -44,6 +45,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
 
     name = "pgpool"
     cluster_type = ReplicationCluster
+    knob = KNOB
     other_builds = ("pgpool",)
     target_needs: Mapping[str, str] = dict.fromkeys(
         (WATCHDOG_LEADER, WATCHDOG_STANDBY), "Pgpool-II's watchdog: --system pgpool-watchdog"

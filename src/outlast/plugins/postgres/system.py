@@ -11,8 +11,10 @@ from outlast.plugins.postgres.builds.provisioning import provide_postgres
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
 from outlast.plugins.postgres.servers.server_group import POSTGRES, POSTMASTER
 from outlast.plugins.postgres.servers.wal_disk import volume_name
+from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
 from outlast.systems.base import Progress
 from outlast.systems.system import ClusterState, ClusterT, System
+from outlast.systems.weaknesses import Weakness
 
 
 class PostgresSystem(System[ClusterT]):
@@ -24,6 +26,8 @@ class PostgresSystem(System[ClusterT]):
 
     needs_extension = False
     manager_starts_server = True
+    workload = "append"
+    weaknesses: tuple[Weakness, ...] = SERVER_WEAKNESSES
     parent_processes: Mapping[str, str] = {POSTMASTER: POSTGRES}
 
     def check(self, spec: ClusterSpec) -> None:

@@ -27,6 +27,7 @@ class RaftlogSystem(MemberSystem[RaftlogCluster]):
 
     name = "raftlog"
     cluster_type = RaftlogCluster
+    workload = "log"
     preload = PRELOAD
 
     def illegal(self, spec: ClusterSpec) -> str | None:

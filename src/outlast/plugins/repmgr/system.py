@@ -23,6 +23,8 @@ from outlast.plugins.postgres.system import PostgresSystem
 from outlast.plugins.repmgr import settings
 from outlast.plugins.repmgr.cluster import RepmgrCluster
 from outlast.plugins.repmgr.member import RepmgrMember
+from outlast.plugins.repmgr.tuning import KNOB
+from outlast.plugins.repmgr.weaknesses import WEAKNESSES
 from outlast.systems import credentials
 from outlast.systems.base import Progress, Role
 from outlast.systems.service import SystemService
@@ -37,6 +39,8 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
 
     name = "repmgr"
     cluster_type = RepmgrCluster
+    knob = KNOB
+    weaknesses = WEAKNESSES
     needs_extension = True
 
     def illegal(self, spec: ClusterSpec) -> str | None:

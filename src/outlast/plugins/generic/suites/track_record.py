@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.experiments.suites.expected import LONG_FORK, Case, Expected
+from outlast.experiments.suites.expected import Case, Expected
+from outlast.plugins.postgres.weaknesses import LONG_FORK
 
 TITLE: Final = "Known defects of real systems are found, and what closes them is seen to"
 OWN_SYSTEMS: Final = True

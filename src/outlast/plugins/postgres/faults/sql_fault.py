@@ -28,6 +28,7 @@ class SqlFault(Fault):
     """A fault that is asked of a server, in SQL."""
 
     mechanism = Mechanism.SQL
+    needs_servers = True
     scope = Scope.NODES
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:

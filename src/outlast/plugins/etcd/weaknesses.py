@@ -1,0 +1,20 @@
+"""What drills are expected to find on etcd. docs/track-record.md explains each weakness."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.plugins.etcd.section import chosen_etcd
+from outlast.systems.weaknesses import Expected, Weakness
+
+WEAKNESSES: Final = (
+    Weakness(
+        "lone-member-power-loss",
+        Expected(
+            ("lost_writes", "log_order"),
+            "etcd 3.5.1 without peers answers before its log is on the disk",
+            must=True,
+        ),
+        lambda spec: chosen_etcd(spec.etcd) != "machine",
+    ),
+)

@@ -1,0 +1,19 @@
+"""What drills are expected to find on pg_auto_failover. docs/track-record.md explains each weakness."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
+from outlast.systems.weaknesses import Expected, Weakness
+
+WEAKNESSES: Final = (
+    *SERVER_WEAKNESSES,
+    Weakness(
+        "load-through-failover",
+        Expected(
+            ("availability", "outage"),
+            "a primary that is shut down is noticed by time-outs alone, so that the pause is 5 to 8 s of the load's 40",
+        ),
+    ),
+)

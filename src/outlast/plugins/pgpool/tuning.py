@@ -1,0 +1,25 @@
+"""The timeout of Pgpool-II that ``outlast tune`` varies, and how long a stall it tolerates."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.pgpool import settings
+from outlast.systems.tuning import Knob
+
+
+def _rule(spec: ClusterSpec) -> tuple[float, float]:
+    """A stall must last into the last retry of a health check."""
+    checks = settings.pace(spec)
+    retries_s = checks.retries * (checks.timeout_s + checks.delay_s)
+    return retries_s, checks.period_s + retries_s + checks.timeout_s
+
+
+KNOB: Final = Knob(
+    range(1, 201),
+    lambda _spec, retries: (f"pgpool.health_check_max_retries={retries}",),
+    _rule,
+    settings.outage_model,
+    settings.health_checks,
+)
