@@ -1,7 +1,7 @@
-"""The life of a cluster: up and down; lookup.py finds it again.
+"""Bring a cluster up in a new lab, and remove it. ``lookup.py`` finds it again.
 
-A lab's folder is made first and removed last, so a lab whose tool was killed at any moment can be found and
-removed: see hosts/state.py.
+A lab's directory is made first and removed last, so that the lab can be found and removed even if Outlast was killed:
+see ``hosts/state.py``.
 """
 
 from __future__ import annotations

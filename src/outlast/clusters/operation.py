@@ -1,7 +1,7 @@
-"""What an operator does to a cluster that runs, on any system that can: add, remove, reseed, maintain, restart.
+"""An operator's actions on a running cluster: add, remove, reseed, maintain, pause and restart.
 
-The system does it (its capabilities, systems/base.py); here is what is the same for all: names and addresses, the
-lab's own description kept true, and one operator at a time. Settings are in parameters.py.
+The cluster's capabilities (``systems/base.py``) do the work. This module has what all systems share: it chooses names
+and addresses, keeps the lab's stored spec up to date, and allows one operator at a time.
 """
 
 from __future__ import annotations
@@ -89,7 +89,7 @@ async def add_node(
 ) -> NodeView:
     """Add a node, by default with the next name, and return what it shows once it streams.
 
-    On a failure nothing of it stays. Raises ConfigError for a name or port in use, UnavailableError where the system
+    A failure leaves nothing behind. Raises ConfigError for a name or port in use, UnavailableError where the system
     can't, ClusterError when it does not come to stream.
     """
     if not isinstance(cluster, Resizable):
@@ -204,7 +204,7 @@ async def set_paused(cluster: Cluster, on: bool, progress: Progress) -> None:
 async def restart_all(
     cluster: Cluster, members: Sequence[str], progress: Progress, *, primary_first: bool = False
 ) -> list[str]:
-    """Restart members one after another, each only when all is whole, and return their order.
+    """Restart members one after another, each only when the cluster is healthy, and return their order.
 
     Members of the consensus store and services come first, the primary last unless told otherwise. Raises ConfigError
     for what has nothing to restart, UnavailableError where a server can't be.

@@ -116,7 +116,7 @@ class KeptLab:
             self._kept.baseline = None
 
     def forget(self) -> None:
-        """Leave the lab to somebody else to remove."""
+        """Give up the lab without removing it."""
         self._kept = None
 
     async def drop(self) -> None:

@@ -39,6 +39,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         other_builds: The names in ``bin`` that it runs beside its server.
         manager_starts_server: Whether a node's first process starts the others, so that Outlast does not.
         parent_processes: Names for a process without its children, each with the name of the whole tree.
+        pid_files: The pid file of such a tree, below its host's directory.
         target_needs: For a symbolic target that this system offers, what another cluster needs to have it.
         dcs_disk_hint: What to do instead of a disk fault on a member of the DCS, which has no disk.
         workload: The workload of ``chaos`` and ``search``. By default, the first that the system's plugin lists.
@@ -52,6 +53,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     other_builds: tuple[str, ...] = ()
     manager_starts_server: bool = False
     parent_processes: Mapping[str, str] = {}
+    pid_files: Mapping[str, str] = {}
     target_needs: Mapping[str, str] = {}
     dcs_disk_hint: str | None = None
     workload: str | None = None

@@ -26,15 +26,21 @@ class AgentFault(Fault):
     """
 
     mechanism = Mechanism.AGENT
+    module = "outlast.faults.process.host_agents"
+    """Where the agent's function is."""
 
     @abstractmethod
     def words(self, params: Mapping[str, JSON]) -> list[str]:
         """Return the agent's function and its arguments."""
 
+    def command(self, cluster: Cluster, params: Mapping[str, JSON]) -> list[str]:
+        """Return the agent's function and its arguments in this cluster."""
+        return self.words(params)
+
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Start the agents."""
-        function, *arguments = self.words(injection.params)
-        argv = [f"outlast.faults.process.host_agents:{function}", *arguments]
+        function, *arguments = self.command(cluster, injection.params)
+        argv = [f"{self.module}:{function}", *arguments]
         for target in injection.targets:
             await cluster.lab.hosts[target].spawn(
                 Program(str(injection.details["agent"]), argv, LOG, module=True, host_time=False)

@@ -6,6 +6,7 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
+from outlast.clusters.system_registry import system
 from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, Injection, Param, number, pids_of
 from outlast.faults.process.agent_fault import AgentFault, agents
@@ -36,6 +37,15 @@ class CrashLoop(AgentFault):
     def words(self, params: Mapping[str, JSON]) -> list[str]:
         """Say how often to kill what."""
         return ["crash_loop", str(number(params, "every_s", 0.1)), str(params["process"])]
+
+    def command(self, cluster: Cluster, params: Mapping[str, JSON]) -> list[str]:
+        """Add the pid file of a process that has one."""
+        *start, process = self.words(params)
+        kind = system(cluster.spec.system)
+        program = kind.parent_processes.get(process, process)
+        if program not in kind.pid_files:
+            return [*start, process]
+        return [*start, program, kind.pid_files[program], "tree" if program == process else "parent"]
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """Refuse what the agent cannot be started with."""

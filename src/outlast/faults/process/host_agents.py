@@ -10,14 +10,14 @@ import contextlib
 import mmap
 import os
 import resource
-import select
 import signal
-import socket
-import struct
 import sys
 import time
 from pathlib import Path
 from types import FrameType
+from typing import TYPE_CHECKING
+
+from outlast.moved import moved_names
 
 
 def _processes() -> dict[int, tuple[int, str, str]]:
@@ -35,31 +35,37 @@ def _processes() -> dict[int, tuple[int, str, str]]:
     return processes
 
 
-def _send(pid: int, number: signal.Signals) -> None:
+def send_signal(pid: int, number: signal.Signals) -> None:
+    """Signal a process unless it has ended."""
     with contextlib.suppress(ProcessLookupError):
         os.kill(pid, number)
 
 
 def crash_loop() -> int:
-    """argv: period in seconds, process (postgres, postmaster, or a program's name). Kills it for ever."""
-    period_s, process = float(sys.argv[1]), sys.argv[2]
+    """Kill a program again and again.
+
+    argv: period in seconds, the program's name, and optionally its pid file and ``tree`` or ``parent``. With a pid
+    file only that process is killed, and with ``tree`` also its children.
+    """
+    period_s, process, by_pid_file = float(sys.argv[1]), sys.argv[2], sys.argv[3:]
     while True:
         processes = _processes()
-        if process in ("postgres", "postmaster"):
+        if by_pid_file:
+            pid_file, extent = by_pid_file
             try:
-                master = int(Path("data/postmaster.pid").read_text().split("\n", 1)[0])
+                master = int(Path(pid_file).read_text().split("\n", 1)[0])
             except (OSError, ValueError):
                 master = 0
             # By name too: after a crash the lock file names a pid that may belong to another program by now.
             doomed = [
                 pid
                 for pid, (parent, name, _state) in processes.items()
-                if name == "postgres" and (pid == master or (parent == master and process == name))
+                if name == process and (pid == master or (parent == master and extent == "tree"))
             ]
         else:
             doomed = [pid for pid, (_parent, name, _state) in processes.items() if name == process]
         for pid in doomed:
-            _send(pid, signal.SIGKILL)
+            send_signal(pid, signal.SIGKILL)
         if doomed:
             print(f"killed {doomed}", flush=True)
         time.sleep(period_s)
@@ -72,53 +78,33 @@ def throttle() -> int:
     """
     share, period_s = float(sys.argv[1]), float(sys.argv[2])
     held: set[int] = set()
-    signal.signal(signal.SIGTERM, _end)
+    signal.signal(signal.SIGTERM, exit_cleanly)
     try:
         while True:
             for pid, (_parent, name, state) in _processes().items():
                 if state not in "TtZX" and not name.startswith("fault:"):
                     held.add(pid)
-                    _send(pid, signal.SIGSTOP)
+                    send_signal(pid, signal.SIGSTOP)
             time.sleep(period_s * (1 - share))
             for pid in held:
-                _send(pid, signal.SIGCONT)
+                send_signal(pid, signal.SIGCONT)
             held.clear()
             time.sleep(period_s * share)
     finally:
         for pid in held:
-            _send(pid, signal.SIGCONT)
+            send_signal(pid, signal.SIGCONT)
 
 
-def _end(_number: int, _frame: FrameType | None) -> None:
+def exit_cleanly(_number: int, _frame: FrameType | None) -> None:
+    """Handle a signal by exiting, so that ``finally`` blocks run."""
     raise SystemExit(0)
-
-
-def guard_replay() -> int:
-    """argv: pid of a standby's startup process, which the fault stops. Lets it continue when the server needs it.
-
-    A paused replay does not hold up a promotion or a shutdown, so a stopped one must not either. The postmaster asks
-    for both with a signal, which stays pending while the process is stopped.
-    """
-    pid = int(sys.argv[1])
-    needed = sum(1 << (number - 1) for number in (signal.SIGTERM, signal.SIGQUIT, signal.SIGUSR2))
-    signal.signal(signal.SIGTERM, _end)
-    try:
-        with contextlib.suppress(OSError):  # the process has gone
-            while True:
-                status = Path(f"/proc/{pid}/status").read_text()
-                if int(status.partition("ShdPnd:")[2].split()[0], 16) & needed:
-                    break
-                time.sleep(0.05)
-    finally:
-        _send(pid, signal.SIGCONT)
-    return 0
 
 
 def limit_memory() -> int:
     """argv: bytes that each program may map beyond what it has mapped. Lifts the limits when it is ended."""
     headroom = int(sys.argv[1])
     seen: set[int] = set()
-    signal.signal(signal.SIGTERM, _end)
+    signal.signal(signal.SIGTERM, exit_cleanly)
     try:
         while True:
             for pid, (_parent, name, _state) in _processes().items():
@@ -139,33 +125,6 @@ def limit_memory() -> int:
             with contextlib.suppress(OSError, ValueError):
                 hard = resource.prlimit(pid, resource.RLIMIT_AS)[1]
                 resource.prlimit(pid, resource.RLIMIT_AS, (hard, hard))
-
-
-def hold_connections() -> int:
-    """argv: address, port, how many. Opens connections that never answer the server's question for a password.
-
-    Each takes a backend's slot until the server's authentication_timeout; then it is opened again.
-    """
-    address, port, wanted = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
-    settings = b"user\0outlast\0database\0postgres\0\0"
-    hello = struct.pack("!II", len(settings) + 8, 196608) + settings  # protocol 3.0
-    held: list[socket.socket] = []
-    while True:
-        gone = set(select.select(held, [], [], 0.05)[0]) if held else set()
-        for connection in gone:
-            with contextlib.suppress(OSError):
-                if connection.recv(65536):
-                    continue  # its question
-            held.remove(connection)
-            connection.close()
-        while len(held) < wanted:
-            try:
-                connection = socket.create_connection((address, port), 1)
-                connection.sendall(hello)
-                held.append(connection)
-            except OSError:
-                break
-        time.sleep(0.02)
 
 
 def time_disk() -> int:
@@ -199,3 +158,7 @@ def time_disk() -> int:
         path.unlink(missing_ok=True)
     print(*took)
     return 0
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

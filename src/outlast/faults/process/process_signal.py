@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
 from outlast.clusters.service_registry import process_ids, process_names
-from outlast.clusters.system_registry import SYSTEMS
+from outlast.clusters.system_registry import system
 from outlast.errors import ConfigError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, pids_of
 from outlast.faults.host.host_state import bring_back, end_in_order
@@ -156,8 +156,7 @@ def _service_kind(cluster: Cluster, host: str) -> Service | None:
 
 
 def _parents(cluster: Cluster) -> Mapping[str, str]:
-    kind = SYSTEMS.get(cluster.spec.system)
-    return {} if kind is None else kind.parent_processes
+    return system(cluster.spec.system).parent_processes
 
 
 def process_name(cluster: Cluster, node: str, process: str) -> str:

@@ -22,6 +22,7 @@ from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.servers import standby_server
 from outlast.plugins.postgres.servers.server import PostgresServer
 from outlast.plugins.postgres.servers.standby_server import ServerConfig
+from outlast.plugins.postgres.servers.views import HELD_LSN, IS_STANDBY
 from outlast.plugins.streaming.promotion import HELD_TIMELINE
 from outlast.systems import maintenance, operator_log
 
@@ -32,12 +33,7 @@ ASK_TIMEOUT_S: Final = 2.0
 STOP_TIMEOUT_S: Final = 3.0
 PROMOTE_TIMEOUT_S: Final = 30.0
 
-_STATE: Final = (
-    "SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery() "
-    "THEN coalesce(greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()), '0/0') "
-    "ELSE pg_current_wal_lsn() END, "
-    f"{HELD_TIMELINE}"
-)
+_STATE: Final = f"{IS_STANDBY}, {HELD_LSN}, {HELD_TIMELINE}"
 
 
 class Agent:

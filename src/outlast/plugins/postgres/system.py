@@ -29,6 +29,7 @@ class PostgresSystem(System[ClusterT]):
     workload = "append"
     weaknesses: tuple[Weakness, ...] = SERVER_WEAKNESSES
     parent_processes: Mapping[str, str] = {POSTMASTER: POSTGRES}
+    pid_files: Mapping[str, str] = {POSTGRES: "data/postmaster.pid"}
 
     def check(self, spec: ClusterSpec) -> None:
         """Refuse rows that the dataset cannot generate."""

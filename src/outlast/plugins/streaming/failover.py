@@ -17,6 +17,7 @@ import psycopg
 from outlast.errors import ClusterError, HostError
 from outlast.pace import scaled
 from outlast.plugins.postgres.servers import standby_server
+from outlast.plugins.postgres.servers.views import HELD_LSN
 from outlast.plugins.streaming import settings
 from outlast.plugins.streaming.leadership import Record
 from outlast.plugins.streaming.promotion import HELD_TIMELINE, Held, choose, needs_catch_up
@@ -28,10 +29,7 @@ FENCE_TIMEOUT_S: Final = 5.0
 PROMOTE_TIMEOUT_S: Final = 30.0
 CATCH_UP_TIMEOUT_S: Final = 20.0
 
-_RECEIVED: Final = (
-    "SELECT coalesce(greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()), '0/0')::text, "
-    f"{HELD_TIMELINE} WHERE pg_is_in_recovery()"
-)
+_RECEIVED: Final = f"SELECT ({HELD_LSN})::text, {HELD_TIMELINE} WHERE pg_is_in_recovery()"
 
 
 async def failover(

@@ -10,22 +10,18 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Final
 
-from outlast.plugins.postgres.servers.views import TIMELINE
-
-_POSITION: Final = """
-CASE WHEN pg_is_in_recovery() THEN coalesce(pg_last_wal_replay_lsn(), '0/0') ELSE pg_current_wal_lsn() END
-"""
+from outlast.plugins.postgres.servers.views import LSN, TIMELINE
 
 QUERY: Final = f"""
 SELECT pg_is_in_recovery(),
        {TIMELINE},
-       pg_wal_lsn_diff({_POSITION}, '0/0')::int8,
+       pg_wal_lsn_diff({LSN}, '0/0')::int8,
        (SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'),
        (SELECT coalesce(json_agg(json_build_array(application_name, client_addr, state, sync_state,
                pg_wal_lsn_diff(pg_current_wal_lsn(), replay_lsn)::int8)), '[]')
         FROM pg_stat_replication WHERE NOT pg_is_in_recovery()),
        (SELECT coalesce(json_agg(json_build_array(slot_name, active,
-               pg_wal_lsn_diff({_POSITION}, restart_lsn)::int8)), '[]')
+               pg_wal_lsn_diff({LSN}, restart_lsn)::int8)), '[]')
         FROM pg_replication_slots),
        backends.total, backends.reading, backends.writing, backends.idle_in_transaction,
        bases.inserted, bases.updated, bases.deleted, bases.committed, bases.rolled_back, tables.scans,

@@ -19,6 +19,7 @@ from outlast.plugins.patroni.suite.script import (
     check,
     tagged,
 )
+from outlast.plugins.postgres.servers.views import IS_STANDBY
 
 TIMELINE: Final = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 
@@ -51,7 +52,7 @@ async def _rewind(script: PatroniScript) -> None:
     """A former primary that went on writing is rewound."""
     await script.replicates(A, B, C)
     await script.kill(A, "patroni")
-    await script.answers(f"{B} is promoted", B, "SELECT pg_is_in_recovery()", False)
+    await script.answers(f"{B} is promoted", B, IS_STANDBY, False)
     await script.write(A, f"INSERT INTO {TABLE} VALUES (-1)")
     await script.cluster.start_node(A)
     await script.logs(A, "running pg_rewind")

@@ -18,6 +18,7 @@ from outlast.plugins.patroni.cluster import PatroniCluster
 from outlast.plugins.patroni.features import PatroniFeature, require
 from outlast.plugins.patroni.servers import MEMBER_FILE
 from outlast.plugins.patroni.settings import merge, timing
+from outlast.plugins.postgres.servers.views import IS_STANDBY
 from outlast.systems.wait import wait_for
 
 A, B, C = NODES = ("pg-node-1", "pg-node-2", "pg-node-3")
@@ -76,7 +77,7 @@ class PatroniScript:
     async def is_not_promoted(self, node: str) -> None:
         """Wait until a standby runs and the lease is free; it must leave the lease alone."""
         await self.sees("the lease is free", self.cluster.leader_record, None)
-        await self.answers(f"{node} is a standby", node, "SELECT pg_is_in_recovery()", True)
+        await self.answers(f"{node} is a standby", node, IS_STANDBY, True)
         await self.keeps_leading(None)
 
     async def waits_for(self, primary: str, *standbys: str, kind: str = "sync") -> None:

@@ -9,6 +9,7 @@ from outlast.clock import now_ns, seconds_between
 from outlast.experiments.suites import toolkit
 from outlast.plugins.patroni.settings import WATCHDOG_MARGIN_S, timing
 from outlast.plugins.patroni.suite.script import ONLY_B_SYNC, A, B, PatroniScript, check
+from outlast.plugins.postgres.servers.views import IS_PRIMARY
 
 BACKOFF_S: Final = 12
 
@@ -57,7 +58,7 @@ async def _race_backoff(script: PatroniScript) -> None:
 
     async def is_promoted() -> object:
         await script.sql(A, "SELECT pg_logical_emit_message(true, 'outlast', '')")
-        return await script.sql(B, "SELECT NOT pg_is_in_recovery()")
+        return await script.sql(B, IS_PRIMARY)
 
     await script.replicates(A, B)
     frozen_ns = now_ns()

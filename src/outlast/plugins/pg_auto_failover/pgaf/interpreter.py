@@ -18,6 +18,7 @@ from outlast.pace import scaled
 from outlast.plugins.pg_auto_failover.pgaf.language import MONITOR, Commands, StateGoal
 from outlast.plugins.pg_auto_failover.pgaf.service import PgafService
 from outlast.plugins.postgres.servers.bootstrap import literal
+from outlast.plugins.postgres.servers.views import LSN
 from outlast.systems.wait import wait_for
 
 TIMEOUT_S: Final = 90.0
@@ -33,9 +34,7 @@ SELECT jsonb_build_array(
     ARRAY(SELECT jsonb_build_array(nodename, nodehost, reportedstate, goalstate, true, groupid)
           FROM pgautofailover.event ORDER BY eventid OFFSET {}))
 """
-_POSITION: Final = (
-    "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END"
-)
+_POSITION: Final = f"SELECT {LSN}"
 _MOVES_PRIMARY: Final = re.compile(
     r"pg_autoctl (perform (failover|switchover|promotion)|disable maintenance)"
 )

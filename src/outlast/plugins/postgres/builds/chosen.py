@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from outlast.clusters.system_registry import SYSTEMS
+from outlast.clusters.system_registry import system
 from outlast.config.cluster import ClusterSpec
 from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, find
 from outlast.systems.builds import own_program
@@ -18,8 +18,7 @@ def postgres_origin(spec: ClusterSpec) -> Origin:
 
     Raises UnavailableError.
     """
-    kind = SYSTEMS.get(spec.system)
-    own = own_program(spec, kind.server_build(spec) if kind else "postgres")
+    own = own_program(spec, system(spec.system).server_build(spec) if spec.bin else "postgres")
     return spec.image if own is None else own.parent
 
 

@@ -17,6 +17,7 @@ from outlast.history.history import JSON, Ending
 from outlast.plugins.postgres.backups import backups
 from outlast.plugins.postgres.backups.backup import Kind, Repository
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, one_row, rows
+from outlast.plugins.postgres.servers.views import IS_STANDBY
 from outlast.systems.base import Cluster
 
 SILENT: Final = "/bin/true"
@@ -108,7 +109,7 @@ class ArchiveSilent(SqlFault):
         """A former primary loses the setting when it is rewound or cloned."""
         (target,) = injection.targets
         end = await super().ended(cluster, injection)
-        if end is not None and (await one_row(cluster, target, "SELECT pg_is_in_recovery()"))[0]:
+        if end is not None and (await one_row(cluster, target, IS_STANDBY))[0]:
             return End(Ending.RECOVERED, f"{target} rejoined with the new primary's archive_command")
         return end
 

@@ -24,6 +24,7 @@ class ConnectionsExhausted(AgentFault):
     """
 
     name = "connections_exhausted"
+    module = "outlast.plugins.postgres.faults.host_agents"
     about = "all connection slots of a server are taken; new clients are turned away"
     scope = Scope.SERVERS
 

@@ -12,6 +12,7 @@ from outlast.faults.host.host_state import bring_back
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
+from outlast.plugins.postgres.servers.views import IS_STANDBY
 from outlast.systems.base import Cluster
 
 
@@ -31,7 +32,7 @@ class PromoteBehindManager(SqlFault):
         """Note which timelines each target knows. Raises HostError for one that is a primary."""
         known: dict[str, JSON] = {}
         for target in targets:
-            (standby,) = await one_row(cluster, target, "SELECT pg_is_in_recovery()")
+            (standby,) = await one_row(cluster, target, IS_STANDBY)
             if not standby:
                 raise HostError(f"{target} is a primary already")
             known[target] = list(await _timelines(cluster, target))
@@ -60,7 +61,7 @@ class PromoteBehindManager(SqlFault):
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """The manager has made the node a standby again."""
         (target,) = injection.targets
-        (standby,) = await one_row(cluster, target, "SELECT pg_is_in_recovery()")
+        (standby,) = await one_row(cluster, target, IS_STANDBY)
         return End(Ending.RECOVERED, f"{target} is a standby again") if standby else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:

@@ -72,7 +72,7 @@ class ReplayPause(SqlFault):
         for target in injection.targets:
             pids = pids_of(injection, "startup", target)
             await _hold(cluster, target, name)
-            argv = ["outlast.faults.process.host_agents:guard_replay", *map(str, pids)]
+            argv = ["outlast.plugins.postgres.faults.host_agents:guard_replay", *map(str, pids)]
             await cluster.lab.hosts[target].spawn(Program(name, argv, LOG, module=True, host_time=False))
             await wait_for(
                 partial(_stop_if_paused, cluster, target, pids),

@@ -11,6 +11,7 @@ from outlast.faults.base import Effect, End, Fault, Injection, of_target
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
 from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
+from outlast.plugins.postgres.servers.views import IS_STANDBY
 from outlast.systems import operator_log
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_for
@@ -106,7 +107,7 @@ class SlotDrop(SqlFault):
         for target in injection.targets:
             slot, _sender = _slot(injection, target)
             try:
-                (standby,) = await one_row(cluster, target, "SELECT pg_is_in_recovery()")
+                (standby,) = await one_row(cluster, target, IS_STANDBY)
                 there = await rows(cluster, target, _SLOT, (slot,))
                 if not standby and not there:
                     await rows(cluster, target, "SELECT pg_create_physical_replication_slot(%s)", (slot,))

@@ -98,9 +98,11 @@ class NodeHealth:
             await asyncio.sleep(POLL_S)
 
     async def _ask(self, connection: Any) -> None:
+        from outlast.plugins.postgres.servers.views import IS_STANDBY  # here: it imports psycopg
+
         while True:
             async with asyncio.timeout(ASK_TIMEOUT_S):
-                row = await (await connection.execute(b"SELECT pg_is_in_recovery()")).fetchone()
+                row = await (await connection.execute(IS_STANDBY)).fetchone()
             self.note(in_recovery=bool(row[0]), at_ns=now_ns())
             await asyncio.sleep(POLL_S)
 

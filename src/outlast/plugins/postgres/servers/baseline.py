@@ -18,7 +18,7 @@ from outlast.clusters.wholeness import wait_until_whole
 from outlast.config import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.pace import scaled
-from outlast.plugins.postgres.servers.views import Connection, fetch_within, within
+from outlast.plugins.postgres.servers.views import REPLAY_PAUSED, Connection, fetch_within, within
 from outlast.systems.base import Cluster, HasServers
 
 QUERY_TIMEOUT_S: Final = 5.0
@@ -70,13 +70,13 @@ _CONTENTS: Final = "\nUNION ALL ".join(
 )
 # The settings that are left out follow a node's role, so a failover changes them, or are the paths of files whose
 # rules are compared instead.
-_SETTINGS: Final = """
+_SETTINGS: Final = f"""
 SELECT 'the setting ' || name, setting FROM pg_file_settings
 WHERE (applied OR error IS NOT NULL) AND name
   !~ '^(primary_|recovery_target|synchronous_standby_names|hba_file|ident_file)'
 UNION ALL SELECT 'pg_hba.conf', (type, database, user_name, address, auth_method)::text FROM pg_hba_file_rules
 UNION ALL SELECT 'logical replication slots', slot_name FROM pg_replication_slots WHERE slot_type = 'logical'
-UNION ALL SELECT 'paused replay', '' WHERE CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END
+UNION ALL SELECT 'paused replay', '' WHERE {REPLAY_PAUSED}
 """
 
 

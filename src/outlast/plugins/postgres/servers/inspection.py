@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import psycopg
 
-from outlast.plugins.postgres.servers.views import ServerView, server_view
+from outlast.plugins.postgres.servers.views import REPLAY_PAUSED, ServerView, server_view
 from outlast.units import parse_lsn
 
 STATEMENT_TIMEOUT_MS: Final = 3000
@@ -63,11 +63,11 @@ FROM pg_db_role_setting s LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg
      unnest(s.setconfig) AS setting
 WHERE setting LIKE 'synchronous_commit=%%'
 """
-_ABOUT: Final = """
+_ABOUT: Final = f"""
 SELECT current_setting('server_version'), (SELECT system_identifier::text FROM pg_control_system()),
        extract(epoch FROM now() - pg_last_xact_replay_timestamp())::float8,
        CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn()::text ELSE pg_current_wal_flush_lsn()::text END,
-       pg_is_in_recovery() AND pg_is_wal_replay_paused(), pg_has_role('pg_monitor', 'USAGE'),
+       {REPLAY_PAUSED}, pg_has_role('pg_monitor', 'USAGE'),
        coalesce((SELECT substring(setting from 'application_name=''?([^ '']+)') FROM pg_settings
                  WHERE name = 'primary_conninfo'), nullif(current_setting('cluster_name'), ''))
 """

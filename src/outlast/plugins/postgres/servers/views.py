@@ -43,13 +43,13 @@ IS_PRIMARY: Final = "SELECT NOT pg_is_in_recovery()"
 
 _SERVER: Final = f"SELECT pg_is_in_recovery(), {TIMELINE}, ({LSN})::text"
 
-RECEIVED: Final = f"""
-SELECT ({TIMELINE})::int,
-       (CASE WHEN pg_is_in_recovery()
-             THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), '0/0')
-             ELSE pg_current_wal_lsn() END)::text
+HELD_LSN: Final = """
+CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), '0/0')
+     ELSE pg_current_wal_lsn() END
 """
-"""The timeline and the position that a server has received: a standby may be told to replay late."""
+"""SQL for how much WAL a server holds. On a standby that is what it has received, which it may replay late."""
+
+RECEIVED: Final = f"SELECT ({TIMELINE})::int, ({HELD_LSN})::text"
 
 COMMIT_SETTING: Final = (
     "SELECT setting FROM pg_file_settings WHERE name = 'synchronous_commit' AND applied "

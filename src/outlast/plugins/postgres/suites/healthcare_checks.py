@@ -17,6 +17,7 @@ from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, expect
 from outlast.experiments.suites.toolkit import FAILOVER_S_MAX, ask, injected, within_limit
 from outlast.plugins.postgres.datasets.load import DATASETS
+from outlast.plugins.postgres.servers.views import IS_STANDBY
 from outlast.systems.base import HasLeaderRecord, HasLogs, Role, Switchable
 from outlast.systems.wait import wait_for
 
@@ -55,7 +56,7 @@ async def health(stage: Stage) -> Sequence[Finding]:
     """Test 1: one primary, its replicas in recovery, the same counts in every table on every node."""
     _needs_clinic(stage)
     nodes = [node.name for node in stage.cluster.spec.nodes]
-    recovering = {node: (await ask(stage, node, "SELECT pg_is_in_recovery()"))[0][0] for node in nodes}
+    recovering = {node: (await ask(stage, node, IS_STANDBY))[0][0] for node in nodes}
     primaries = [node for node, yes in recovering.items() if not yes]
     shown = ", ".join(f"{node} {'t' if yes else 'f'}" for node, yes in recovering.items())
     (counts,) = await ask(stage, await toolkit.primary(stage), _COUNTS)

@@ -1,0 +1,62 @@
+"""The programs that PostgreSQL's faults run on a host; see ``outlast.faults.process.host_agents``."""
+
+from __future__ import annotations
+
+import contextlib
+import select
+import signal
+import socket
+import struct
+import sys
+import time
+from pathlib import Path
+
+from outlast.faults.process.host_agents import exit_cleanly, send_signal
+
+
+def guard_replay() -> int:
+    """argv: pid of a standby's startup process, which the fault stops. Lets it continue when the server needs it.
+
+    A paused replay does not hold up a promotion or a shutdown, so a stopped one must not either. The postmaster asks
+    for both with a signal, which stays pending while the process is stopped.
+    """
+    pid = int(sys.argv[1])
+    needed = sum(1 << (number - 1) for number in (signal.SIGTERM, signal.SIGQUIT, signal.SIGUSR2))
+    signal.signal(signal.SIGTERM, exit_cleanly)
+    try:
+        with contextlib.suppress(OSError):  # the process has gone
+            while True:
+                status = Path(f"/proc/{pid}/status").read_text()
+                if int(status.partition("ShdPnd:")[2].split()[0], 16) & needed:
+                    break
+                time.sleep(0.05)
+    finally:
+        send_signal(pid, signal.SIGCONT)
+    return 0
+
+
+def hold_connections() -> int:
+    """argv: address, port, how many. Opens connections that never answer the server's question for a password.
+
+    Each takes a backend's slot until the server's authentication_timeout; then it is opened again.
+    """
+    address, port, wanted = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
+    settings = b"user\0outlast\0database\0postgres\0\0"
+    hello = struct.pack("!II", len(settings) + 8, 196608) + settings  # protocol 3.0
+    held: list[socket.socket] = []
+    while True:
+        gone = set(select.select(held, [], [], 0.05)[0]) if held else set()
+        for connection in gone:
+            with contextlib.suppress(OSError):
+                if connection.recv(65536):
+                    continue  # its question
+            held.remove(connection)
+            connection.close()
+        while len(held) < wanted:
+            try:
+                connection = socket.create_connection((address, port), 1)
+                connection.sendall(hello)
+                held.append(connection)
+            except OSError:
+                break
+        time.sleep(0.02)
