@@ -40,6 +40,8 @@ class Plugin:
     faults: Listing = field(default_factory=dict)
     workloads: Listing = field(default_factory=dict)
     checks: Listing = field(default_factory=dict)
+    models: Listing = field(default_factory=dict)
+    formats: Listing = field(default_factory=dict)
     routes: Listing = field(default_factory=dict)
     services: Listing = field(default_factory=dict)
     runtimes: Listing = field(default_factory=dict)
@@ -117,8 +119,12 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
             try:
                 found.append((name, self[name]))
             except PluginError as error:
-                _warn(error.message)
+                warn_once(error.message)
         return found
+
+    def built_in(self) -> list[PartT]:
+        """Return the parts of the built-in plugins, without reading entry points."""
+        return [self[name] for name in _built_in_entries(self.kind)]
 
     def plugin_of(self, name: str) -> LoadedPlugin | None:
         """Return the plugin that lists a name, or None."""
@@ -146,14 +152,14 @@ def installed_plugins() -> tuple[LoadedPlugin, ...]:
         try:
             plugin = point.load()
         except (Exception, SystemExit) as error:  # noqa: BLE001 - another package's code can raise anything
-            _warn(f"plugin {point.name} is skipped: {point.value} cannot be imported: {_one_line(error)}")
+            warn_once(f"plugin {point.name} is skipped: {point.value} cannot be imported: {_one_line(error)}")
             continue
         if isinstance(plugin, Plugin):
             found.append(
                 LoadedPlugin(point.name, sys.modules[point.module].__package__ or point.module, plugin)
             )
         else:
-            _warn(f"plugin {point.name} is skipped: {point.value} is not an outlast.sdk.Plugin")
+            warn_once(f"plugin {point.name} is skipped: {point.value} is not an outlast.sdk.Plugin")
     return tuple(found)
 
 
@@ -180,7 +186,9 @@ def _merged(kind: str, known: Mapping[str, _Entry], plugins: tuple[LoadedPlugin,
         for name, reference in _listed(owner, kind):
             if name in entries:
                 first = entries[name].owner.name
-                _warn(f"plugin {owner.name}: its {kind[:-1]} {name} is skipped: plugin {first} has that name")
+                warn_once(
+                    f"plugin {owner.name}: its {kind[:-1]} {name} is skipped: plugin {first} has that name"
+                )
             else:
                 entries[name] = _Entry(owner, reference)
     return entries
@@ -224,7 +232,7 @@ def _one_line(error: BaseException) -> str:
 
 
 @cache
-def _warn(line: str) -> None:
+def warn_once(line: str) -> None:
     """Log a warning, once. Python prints it on stderr unless the program has set up logging."""
     import logging  # here: load workers do without it
 

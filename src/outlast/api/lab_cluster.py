@@ -21,7 +21,7 @@ from outlast.api.base import ClusterHandle, Limits
 from outlast.api.connection_info import ConnectionInfo
 from outlast.api.loop_thread import LoopThread
 from outlast.api.recording import LONGEST_S, SEED_BITS, Recorded, Recording
-from outlast.checkers.fast_forward import FLATTERED
+from outlast.checkers.definition import LIMITS
 from outlast.clock import deadline_ns, now_ns, seconds_between
 from outlast.clusters import lifecycle, lookup
 from outlast.clusters import operation as operate
@@ -330,7 +330,8 @@ class OwnCluster(ClusterHandle):
         second, None for as fast as answers come. limits: as a drill's checks (``outage_s``, ``availability``, …); the
         system's own promises without. params: the workload's own. name: under which the run is stored.
         """
-        if self._fast_forward and (flattered := [key for key in FLATTERED.values() if key in (limits or {})]):
+        flattered = [key for key in LIMITS if key in (limits or {}) and LIMITS[key].includes_detection]
+        if self._fast_forward and flattered:
             reason = f"{', '.join(flattered)} cannot be judged with fast-forward, which skips detection"
             raise ConfigError(
                 reason, key="limits", hint="remove the limit, or use a cluster without fast_forward"

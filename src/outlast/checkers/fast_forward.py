@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import Final
 
 from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.definition import definition_of
 from outlast.history.fast_forward import FAST_FORWARD, detection_skips, is_fast_forwarded
 from outlast.history.history import History
 
-FLATTERED: Final[Mapping[str, str]] = {
-    "outage": "outage_s",
-    "availability": "availability",
-    "writable_again": "writable_again_s",
-    "stale_reads": "stale_read_s",
-}
-"""The checks whose figures include the time to detect a dead node, each with the name of its limit."""
+
+def flattered_limit(finding: str) -> str:
+    """Return the limit of a finding whose figure includes the time to detect a dead node; "" for any other."""
+    limit = definition_of(finding).limit
+    return limit.name if limit and limit.includes_detection else ""
 
 
 def with_fast_forward(findings: Sequence[Finding], history: History, *, requested: bool) -> list[Finding]:
@@ -39,14 +37,12 @@ def with_fast_forward(findings: Sequence[Finding], history: History, *, requeste
 
 def _not_judged(finding: Finding) -> Finding:
     # Without a value there is no figure to flatter: for example, no write was ever acknowledged again.
-    if finding.name not in FLATTERED or finding.value is None:
+    if not (key := flattered_limit(finding.name)) or finding.value is None:
         return finding
     never_ended = any(piece.details.get("ended") is False for piece in finding.evidence)
     verdict = finding.verdict
     if verdict is Verdict.FAIL:
         verdict = Verdict.UNKNOWN if never_ended else Verdict.PASS
     limit = "" if finding.limit is None else f" against its limit of {finding.limit}"
-    summary = (
-        f"{finding.summary}; {FLATTERED[finding.name]} is not judged{limit}, because detection was skipped"
-    )
+    summary = f"{finding.summary}; {key} is not judged{limit}, because detection was skipped"
     return replace(finding, verdict=verdict, summary=summary, limit=None, judged=verdict is not Verdict.PASS)

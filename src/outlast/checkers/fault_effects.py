@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.definition import definition_of
 from outlast.history.history import Ending, FaultRecord, History
 from outlast.units import NS_PER_S
 
@@ -55,6 +56,38 @@ class FaultEffects:
         if kept := sum(fault.permanent for fault in faults):
             summary = f"{count} of {count} faults took effect; {kept} never healed, as the drill asks"
         return Finding(self.name, Verdict.PASS, summary + _shortened(faults), value=count)
+
+
+def unless_unhealed(finding: Finding, history: History) -> Finding:
+    """Return ``invalid`` for a failure that a fault which Outlast could not heal may have caused; else the finding.
+
+    Such a fault keeps nodes away and clients waiting. It excuses no lost write, no two writers, no tables that differ,
+    and nothing that was over before Outlast tried to heal it.
+    """
+    unhealed = [fault for fault in history.faults if _heal_failed(fault)]
+    if not unhealed or finding.verdict is not Verdict.FAIL:
+        return finding
+    check, first = definition_of(finding.name), min(unhealed, key=_given_up_ns)
+    after_load = _given_up_ns(first) >= history.end_ns
+    if not check.may_be_late(finding.anomalies) or (after_load and not check.awaited):
+        return finding
+    tried_s = (_given_up_ns(first) - history.start_ns) / NS_PER_S
+    details = finding.evidence[0].details if finding.evidence else {}
+    until_s = details.get("until_s")
+    if isinstance(until_s, float) and until_s < tried_s and details.get("ended") is not False:
+        return finding
+    summary = f"Outlast could not heal {first.fault} on {', '.join(first.targets)}: {finding.summary}"
+    return replace(finding, verdict=Verdict.INVALID, summary=summary)
+
+
+def _heal_failed(fault: FaultRecord) -> bool:
+    """Whether its healing was tried in vain: when it was due, or after an injection that failed half-way."""
+    was_tried = fault.healing_ns is not None or fault.effective is None
+    return was_tried and fault.healed_ns is None and not fault.permanent and fault.ending != Ending.HUNG
+
+
+def _given_up_ns(fault: FaultRecord) -> int:
+    return fault.healing_ns or fault.started_ns
 
 
 def _shortened(faults: Sequence[FaultRecord]) -> str:

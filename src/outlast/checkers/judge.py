@@ -2,37 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import replace
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from outlast.checkers.base import Checker, Finding, Verdict, run_checker
-from outlast.checkers.consistency.counter import CounterBounds
-from outlast.checkers.consistency.sessions import SessionGuarantees
-from outlast.checkers.consistency.set_full import SetFull
-from outlast.checkers.consistency.unique_ids import UniqueIds
-from outlast.checkers.consistency.visible_in_order import Comments, Sequential
 from outlast.checkers.durability.writes import nothing_acknowledged
-from outlast.checkers.etcd_model import ETCD
-from outlast.checkers.linearizable.check import Linearizable
-from outlast.checkers.linearizable.models import MODELS as LINEARIZABLE_MODELS
-from outlast.checkers.logs.kafka import FUNCTIONS as KAFKA_FUNCTIONS
-from outlast.checkers.logs.kafka import KafkaQueue
-from outlast.checkers.logs.log import Log
-from outlast.checkers.logs.total_queue import TotalQueue
-from outlast.checkers.transactions.bank import Bank
-from outlast.checkers.transactions.check import ListAppend, RwRegister
+from outlast.checkers.models import MODEL_DEFINITIONS, STRICT, model_for, model_names
 from outlast.checkers.transactions.consistency import LEVELS
-from outlast.checkers.transactions.long_fork import LongFork
 from outlast.checkers.unjudgeable import unjudgeable
 from outlast.clock import deadline_ns, seconds_until
 from outlast.errors import ConfigError, HistoryError
 from outlast.history.dropped import dropped_from
 from outlast.history.history import JSON, History
 from outlast.history.op import Outcome
-from outlast.history.values import freeze
 
-STRICT: Final = "strict-serializable"
 DEFAULT_TIMEOUT_S: Final = 600.0
 """How long all checkers of a history may take together, when nothing else is said."""
 _AFTER_FAILURE_S: Final = 3.0
@@ -40,51 +23,16 @@ _AFTER_FAILURE_S: Final = 3.0
 CONSISTENCIES: Final = tuple(reversed(LEVELS))
 """What ``--consistency`` takes, strongest first."""
 
+if TYPE_CHECKING:
+    MODELS: tuple[str, ...]
+    INITIALS: tuple[str, ...]
+else:
 
-def _queue(history: History, strict: bool) -> tuple[Checker, ...]:
-    if KAFKA_FUNCTIONS & set(history.ops.f_names):  # Jepsen calls that a queue too
-        return (KafkaQueue(),)
-    balance = TotalQueue(linearizable=strict)
-    return (balance, Linearizable("queue")) if strict else (balance,)
-
-
-_CHECKERS: Final[dict[str, Callable[[History, bool], tuple[Checker, ...]]]] = {
-    "queue": _queue,
-    "counter": lambda _, strict: (CounterBounds(), Linearizable("counter")) if strict else (CounterBounds(),),
-    "set": lambda _, strict: (
-        (SetFull(linearizable=True), Linearizable("set")) if strict else (SetFull(linearizable=False),)
-    ),
-    "bank": lambda _, __: (Bank(),),
-    "log": lambda _, strict: (Log(linearizable=strict),),
-    "long-fork": lambda _, __: (LongFork(),),
-    "sessions": lambda _, __: (SessionGuarantees(),),
-    "unique-ids": lambda _, __: (UniqueIds(),),
-    "kafka": lambda _, __: (KafkaQueue(),),
-    "comments": lambda _, __: (Comments(),),
-    "sequential": lambda _, __: (Sequential(),),
-    "etcd": lambda _, __: (Linearizable(spec=ETCD),),
-}
-MODELS: Final = tuple(
-    dict.fromkeys(
-        [
-            *LINEARIZABLE_MODELS,
-            "bank",
-            "log",
-            "list-append",
-            "rw-register",
-            "long-fork",
-            "sessions",
-            "unique-ids",
-            "etcd",
-            "kafka",
-            "comments",
-            "sequential",
-        ]
-    )
-)
-"""What ``--model`` takes."""
-INITIALS: Final = ("register", "cas-register", "kv", "counter", "semaphore", "bank", "rw-register")
-"""The models that take an initial value."""
+    def __getattr__(name):
+        """Give ``MODELS``, the names of all models, and ``INITIALS``, of those with an initial value."""
+        if name in ("MODELS", "INITIALS"):
+            return model_names(with_initial=name == "INITIALS")
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
 def checkers_for(
@@ -99,8 +47,10 @@ def checkers_for(
     Raises ConfigError for a name that is none of MODELS and CONSISTENCIES, and for an initial value that the
     model does not have.
     """
-    if model not in MODELS:
-        raise ConfigError(f"there is no model {model}", key="model", hint=f"models: {', '.join(MODELS)}")
+    if model not in MODEL_DEFINITIONS:
+        raise ConfigError(
+            f"there is no model {model}", key="model", hint=f"models: {', '.join(model_names())}"
+        )
     consistency = consistency.lower()  # PRAM is written in capitals elsewhere
     consistency = STRICT if consistency == "strong-serializable" else consistency  # Elle's name
     if consistency not in LEVELS:
@@ -109,29 +59,14 @@ def checkers_for(
             key="consistency",
             hint=f"levels: {', '.join(CONSISTENCIES)}",
         )
-    if initial is not None and model not in INITIALS:
-        raise ConfigError(
-            f"a {model} has no initial value", key="initial", hint=f"models that have: {', '.join(INITIALS)}"
-        )
-    if model in ("semaphore", "bank") and initial is not None and type(initial) is not int:
-        what = "a number of permits" if model == "semaphore" else "the total of all balances"
-        raise ConfigError(
-            f"a {model} begins with {what}, not {initial!r}", key="initial", hint="for example --initial 100"
-        )
-    if model == "list-append":
-        return (ListAppend(consistency),)
-    if model == "rw-register":
-        return (RwRegister(consistency, freeze(initial)),)
-    if model == "bank" and type(initial) is int:
-        return (Bank(initial),)
-    if model == "counter" and type(initial) is int:
-        bounds = CounterBounds(initial)
-        return (bounds, Linearizable(model, initial=initial)) if consistency == STRICT else (bounds,)
-    if initial is not None:
-        return (Linearizable(model, initial=freeze(initial)),)
-    if model in _CHECKERS:
-        return _CHECKERS[model](history, consistency == STRICT)
-    return (Linearizable(model),)
+    asked = MODEL_DEFINITIONS[model]
+    if initial is not None and not asked.has_initial:
+        hint = f"models that have: {', '.join(model_names(with_initial=True))}"
+        raise ConfigError(f"a {model} has no initial value", key="initial", hint=hint)
+    if asked.initial_count and initial is not None and type(initial) is not int:
+        reason = f"a {model} begins with {asked.initial_count}, not {initial!r}"
+        raise ConfigError(reason, key="initial", hint="for example --initial 100")
+    return model_for(model, history.ops).make(consistency, initial)
 
 
 def judge(

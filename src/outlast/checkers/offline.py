@@ -11,11 +11,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from outlast.checkers.base import Finding, Verdict, worst
-from outlast.checkers.judge import DEFAULT_TIMEOUT_S, MODELS, STRICT, checkers_for, judge
+from outlast.checkers.judge import DEFAULT_TIMEOUT_S, checkers_for, judge
+from outlast.checkers.models import STRICT, model_names
 from outlast.clock import deadline_ns
 from outlast.errors import ConfigError, HistoryError
 from outlast.former_name import current_format
-from outlast.history.formats import FORMATS, MODEL_OF, guess_format, read_history, read_history_text
+from outlast.history.formats import guess_format, read_history, read_history_text
+from outlast.history.formats.definition import FORMAT_DEFINITIONS, format_names
 from outlast.history.formats.guess import guess_of, guess_text_format
 from outlast.history.formats.limits import DEFAULT_MAX_BYTES, ReadingTimeoutError
 from outlast.history.history import JSON, History
@@ -60,8 +62,10 @@ def check(
     line, for a history that cannot be read, that is too large or that the model cannot take.
     """
     format = current_format(format)
-    if format is not None and format not in FORMATS:
-        raise ConfigError(f"there is no format {format}", key="format", hint=f"formats: {', '.join(FORMATS)}")
+    if format is not None and format not in FORMAT_DEFINITIONS:
+        raise ConfigError(
+            f"there is no format {format}", key="format", hint=f"formats: {', '.join(format_names())}"
+        )
     if model is not None:
         _check_names(model, consistency, initial)  # before a long file is read
     text = path_or_text if isinstance(path_or_text, str) and _is_text(path_or_text) else None
@@ -92,9 +96,9 @@ def check(
 
 
 def _model(model: str | None, format: str) -> str:
-    if model is None and format not in MODEL_OF:
-        raise ConfigError("is missing", key="--model", hint=f"models: {', '.join(MODELS)}")
-    return MODEL_OF[format] if model is None else model
+    if model is None and not (model := FORMAT_DEFINITIONS[format].model):
+        raise ConfigError("is missing", key="--model", hint=f"models: {', '.join(model_names())}")
+    return model
 
 
 def _check_names(model: str, consistency: str, initial: JSON) -> None:

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from outlast.checkers.base import Finding
+from outlast.checkers.definition import Slowed, definition_of
 from outlast.history.history import History
 from outlast.history.lateness import Lateness
 from outlast.units import NS_PER_S
@@ -28,12 +29,6 @@ WORK_S_MIN: Final = 0.25
 OUTAGE_DELAY_S_MAX: Final = FAILOVER_WORK_S * (WAKING_SLOWDOWN_MAX - 1)
 
 _SPANS_MAX: Final = 200
-_MOSTLY_TIMERS: Final = frozenset({"outage", "command_outage", "reconnect", "stale_reads"})
-_MOSTLY_WORK: Final = frozenset({"rejoin", "replay_lag", "writable_again"})
-_SHARES: Final = frozenset({"availability", "success"})
-_COUNTS: Final = frozenset({"read_errors", "write_errors"})
-_AWAITED: Final = frozenset({"recovery", "rejoin", "replicas_equal"})
-"""Findings that fail without a figure when a node has not come back by the end of the wait."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,24 +72,24 @@ def unexplained(finding: Finding, overload: Overload, history: History | None, u
     history: of the run, without which only times and throughput are weighed. unsent: the share of ops that overload
     kept from being sent.
     """
-    name, margin = finding.name, finding.margin
+    check, margin = definition_of(finding.name), finding.margin
     if finding.evidence and finding.evidence[0].details.get("ended") is False:
         return "the outage never ended"
     if margin is None or not isinstance(finding.limit, int | float):
-        return _never_back(overload, history) if name in _AWAITED and history is not None else ""
+        return _never_back(overload, history) if check.awaited and history is not None else ""
     missed, limit = -margin, float(finding.limit)
-    if name == "throughput":
+    if check.slowed is Slowed.RATE:
         slowdown = overload.slowdown()
         return (
             f"it explains a slowdown of at most {slowdown:.1f}×"
             if (limit - missed) * slowdown < limit
             else ""
         )
-    if name in _SHARES | _COUNTS:
+    if check.slowed in (Slowed.SHARE, Slowed.ERRORS):
         return "" if history is None else _too_many_failed(finding, missed, overload, history, unsent)
-    if name in _MOSTLY_TIMERS:
+    if check.slowed is Slowed.TIMERS:
         delay_s = overload.delay_s(min(limit, FAILOVER_WORK_S), limit + missed, WAKING_SLOWDOWN_MAX)
-    elif name in _MOSTLY_WORK or name.endswith("_s"):
+    elif check.slowed is Slowed.WORK:
         delay_s = overload.delay_s(min(limit, RECOVERY_WORK_S), limit + missed, SLOWDOWN_MAX)
     else:
         return ""
@@ -108,12 +103,13 @@ def _too_many_failed(
     load_s = (history.end_ns - history.start_ns) / NS_PER_S
     if load_s <= 0 or not len(history.ops):
         return ""
-    work_s = FAILOVER_WORK_S
-    if finding.name == "availability" and isinstance(finding.limit, int | float):
+    check, work_s = definition_of(finding.name), FAILOVER_WORK_S
+    includes_failovers = check.slowed is Slowed.SHARE and check.limit and check.limit.includes_detection
+    if includes_failovers and isinstance(finding.limit, int | float):
         work_s = min(work_s * max(1, len(history.faults)), (1 - finding.limit) * load_s)
     during = Overload(overload.lateness, history.start_ns, history.end_ns, overload.starved)
     share = unsent + during.delay_s(work_s, FAILOVER_WORK_S, WAKING_SLOWDOWN_MAX) / load_s
-    missed_share = missed / len(history.ops) if finding.name in _COUNTS else missed
+    missed_share = missed / len(history.ops) if check.slowed is Slowed.ERRORS else missed
     return f"it explains the failure of at most {share:.1%} of the ops" if missed_share > share else ""
 
 

@@ -14,6 +14,7 @@ import numpy as np
 from outlast.checkers.availability.rejoin import HELD_S
 from outlast.checkers.availability.windows import fault_windows, outside
 from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.definition import Slowed, definition_of
 from outlast.checkers.overload_delay import OUTAGE_DELAY_S_MAX, Overload, unexplained
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.lateness import Lateness
@@ -35,41 +36,13 @@ HUNG_NS: Final = 2 * NS_PER_S
 TOO_BUSY: Final = "this machine was too busy"
 """How every reason begins, by which whoever repeats runs knows it."""
 
-BY_TIME: Final = frozenset(
-    {
-        "availability",
-        "command_outage",
-        "experiment",
-        "expected_finding",
-        "failovers",
-        "leader_changes",
-        "nodes_healthy",
-        "outage",
-        "read_errors",
-        "reconnect",
-        "recovery",
-        "rejoin",
-        "replay_lag",
-        "stale_reads",
-        "success",
-        "throughput",
-        "promotions",
-        "unplanned_promotions",
-        "validations",
-        "writable_again",
-        "write_errors",
-    }
-)
-"""Findings on times, throughput and refused ops; so are those whose name ends with ``_s``."""
-_LATE_ONLY: Final = {"replicas_equal": frozenset({"missing"})}
-"""Findings on more than time, and which of their anomalies may be lateness alone."""
 _STARVING: Final = "cpu_starve"
 """The fault that takes processor time on purpose: what it makes others wait is the experiment."""
 
 
 def is_by_time(name: str) -> bool:
     """Whether the finding of this name judges times, throughput or refused ops."""
-    return name in BY_TIME or name.endswith("_s")
+    return definition_of(name).slowed is not Slowed.NEVER
 
 
 def too_busy(
@@ -130,8 +103,7 @@ def excused(
     """
     if lateness is None or not lateness.samples or finding.verdict not in (Verdict.FAIL, Verdict.UNKNOWN):
         return finding
-    late_only = _LATE_ONLY.get(finding.name, frozenset())
-    if not is_by_time(finding.name) and not (finding.anomalies and set(finding.anomalies) <= late_only):
+    if not definition_of(finding.name).may_be_late(finding.anomalies):
         return finding
     since_ns, until_ns = lateness.samples[0][0], lateness.samples[-1][0]
     details = finding.evidence[0].details if finding.evidence else {}

@@ -4,21 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Final
 
+from outlast.checkers.definition import LIMITS
 from outlast.config.document import Document
 from outlast.config.drill import DrillSpec
 from outlast.config.formats.base import Path
 from outlast.config.overrides import Override, parse_override
-
-FULL_RUN_LIMITS: Final = frozenset(
-    {
-        *("availability", "success", "throughput", "read_errors", "write_errors"),
-        *("replay_lag_s", "stale_read_s", "unplanned_promotions"),
-        *("memory_mib_per_day", "descriptors_per_day", "disk_mib_per_day"),
-    }
-)
-"""Limits on the run as a whole or on the time without faults. An early end would change what they measure."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,8 +40,8 @@ def until_conflict(drill: DrillSpec) -> UntilConflict | None:
             )
             hint = f"set heal to after_failover or a duration, or {remove}"
             return UntilConflict(("timeline", index, "heal"), reason, hint)
-    for limit in drill.checks:
-        if limit in FULL_RUN_LIMITS:
+    for limit, value in drill.checks.items():
+        if value is not False and _is_on_whole_run(limit):
             reason = "is measured over the whole duration, so the load cannot end at recovery"
             return UntilConflict(("checks", limit), reason, f"remove this limit, or {remove}")
     return None
@@ -79,10 +70,14 @@ def with_overrides_first(document: Document, written: Document, overrides: Seque
 def _needs_full_duration(override: Override, document: Document, written: Document) -> bool:
     key = override.path[0]
     if key == "checks":
-        return bool(FULL_RUN_LIMITS & _names(document, key))
+        return any(map(_is_on_whole_run, _names(document, key)))
     if key == "workload":
         return _names(document, key) != _names(written, key)
     return key in ("duration", "timeline")
+
+
+def _is_on_whole_run(limit: str) -> bool:
+    return limit in LIMITS and LIMITS[limit].whole_run
 
 
 def _names(document: Document, key: str) -> set[str]:

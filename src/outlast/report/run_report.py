@@ -12,7 +12,7 @@ from pathlib import Path
 import numpy as np
 
 from outlast.checkers.base import Verdict
-from outlast.checkers.fast_forward import FLATTERED
+from outlast.checkers.fast_forward import flattered_limit
 from outlast.checkers.too_busy import figures as lateness_figures
 from outlast.checkers.too_busy import unsent_share
 from outlast.history.access import writes
@@ -226,7 +226,7 @@ class RunReport:
         """What a reader must know about a fast-forwarded run; "" for any other."""
         if not self.fast_forward:
             return ""
-        unjudged = (FLATTERED[check.name] for check in self.checks if not check.judged)
+        unjudged = (flattered_limit(check.name) or check.name for check in self.checks if not check.judged)
         names = dict.fromkeys(("outage_s", "availability", *unjudged))
         return f"fast-forward: detection was skipped; not judged: {', '.join(names)}"
 

@@ -15,9 +15,11 @@ from typing import Final
 
 from outlast.checkers.availability.rejoin import last_healing_ns, whole_again_s
 from outlast.checkers.base import Checker, Finding, Verdict, run_checker, worst
+from outlast.checkers.definition import LIMITS, definition_of
 from outlast.checkers.fast_forward import with_fast_forward
+from outlast.checkers.fault_effects import unless_unhealed
 from outlast.checkers.too_busy import AsPlanned, excused
-from outlast.clock import now_ns, seconds_between, timestamp
+from outlast.clock import now_ns, seconds_between, seconds_until, timestamp
 from outlast.clusters.stopped_members import start_stopped
 from outlast.clusters.versions import postgres_version, versions
 from outlast.clusters.wholeness import wait_until_whole
@@ -45,7 +47,7 @@ from outlast.report.findings import finding_document
 from outlast.report.postgresql_version import UPGRADED_FROM
 from outlast.report.run_report import RunReport, run_report
 from outlast.run.cause_rules import diagnostician_for, explained_again, logged_lines
-from outlast.run.checks import Terms, make_checkers, measured_availability
+from outlast.run.checks import Terms, make_checkers, measured_availability, not_installed
 from outlast.run.differences import differences
 from outlast.run.final_read import final_reader
 from outlast.run.node_logs import store_logs
@@ -218,7 +220,9 @@ async def judge_and_store(
 def _in_context(findings: Sequence[Finding], history: History, document: RunDocument) -> list[Finding]:
     """Return the findings with their causes, those invalid that our own slowness may have made, and what else it has
     spoilt. Overload never excuses a finding whose cause it cannot produce."""
-    findings = with_fast_forward(findings, history, requested=document.drill.get(FAST_FORWARD) is True)
+    requested = document.drill.get(FAST_FORWARD) is True
+    findings = with_fast_forward([*map(_directed, findings)], history, requested=requested)
+    findings = [unless_unhealed(finding, history) for finding in findings]
     planned = run_checker(AsPlanned(), history, CHECK_TIMEOUT_S)
     diagnostician = diagnostician_for(document)
     judged = [
@@ -230,15 +234,41 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
     return judged if planned.verdict is Verdict.PASS else [*judged, diagnostician.explained(planned, history)]
 
 
-def judge_again(history: History, document: RunDocument, drill: DrillSpec) -> RunDocument:
-    """Return the document of a stored run with its findings made anew from its history."""
+def _directed(finding: Finding) -> Finding:
+    """Return a finding with the direction that its limit declares, so that its margin has the right sign."""
+    limit = definition_of(finding.name).limit
+    return replace(finding, at_least=True) if limit and limit.at_least and finding.limit else finding
+
+
+def judge_again(
+    history: History,
+    document: RunDocument,
+    drill: DrillSpec,
+    deadline: int | None = None,
+    warn: Callable[[str], None] = lambda _: None,
+) -> RunDocument:
+    """Return the document of a stored run with its findings made again from its history.
+
+    Args:
+        history: The run's.
+        document: The run's. It keeps the findings that cannot be made again.
+        drill: Whose checks judge it.
+        deadline: Monotonic ns, for all checkers together. Without one, each has CHECK_TIMEOUT_S.
+        warn: Is given a line for each workload or check that is no longer installed.
+    """
+    if lacking := not_installed(drill):
+        warn(f"not installed: {', '.join(lacking)}; the run is shown as it was judged")
+        return document
+    for name in [name for name in drill.checks if name not in LIMITS]:
+        warn(f"not installed: the check of {name}; its finding is shown as it was stored")
+    drill = replace(drill, checks={name: limit for name, limit in drill.checks.items() if name in LIMITS})
     model_s = float(str(document.notes.get("model_s")))
     relink_s = float(str(document.notes.get("relink_s", 0.0)))  # runs of older versions have none
     ranks: Mapping[str, int] = {}
     if drill.checks.get("by_priority", False):
         ranks = priorities(stored_cluster(document.cluster, f"the cluster of {document.name}"))
     terms = Terms(drill, model_s, len(document.plan), ranks, relink_s)
-    findings = [run_checker(checker, history, scaled(CHECK_TIMEOUT_S)) for checker in make_checkers(terms)]
+    findings = [_run_until(checker, history, deadline) for checker in make_checkers(terms)]
     findings += unjudged_limits(drill.checks, [finding.name for finding in findings])
     findings = _in_context(findings, history, document)
     # What only the live cluster could tell is kept as it was found.
@@ -254,6 +284,15 @@ def judge_again(history: History, document: RunDocument, drill: DrillSpec) -> Ru
     return replace(
         document, verdict=verdict, findings=(*(finding_document(finding) for finding in findings), *kept)
     )
+
+
+def _run_until(checker: Checker, history: History, deadline: int | None) -> Finding:
+    left_s = scaled(CHECK_TIMEOUT_S) if deadline is None else seconds_until(deadline)
+    if left_s <= 0:
+        return Finding(
+            checker.name, Verdict.UNKNOWN, "not checked before the deadline; --deadline gives it more time"
+        )
+    return run_checker(checker, history, left_s)
 
 
 def _rejoin_s(history: History, record: RunRecord) -> float | None:

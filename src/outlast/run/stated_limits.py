@@ -6,18 +6,15 @@ from collections.abc import Collection, Mapping
 from typing import Final
 
 from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.definition import CHECKS, LIMITS, Limit
 from outlast.config import ClusterSpec, DrillSpec
 from outlast.config.cluster import WITHOUT_SERVERS
-from outlast.config.limits import Limit
 from outlast.errors import UnavailableError
-from outlast.run.checks import CHECKS, can_judge
+from outlast.run.checks import can_judge
 from outlast.workloads import WORKLOADS
 
 UNJUDGED: Final = "limits"
 """The name of the finding that a stated limit was not judged."""
-
-_NEED_POSTGRES: Final = ("replay_lag_s", "by_priority")
-_NEED_ONE_PROCESS: Final = ("memory_mib_per_day", "descriptors_per_day", "disk_mib_per_day")
 
 
 def judgeable(limits: Mapping[str, Limit], workload: str) -> dict[str, Limit]:
@@ -29,7 +26,7 @@ def check_limits_on(drill: DrillSpec, spec: ClusterSpec) -> None:
     """Raise UnavailableError for a stated limit that cannot be measured on such a cluster."""
     has_postgres = spec.system not in WITHOUT_SERVERS
     for name, limit in drill.checks.items():
-        if limit is not False and name in (_NEED_ONE_PROCESS if has_postgres else _NEED_POSTGRES):
+        if limit is not False and name in LIMITS and LIMITS[name].needs_servers is (not has_postgres):
             where = " and ".join(WITHOUT_SERVERS) if has_postgres else "PostgreSQL"
             raise UnavailableError(
                 f"drill {drill.name}: checks.{name}: is measured on {where}, not on {spec.system}",
@@ -44,7 +41,7 @@ def unjudged_limits(stated: Mapping[str, object], finding_names: Collection[str]
     """
     missing = []
     for name, limit in stated.items():
-        judges = {check.finding or check.name for check in CHECKS if check.limit == name}
+        judges = {check.finding or check.name for check in CHECKS.values() if check.key == name}
         if limit is not False and sum(found in judges for found in finding_names) != 1:
             missing.append(f"{name}: {limit}")
     if not missing:

@@ -15,7 +15,7 @@ from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.durability.lost_writes import LostWrites
 from outlast.checkers.durability.replicas_equal import ReplicasEqual
 from outlast.checkers.durability.split_brain import SplitBrain
-from outlast.checkers.too_busy import BY_TIME, AsPlanned, excused, figures, too_busy
+from outlast.checkers.too_busy import AsPlanned, excused, figures, too_busy
 from outlast.history.history import FaultRecord, History, NodeObservation
 from outlast.history.lateness import Lateness
 from outlast.history.op import UNSENT
@@ -77,7 +77,12 @@ def test_nodes_that_only_came_back_too_late_are_excused() -> None:
     assert judged(replace(late, anomalies={"missing": 1, "different": 1}), BUSY).verdict is Verdict.FAIL
 
 
-@pytest.mark.parametrize("name", [*sorted(BY_TIME), "rejoin_s", "detected_s"])
+BY_TIME = """availability command_outage experiment expected_finding failovers leader_changes nodes_healthy outage
+read_errors reconnect recovery rejoin replay_lag stale_reads success throughput promotions unplanned_promotions
+validations writable_again write_errors"""
+
+
+@pytest.mark.parametrize("name", [*BY_TIME.split(), "rejoin_s", "detected_s"])
 def test_each_finding_by_time_is_excused(name: str) -> None:
     assert judged(Finding(name, Verdict.FAIL, "too long"), BUSY).verdict is Verdict.INVALID
     assert judged(Finding(name, Verdict.UNKNOWN, "not seen"), BUSY).verdict is Verdict.INVALID

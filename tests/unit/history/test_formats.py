@@ -11,9 +11,10 @@ from outlast.checkers.values import value_of
 from outlast.errors import HistoryError
 from outlast.history.formats import read_history
 from outlast.history.formats.jepsen_edn import read_jepsen_edn
-from outlast.history.formats.porcupine import read_porcupine_etcd, read_porcupine_kv
+from outlast.history.formats.porcupine import read_porcupine_kv
 from outlast.history.op import NEVER, NONE, Ops, Outcome
 from outlast.history.values import freeze
+from outlast.plugins.etcd.jepsen_log import read_porcupine_etcd
 
 Reader = Callable[[str, str | None], Ops]
 

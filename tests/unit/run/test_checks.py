@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
+from outlast.checkers.definition import CHECKS
 from outlast.config import DrillSpec
 from outlast.config.limits import LIMITS, LimitKind, parse_limit
-from outlast.run.checks import CHECKS, Per, Terms, make_checkers, validate_checks
+from outlast.run.checks import Per, Terms, make_checkers, validate_checks
 from outlast.workloads import WORKLOADS
 
 DOCS = Path(__file__).parents[3] / "docs"
@@ -27,11 +28,11 @@ def names(judged: Terms) -> list[str]:
 
 
 def test_every_limit_is_held_by_a_check_and_every_check_is_held_to_a_limit_that_exists() -> None:
-    assert {check.limit for check in CHECKS} - {""} == set(LIMITS)
+    assert {check.key for check in CHECKS.values() if check.make} - {""} == set(LIMITS)
 
 
 def test_every_checker_that_a_workload_names_is_in_the_table_and_can_be_made() -> None:
-    known = {check.name for check in CHECKS if check.per is Per.WORKLOAD} | {"restorable"}
+    known = {check.name for check in CHECKS.values() if check.per is Per.WORKLOAD} | {"restorable"}
     for name, workload in WORKLOADS.items():
         assert set(workload.checkers) <= known, name
         assert len(make_checkers(terms(name))) > len(workload.checkers)

@@ -11,22 +11,12 @@ import numpy as np
 
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.causes.rules import Fact, SymptomKind
+from outlast.checkers.definition import definition_of
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history.history import History, NodeObservation
 from outlast.history.op import NEVER, Outcome
 from outlast.units import NS_PER_S
 
-_KINDS: Final[dict[str, SymptomKind]] = {
-    **dict.fromkeys(("outage", "command_outage", "availability", "reconnect", "writable_again"), "outage"),
-    **dict.fromkeys(("promotions", "unplanned_promotions", "leader_changes"), "failover"),
-    **dict.fromkeys(("recovery", "rejoin", "replicas_equal", "nodes_healthy", "replay_lag"), "node-behind"),
-    **dict.fromkeys(("lost_writes", "rows_as_acked"), "lost-writes"),
-    "split_brain": "two-writers",
-    "stale_reads": "stale-reads",
-    "restorable": "restore",
-    "change_stream": "change-stream",
-}
-_ERROR_COUNTS: Final = ("read_errors", "write_errors")
 PROBE_DELAY_NS: Final = 3 * NS_PER_S // 2
 """A probe notices within this time that a server has stopped answering."""
 SLOW_ROUTE_NS: Final = 2 * NS_PER_S
@@ -81,9 +71,7 @@ def _kind(finding: Finding) -> SymptomKind | None:
         return "stale-reads"
     if finding.name == "fault_effects" and finding.verdict is Verdict.FAIL:
         return "outage"  # the manager accepted an operation and did not finish it
-    if finding.name in _KINDS:
-        return _KINDS[finding.name]
-    return "outage" if finding.name in _ERROR_COUNTS else None
+    return definition_of(finding.name).symptom
 
 
 def _moment(finding: Finding, key: str, history: History) -> int | None:

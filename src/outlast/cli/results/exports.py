@@ -18,7 +18,8 @@ from outlast.cli.results.histories import max_size_option, size_limit, stored
 from outlast.errors import ConfigError, HistoryError
 from outlast.files import atomic_path
 from outlast.history.exports import EXPORTS, write_history
-from outlast.history.formats import FORMATS, read_history
+from outlast.history.formats import read_history
+from outlast.history.formats.definition import FORMAT_DEFINITIONS, format_names
 from outlast.report.literal import literal_text
 
 if TYPE_CHECKING:
@@ -55,9 +56,9 @@ def export_run(
     source: str, format_: str, read_as: str | None, out_file: str | None, max_size: str | None = None
 ) -> int:
     """Write the history of a stored run, or of any file, for another tool."""
-    if read_as is not None and read_as not in FORMATS:
+    if read_as is not None and read_as not in FORMAT_DEFINITIONS:
         raise ConfigError(
-            f"there is no format {read_as}", key="--from", hint=f"formats: {', '.join(FORMATS)}"
+            f"there is no format {read_as}", key="--from", hint=f"formats: {', '.join(format_names())}"
         )
     ours = stored(source, read_as)
     place = Path(source) if ours is None else ours

@@ -5,22 +5,25 @@ from __future__ import annotations
 import contextlib
 import json
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import click
 
 from outlast.checkers.base import Verdict
-from outlast.checkers.judge import CONSISTENCIES, DEFAULT_TIMEOUT_S, INITIALS, MODELS, STRICT
+from outlast.checkers.judge import CONSISTENCIES, DEFAULT_TIMEOUT_S
+from outlast.checkers.models import STRICT, model_names
 from outlast.checkers.offline import check as check_history
 from outlast.cli.console import ERR
 from outlast.cli.options import OutputFile, json_option
 from outlast.cli.output import EXIT_CODES, print_json, say, warn
+from outlast.clock import deadline_ns
 from outlast.errors import ConfigError, OutlastError
 from outlast.former_name import FORMER_NAME
-from outlast.history.formats import FORMATS, guess_format
+from outlast.history.formats import guess_format
+from outlast.history.formats.definition import format_names
 from outlast.history.formats.limits import DEFAULT_MAX_BYTES
 from outlast.history.history import JSON
 from outlast.report.findings import CheckResult
@@ -38,6 +41,16 @@ _ELLE_INVARIANTS: Final = ("set", "counter")
 """Models that elle-cli asks only for their invariants."""
 _ELLE_WORDS: Final = {Verdict.PASS: "true", Verdict.FAIL: "false"}
 _ELLE_FAILED, _ELLE_BROKEN = 1, 255
+
+
+class _Listed(click.Option):
+    """An option whose help lists what plugins offer, and is therefore written only when it is shown."""
+
+    def __init__(self, *names: Any, text: Callable[[], str], **settings: Any) -> None:
+        self._text = text
+        super().__init__(*names, **settings)
+
+    help = property(lambda self: self._text(), lambda *_: None)
 
 
 max_size_option: Final = click.option(
@@ -98,8 +111,21 @@ class _JudgeOptions:
 
 @click.command()
 @click.argument("sources", metavar="STORE|FILE…", nargs=-1, required=True)
-@click.option("--format", "-f", "format_", metavar="F", help=f"{', '.join(FORMATS)}; detected by default.")
-@click.option("--model", "-m", metavar="M", help=f"Model to check against: {', '.join(MODELS)}.")
+@click.option(
+    "--format",
+    "-f",
+    "format_",
+    metavar="F",
+    cls=_Listed,
+    text=lambda: f"{', '.join(format_names())}; detected by default.",
+)
+@click.option(
+    "--model",
+    "-m",
+    metavar="M",
+    cls=_Listed,
+    text=lambda: f"Model to check against: {', '.join(model_names())}.",
+)
 @click.option(
     "--consistency",
     "--consistency-models",
@@ -110,7 +136,8 @@ class _JudgeOptions:
 @click.option(
     "--initial",
     metavar="V",
-    help=f"Initial value, as JSON; for {', '.join(INITIALS)}.",
+    cls=_Listed,
+    text=lambda: f"Initial value, as JSON; for {', '.join(model_names(with_initial=True))}.",
 )
 @click.option(
     "--deadline", metavar="T", help="Time limit for reading and checking together; 600s by default."
@@ -147,7 +174,7 @@ def check(
     ours = stored(source, asked_for.format_)
     max_bytes = size_limit(asked_for.max_size, ours)
     if ours is not None and asked_for.model is asked_for.consistency is asked_for.initial is None:
-        return _check_run(ours, html_file, as_json)
+        return _check_run(ours, asked_for, html_file, as_json)
     checked = check_history(
         Path(source) if ours is None else ours,
         asked_for.format_ if ours is None else "outlast",
@@ -209,17 +236,22 @@ def _answer_as_elle(sources: Sequence[str], asked: _JudgeOptions) -> int:
     return _ELLE_FAILED if Verdict.FAIL in verdicts else 0
 
 
-def _check_run(folder: Path, html_file: str | None, as_json: bool) -> int:
+def _check_run(folder: Path, asked: _JudgeOptions, html_file: str | None, as_json: bool) -> int:
     # Here: these take half a second to import, and checking a file needs none of them.
     from outlast.config import stored_drill
     from outlast.history.store import load_run, save_document
     from outlast.run.conclude import judge_again
 
+    deadline = None if asked.deadline is None else deadline_ns(asked.deadline_s)
     history, document = load_run(folder)
     again = document  # a check in code has nothing to be judged by again
     if document.drill:
-        again = judge_again(history, document, stored_drill(document.drill, str(folder / "run.json")))
-        save_document(folder, again)
+        drill = stored_drill(document.drill, str(folder / "run.json"))
+        again = judge_again(history, document, drill, deadline, warn)
+        if deadline is not None and any(finding["verdict"] == Verdict.UNKNOWN for finding in again.findings):
+            warn("not every check was decided, so the stored verdict stays as it was")
+        elif again is not document:
+            save_document(folder, again)
     if html_file is not None:
         from outlast.report.html import write_page
 

@@ -1,18 +1,18 @@
-"""Reads histories in any format that we know: ours, Jepsen's, Porcupine's, etcd's, those of isolation checkers."""
+"""Reads histories in any registered format, and declares the formats that belong to no single system."""
 
 from __future__ import annotations
 
 import io
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Final, TextIO
+from typing import TYPE_CHECKING, Final
 
 from outlast.errors import HistoryError
 from outlast.former_name import current_format
 from outlast.gc_pause import pause_gc
 from outlast.history.formats.cobra import read_cobra
 from outlast.history.formats.dbcop import read_dbcop
-from outlast.history.formats.etcd_robustness import read_etcd_robustness
+from outlast.history.formats.definition import FORMAT_DEFINITIONS, FormatDefinition, format_names
 from outlast.history.formats.fast_events import read_events
 from outlast.history.formats.files import open_text, unreadable
 from outlast.history.formats.guess import guess_format, guess_text_format
@@ -21,36 +21,36 @@ from outlast.history.formats.jepsen_txt import read_jepsen_txt
 from outlast.history.formats.json_history import JSON_EVENTS
 from outlast.history.formats.limits import DEFAULT_MAX_BYTES, limited
 from outlast.history.formats.plume import read_plume
-from outlast.history.formats.porcupine import read_porcupine_etcd, read_porcupine_kv
+from outlast.history.formats.porcupine import read_porcupine_kv
 from outlast.history.history import History
-from outlast.history.op import Ops
 
-_TEXTS: Final[dict[str, Callable[[TextIO, str | None], Ops]]] = {
-    "jepsen-edn": lambda stream, file: read_events(stream, file, EDN),
-    "jepsen-txt": read_jepsen_txt,
-    "json": lambda stream, file: read_events(stream, file, JSON_EVENTS),
-    "porcupine-etcd": lambda stream, file: read_porcupine_etcd(stream.read(), file),
-    "porcupine-kv": lambda stream, file: read_porcupine_kv(stream.read(), file),
-    "plume": read_plume,
-}
-_PATHS: Final[dict[str, Callable[[Path, str | None], Ops]]] = {
-    "etcd-robustness": read_etcd_robustness,
-    "dbcop": lambda path, _: read_dbcop(path),
-    "cobra": lambda path, _: read_cobra(path),
-}
 __all__ = ["FORMATS", "MODEL_OF", "guess_format", "read_history", "read_history_text"]
 
-FORMATS: Final = ("outlast", *_TEXTS, *_PATHS)
-"""The names that ``read_history`` knows."""
-MODEL_OF: Final[Mapping[str, str]] = {
-    "porcupine-etcd": "cas-register",
-    "porcupine-kv": "kv",
-    "etcd-robustness": "etcd",
-    "plume": "rw-register",
-    "dbcop": "rw-register",
-    "cobra": "rw-register",
-}
-"""The model of formats that are made for one."""
+BUILT_IN: Final = (
+    FormatDefinition("outlast", read_path=lambda path, _: _read_store(path).ops, rank=1),
+    FormatDefinition("jepsen-edn", lambda stream, file: read_events(stream, file, EDN), rank=2),
+    FormatDefinition("jepsen-txt", read_jepsen_txt, rank=3),
+    FormatDefinition("json", lambda stream, file: read_events(stream, file, JSON_EVENTS), rank=4),
+    FormatDefinition(
+        "porcupine-kv", lambda stream, file: read_porcupine_kv(stream.read(), file), model="kv", rank=6
+    ),
+    FormatDefinition("plume", read_plume, model="rw-register", rank=7),
+    FormatDefinition("dbcop", read_path=lambda path, _: read_dbcop(path), model="rw-register", rank=9),
+    FormatDefinition("cobra", read_path=lambda path, _: read_cobra(path), model="rw-register", rank=10),
+)
+
+if TYPE_CHECKING:
+    FORMATS: tuple[str, ...]
+    MODEL_OF: Mapping[str, str]
+else:
+
+    def __getattr__(name):
+        """Give ``FORMATS``, the names of all formats, and ``MODEL_OF``, the model of those that are made for one."""
+        if name == "FORMATS":
+            return format_names()
+        if name == "MODEL_OF":
+            return {each.name: each.model for each in FORMAT_DEFINITIONS.values() if each.model}
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
 def read_history(
@@ -71,18 +71,18 @@ def read_history(
     path = Path(path)
     format = current_format(format)
     format = guess_format(path) if format is None else format
-    _check_name(format)
+    definition = _definition(format)
     if format == "outlast":
         return _read_store(path)
-    with pause_gc(), limited(deadline, max_bytes):
-        if format in _PATHS:
-            return History(ops=_PATHS[format](path, model))
-        with unreadable(str(path)):
-            with open_text(path) as stream:
-                ops = _TEXTS[format](stream, str(path))
-            if not len(ops):
-                _refuse_blank(path)
-            return History(ops=ops)
+    with pause_gc(), limited(deadline, max_bytes), unreadable(str(path)):
+        if definition.read_path:
+            return History(ops=definition.read_path(path, model))
+        assert definition.read_text
+        with open_text(path) as stream:
+            ops = definition.read_text(stream, str(path))
+        if not len(ops):
+            _refuse_blank(path)
+        return History(ops=ops)
 
 
 def read_history_text(
@@ -90,11 +90,10 @@ def read_history_text(
 ) -> tuple[History, str]:
     """Return the history in a text, and its format. Raises as read_history does, and for formats that are no text."""
     format = guess_text_format(text) if format is None else format
-    _check_name(format)
-    if format not in _TEXTS:
+    if (read := _definition(format).read_text) is None:
         raise HistoryError(f"{format} is read from a file, not from a text", hint="give its path")
     with pause_gc(), limited(deadline, None), unreadable(None):
-        return History(ops=_TEXTS[format](io.StringIO(text), None)), format
+        return History(ops=read(io.StringIO(text), None)), format
 
 
 def _refuse_blank(path: Path) -> None:
@@ -105,9 +104,12 @@ def _refuse_blank(path: Path) -> None:
             raise HistoryError("is empty: nothing was written to it", file=str(path), hint=hint)
 
 
-def _check_name(format: str) -> None:
-    if format not in FORMATS:
-        raise HistoryError(f"there is no format {format}", hint=f"the formats are {', '.join(FORMATS)}")
+def _definition(format: str) -> FormatDefinition:
+    if format not in FORMAT_DEFINITIONS:
+        raise HistoryError(
+            f"there is no format {format}", hint=f"the formats are {', '.join(format_names())}"
+        )
+    return FORMAT_DEFINITIONS[format]
 
 
 def _read_store(path: Path) -> History:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import re
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
 from outlast.errors import HistoryError
-from outlast.history.formats import cobra, dbcop, etcd_robustness
+from outlast.history.formats import cobra, dbcop
+from outlast.history.formats.definition import FORMAT_DEFINITIONS, FormatDefinition
 from outlast.history.formats.files import open_bytes, unreadable
 
 _HEAD: Final = 1 << 16
@@ -22,7 +23,6 @@ _LINES: Final = (
         "porcupine-kv",
         re.compile(r'\s*\{:process \d+, :type :\w+, :f :(get|put|append), :key ".*", :value .*\}\s*'),
     ),
-    ("porcupine-etcd", re.compile(r"INFO\s+jepsen\.\S+\s+-\s.*")),
     ("jepsen-txt", re.compile(r"[^\t]+\t:\w+\t:\S+\t.*")),
 )
 _EDN: Final = re.compile(r"[\[({#;:\s,]")
@@ -60,28 +60,24 @@ def guess_of(head: bytes, name: str = "") -> str | None:
     if len(head) >= 8 and (name == dbcop.FILE or head[4:8] == _BINCODE):
         return "dbcop"
     text = head.decode("utf-8", errors="replace").removeprefix("\ufeff")
+    if guess := _declared(text, FORMAT_DEFINITIONS.built_in()):
+        return guess
     line = next((line for line in text.splitlines() if line.strip()), "")
     for format_, pattern in _LINES:
         if pattern.fullmatch(line):
             return format_
     begin = text.lstrip(" \t\r\n[")
     if begin.startswith('{"') or (begin[:1] == "{" and begin[1:].lstrip()[:1] == '"'):
-        return _of_object(begin)
+        return "dbcop" if '"variable"' in begin and '"params"' in begin else "json"
     if name.endswith((".json", ".jsonl")):
         return "json"
     if not text.strip() or _EDN.match(text):
         return "jepsen-edn"
-    return None
+    return _declared(text, FORMAT_DEFINITIONS.values())
 
 
-def _of_object(begin: str) -> str:
-    try:
-        first, _ = json.JSONDecoder().raw_decode(begin)
-    except ValueError:  # longer than what we look at, or cut short
-        first = {}
-    if "Input" in first or ('"Input"' in begin and '"ClientId"' in begin):
-        return "etcd-robustness"
-    return "dbcop" if '"variable"' in begin and '"params"' in begin else "json"
+def _declared(text: str, formats: Iterable[FormatDefinition]) -> str | None:
+    return next((each.name for each in formats if each.begins and each.begins(text)), None)
 
 
 def _of_folder(path: Path) -> str | None:
@@ -91,4 +87,5 @@ def _of_folder(path: Path) -> str | None:
         return "dbcop"
     if next(path.glob(f"*{cobra.SUFFIX}"), None) is not None:
         return "cobra"
-    return "etcd-robustness" if next(path.glob(f"**/{etcd_robustness.FILE}"), None) is not None else None
+    marked = (each for each in FORMAT_DEFINITIONS.values() if each.marker)
+    return next((each.name for each in marked if any(path.glob(each.marker))), None)

@@ -4,6 +4,8 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"etcd": ".system:SYSTEM"},
+    models={"etcd": ".model:MODEL"},
+    formats=dict.fromkeys(("porcupine-etcd", "etcd-robustness"), ".histories:FORMATS"),
     presets="presets/*.yaml",
     suites={"consensus": ".suite"},
 )

@@ -2,6 +2,14 @@
 
 from outlast.registry import Plugin
 
+_DURABILITY = "outlast.checkers.durability.checks:CHECKS"
+_AVAILABILITY = "outlast.checkers.availability.checks:CHECKS"
+_CONSISTENCY = "outlast.checkers.consistency.checks:CHECKS"
+_RUN = "outlast.checkers.checks:CHECKS"
+_MODELS = """register cas-register multi-register kv mutex owner-mutex reentrant-mutex semaphore stack queue set counter
+bank log list-append rw-register long-fork sessions unique-ids kafka comments sequential"""
+_FORMATS = "outlast jepsen-edn jepsen-txt json porcupine-kv plume dbcop cobra"
+
 PLUGIN = Plugin(
     faults={
         "cascading": "outlast.faults.host.host_power_off:FAULTS",
@@ -42,6 +50,47 @@ PLUGIN = Plugin(
     },
     workloads={"log": ".workloads.log:LogWorkload", "kv": ".workloads.kv:KvWorkload"},
     services={"dns": "outlast.routes.name_service:DnsService"},
+    checks={  # in the order of reports
+        "acknowledged": _DURABILITY,
+        "lost_writes": _DURABILITY,
+        "outage": _AVAILABILITY,
+        "split_brain": _DURABILITY,
+        "read_errors": _AVAILABILITY,
+        "command_ended": _AVAILABILITY,
+        "command_outage": _AVAILABILITY,
+        "log_order": _CONSISTENCY,
+        "list_append": _CONSISTENCY,
+        "rw_register": _CONSISTENCY,
+        "long_fork": _CONSISTENCY,
+        "cas_register": _CONSISTENCY,
+        "counter_bounds": _CONSISTENCY,
+        "set_full": _CONSISTENCY,
+        "stale_reads": _CONSISTENCY,
+        "restorable": _DURABILITY,
+        "availability": _AVAILABILITY,
+        "success": _AVAILABILITY,
+        "throughput": _AVAILABILITY,
+        "write_errors": _AVAILABILITY,
+        "accepted_without_majority": _AVAILABILITY,
+        "writable_again": _AVAILABILITY,
+        "rejoin": _AVAILABILITY,
+        "replay_lag": _AVAILABILITY,
+        "promotions": _AVAILABILITY,
+        "unplanned_promotions": _AVAILABILITY,
+        "leader_changes": _AVAILABILITY,
+        "by_priority": _AVAILABILITY,
+        "replicas_equal": _DURABILITY,
+        "memory_growth": _AVAILABILITY,
+        "descriptors_growth": _AVAILABILITY,
+        "disk_growth": _AVAILABILITY,
+        "fault_effects": _RUN,
+        "fast_forward": _RUN,
+        "recovery": _RUN,
+        "experiment": _RUN,
+        "expected_finding": _RUN,
+    },
+    models=dict.fromkeys(_MODELS.split(), "outlast.checkers.models:BUILT_IN"),
+    formats=dict.fromkeys(_FORMATS.split(), "outlast.history.formats:BUILT_IN"),
     runtimes={
         "netns": "outlast.hosts.netns.runtime:RUNTIME",
         "docker": "outlast.hosts.docker.runtime:RUNTIME",

@@ -8,4 +8,5 @@ PLUGIN = Plugin(
         "log-transactions": ".log_transactions:LogTransactionsWorkload",
         "log-churn": ".log_churn:LogChurnWorkload",
     },
+    checks={"group_reads": ".checks:CHECKS", "log_transactions": ".checks:CHECKS"},
 )

@@ -50,6 +50,16 @@ PLUGIN = Plugin(
         "drivers": ".workloads.drivers.workload:DriversWorkload",
         "pgbench": ".workloads.pgbench:PgbenchWorkload",
     },
+    checks={
+        "bank": ".checks:CHECKS",
+        "change_stream": ".checks:CHECKS",
+        "exactly_once": ".checks:CHECKS",
+        "reconnect": ".checks:CHECKS",
+        "rows_as_acked": ".checks:CHECKS",
+        "nodes_healthy": ".checks:CHECKS",
+        "failovers": ".checks:CHECKS",
+        "validations": ".checks:CHECKS",
+    },
     routes={
         "libpq": ".routes.libpq:LibpqRoute",
         "haproxy": ".routes.haproxy:HaproxyRoute",

@@ -18,6 +18,7 @@ from markupsafe import Markup
 
 from outlast.checkers.base import Evidence
 from outlast.checkers.causes.cause import Cause
+from outlast.checkers.definition import definition_of
 from outlast.checkers.durability.split_brain import two_writers
 from outlast.history.history import JSON, History
 from outlast.history.store import RunDocument
@@ -48,27 +49,6 @@ VERDICT_WORDS: Final = {
     "fail": "What must never happen, happened.",
     "unknown": "Not every check could be decided.",
     "invalid": "The experiment itself failed, so the run proves nothing.",
-}
-CHECK_TITLES: Final = {
-    "lost_writes": "Are all acknowledged writes still there?",
-    "restorable": "Does the backup bring back what it must, and nothing else?",
-    "outage": "How long could nobody write?",
-    "split_brain": "Did two nodes take writes?",
-    "replicas_equal": "Do all nodes hold the same?",
-    "fault_effects": "Did the faults bite, and were they healed?",
-    "availability": "How many operations were acknowledged?",
-    "fast_forward": "Was detection skipped, as requested?",
-    "rejoin": "Did every node come back?",
-    "recovery": "Did the cluster become whole again?",
-    "linearizable": "Did it behave like a single copy?",
-    "list_append": "Do the transactions fit into an order?",
-    "rw_register": "Do the transactions fit into an order?",
-    "long_fork": "Did all see writes in the same order?",
-    "bank": "Is the total unchanged?",
-    "acknowledged": "Was anything acknowledged at all?",
-    "memory_growth": "Does a member's memory grow?",
-    "descriptors_growth": "Do a member's open descriptors grow?",
-    "disk_growth": "Do a member's files grow?",
 }
 
 
@@ -156,7 +136,7 @@ def check_section(history: History, check: CheckResult) -> CheckSection:
     """Return a finding as the page shows it."""
     return CheckSection(
         name=check.name,
-        title=CHECK_TITLES.get(check.name, check.name.replace("_", " ")),
+        title=definition_of(check.name).title or check.name.replace("_", " "),
         verdict=check.verdict,
         summary=check.summary,
         proofs=tuple(_proof(history, piece) for piece in check.evidence[:EVIDENCE_SHOWN]),

@@ -19,6 +19,8 @@ from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
 from outlast.workloads.base import Invocation, Options, refuse_tls
 
 if TYPE_CHECKING:
+    from outlast.checkers.base import Checker
+    from outlast.checkers.definition import Terms
     from outlast.config.cluster import ClusterSpec
 
 
@@ -64,6 +66,18 @@ class DriversWorkload:
             )
         chosen_setups(given)
         return _strings(given, "argv")
+
+    def lost_writes_checker(self, terms: Terms) -> Checker:
+        """Return the checker of ``acked_lost``, which counts orders and not rows."""
+        from outlast.checkers.durability.drivers import LostOrders  # here: workers do without it
+
+        return LostOrders(terms.count("acked_lost"), named_setups(terms.params))
+
+    def checker_on_requests(self, terms: Terms, checker: Checker, add_up: bool) -> Checker:
+        """Return a checker that judges each set-up alone."""
+        from outlast.checkers.durability.drivers import EachSetup
+
+        return EachSetup(checker, named_setups(terms.params), add_up)
 
     def heard(self, line: str) -> Outcome | None:
         """Return None: only attempts that were announced with ``invoke`` count."""

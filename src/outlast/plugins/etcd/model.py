@@ -9,7 +9,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Final
 
+from outlast.checkers.linearizable.check import Linearizable
 from outlast.checkers.linearizable.models import Call, Model, Next
+from outlast.checkers.models import ModelDefinition
 from outlast.history.values import freeze
 
 _Key = tuple[str, int, int, int]
@@ -107,3 +109,5 @@ ETCD: Final = Model(
     show=_show,
 )
 """etcd's key-value store with revisions, transactions and leases."""
+
+MODEL: Final = ModelDefinition("etcd", ETCD.functions, lambda *_: (Linearizable(spec=ETCD),))

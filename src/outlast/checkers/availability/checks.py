@@ -1,0 +1,266 @@
+"""Declares the checks of availability, recovery, promotions and growth."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final
+
+from outlast.checkers.definition import CheckDefinition, LimitDefinition, LimitKind, OnDemand, Per, Slowed
+
+if TYPE_CHECKING:
+    from outlast.checkers.availability import (
+        command,
+        errors_outside,
+        growth,
+        outage,
+        priorities,
+        promotions,
+        quorum,
+        rejoin,
+        replay_lag,
+        requests,
+        share,
+        steady,
+    )
+    from outlast.checkers.base import Checker
+    from outlast.checkers.definition import Terms, WorkloadTraits
+else:
+    command, errors_outside, growth, outage, priorities, promotions = OnDemand.each(
+        __package__, "command errors_outside growth outage priorities promotions"
+    )
+    quorum, rejoin, replay_lag, requests, share, steady = OnDemand.each(
+        __package__, "quorum rejoin replay_lag requests share steady"
+    )
+
+_COUNT, _SECONDS, _SHARE = LimitKind.COUNT, LimitKind.SECONDS, LimitKind.SHARE
+_OUTAGE_S: Final = LimitDefinition(
+    "outage_s",
+    _SECONDS,
+    "the longest time without an acknowledgement that lasted; the system's own model by default",
+    of_writers=True,
+    includes_detection=True,
+    rank=4,
+)
+
+
+def _outage(terms: Terms) -> Checker:
+    """Return the checker of the workload's writes, or of its reads if it only reads."""
+    if terms.traits.has_unique_writes:
+        return outage.Outage(terms.workload, terms.outage_s())
+    checker = outage.Outage(requests.REQUESTS, terms.outage_s(), always_asking=terms.traits.is_program)
+    return terms.on_requests(checker, "writes" if terms.traits.has_writes else "reads")
+
+
+def _on_writes(terms: Terms, make: Callable[[str], Checker]) -> Checker:
+    if terms.traits.has_unique_writes:  # its evidence can name the rows
+        return make(terms.workload)
+    return terms.on_requests(make(requests.REQUESTS), "writes")
+
+
+def _errors(
+    name: str, access: str, default: int | None, rank: int, suits: Callable[[WorkloadTraits], bool]
+) -> CheckDefinition:
+    def make(terms: Terms) -> Checker:
+        checker = errors_outside.ErrorsOutside(name, (requests.REQUESTS,), terms.count(name))
+        return terms.on_requests(checker, access, add_up=True)
+
+    about = f"{access} not acknowledged while no fault was under way"
+    limit = LimitDefinition(name, _COUNT, about, default, adds_up=True, whole_run=True, rank=rank)
+    return CheckDefinition(
+        name, make, limit=limit, suits=suits, own_ops=True, slowed=Slowed.ERRORS, symptom="outage"
+    )
+
+
+def _growth(resource: growth.Resource, key: str, about: str, rank: int, title: str) -> CheckDefinition:
+    limit = LimitDefinition(
+        key, _COUNT, f"a member's growth {about}", whole_run=True, needs_servers=False, rank=rank
+    )
+    return CheckDefinition(
+        f"{resource}_growth",
+        lambda terms: growth.Growth(resource, terms.count(key)),
+        Per.DRILL,
+        limit,
+        title=title,
+    )
+
+
+CHECKS: Final = (
+    CheckDefinition(
+        "outage",
+        _outage,
+        limit=_OUTAGE_S,
+        suits=lambda _: True,
+        own_ops=True,
+        title="How long could nobody write?",
+        slowed=Slowed.TIMERS,
+        symptom="outage",
+        after_mistake="command_outage",
+    ),
+    CheckDefinition("command_ended", lambda terms: command.CommandEnded(terms.workload), own_ops=True),
+    CheckDefinition(
+        "command_outage",
+        lambda terms: outage.Outage(
+            terms.workload, terms.outage_s(), lasting=False, required="outage_s" in terms.drill.checks
+        ),
+        limit=_OUTAGE_S,
+        own_ops=True,
+        finding="outage",
+        slowed=Slowed.TIMERS,
+    ),
+    _errors("read_errors", "reads", 0, 14, lambda workload: workload.has_reads),
+    _errors("write_errors", "writes", None, 15, lambda workload: workload.has_writes),
+    CheckDefinition(
+        "availability",
+        lambda terms: terms.on_requests(share.Availability(requests.REQUESTS, terms.number("availability"))),
+        limit=LimitDefinition(
+            "availability",
+            _SHARE,
+            "share of the application's operations that succeeded and survived, at least",
+            at_least=True,
+            whole_run=True,
+            includes_detection=True,
+            rank=5,
+        ),
+        suits=lambda _: True,
+        title="How many operations were acknowledged?",
+        slowed=Slowed.SHARE,
+        symptom="outage",
+    ),
+    CheckDefinition(
+        "success",
+        lambda terms: terms.on_requests(steady.Success(requests.REQUESTS, terms.number("success"))),
+        limit=LimitDefinition(
+            "success",
+            _SHARE,
+            "share of the operations between faults acknowledged, at least",
+            at_least=True,
+            whole_run=True,
+            rank=6,
+        ),
+        suits=lambda _: True,
+        slowed=Slowed.SHARE,
+    ),
+    CheckDefinition(
+        "throughput",
+        lambda terms: terms.on_requests(steady.Throughput(requests.REQUESTS, terms.count("throughput"))),
+        limit=LimitDefinition(
+            "throughput",
+            _COUNT,
+            "acknowledged operations a second between faults, at least",
+            at_least=True,
+            of_writers=True,
+            whole_run=True,
+            rank=7,
+        ),
+        suits=lambda _: True,
+        slowed=Slowed.RATE,
+    ),
+    CheckDefinition(
+        "accepted_without_majority",
+        lambda terms: _on_writes(
+            terms, lambda name: quorum.NoMajority(name, terms.count("accepted_without_majority"))
+        ),
+        limit=LimitDefinition(
+            "accepted_without_majority",
+            _COUNT,
+            "writes accepted while no majority was up",
+            adds_up=True,
+            rank=10,
+        ),
+        suits=lambda workload: workload.has_writes,
+    ),
+    CheckDefinition(
+        "writable_again",
+        lambda terms: _on_writes(
+            terms, lambda name: quorum.WritableAgain(name, terms.number("writable_again_s"))
+        ),
+        limit=LimitDefinition(
+            "writable_again_s",
+            _SECONDS,
+            "from the return of a majority to the next acknowledgement",
+            includes_detection=True,
+            rank=11,
+        ),
+        suits=lambda workload: workload.has_writes,
+        slowed=Slowed.WORK,
+        symptom="outage",
+    ),
+    CheckDefinition(
+        "rejoin",
+        lambda terms: rejoin.Rejoin(terms.number("rejoin_s"), terms.relink_s),
+        Per.DRILL,
+        LimitDefinition("rejoin_s", _SECONDS, "from a fault's healing until its node follows again", rank=9),
+        title="Did every node come back?",
+        slowed=Slowed.WORK,
+        awaited=True,
+        symptom="node-behind",
+    ),
+    CheckDefinition(
+        "replay_lag",
+        lambda terms: replay_lag.ReplayLag(terms.number("replay_lag_s")),
+        Per.DRILL,
+        LimitDefinition(
+            "replay_lag_s",
+            _SECONDS,
+            "a standby's lag, outside the recovery windows of faults",
+            whole_run=True,
+            needs_servers=True,
+            rank=12,
+        ),
+        slowed=Slowed.WORK,
+        symptom="node-behind",
+    ),
+    CheckDefinition(
+        "promotions",
+        lambda terms: promotions.Promotions(terms.count("promotions")),
+        Per.DRILL,
+        LimitDefinition("promotions", _COUNT, "promotions for whatever reason, at most", rank=16),
+        slowed=Slowed.EVENTS,
+        symptom="failover",
+    ),
+    CheckDefinition(
+        "unplanned_promotions",
+        lambda terms: promotions.UnplannedPromotions(terms.count("unplanned_promotions")),
+        Per.DRILL,
+        LimitDefinition(
+            "unplanned_promotions",
+            _COUNT,
+            "primaries that appeared while no fault was under way",
+            whole_run=True,
+            rank=17,
+        ),
+        slowed=Slowed.EVENTS,
+        symptom="failover",
+    ),
+    CheckDefinition(
+        "leader_changes",
+        lambda terms: promotions.LeaderChanges(terms.count("leader_changes"), terms.model_outage_s),
+        Per.DRILL,
+        LimitDefinition(
+            "leader_changes", _COUNT, "changes of leader, at least; 0 for none at all", at_least=True, rank=8
+        ),
+        slowed=Slowed.EVENTS,
+        symptom="failover",
+    ),
+    CheckDefinition(
+        "by_priority",
+        lambda terms: priorities.Priorities(terms.priorities),
+        Per.DRILL,
+        LimitDefinition(
+            "by_priority",
+            LimitKind.FACT,
+            "of the standbys that could take over, the highest priority did",
+            needs_servers=True,
+            rank=19,
+        ),
+    ),
+    _growth("memory", "memory_mib_per_day", "in memory, by its trend", 22, "Does a member's memory grow?"),
+    _growth(
+        "descriptors",
+        "descriptors_per_day",
+        "in open descriptors",
+        23,
+        "Do a member's open descriptors grow?",
+    ),
+    _growth("disk", "disk_mib_per_day", "on disk", 24, "Do a member's files grow?"),
+)

@@ -1,0 +1,21 @@
+"""Declares the findings that every run can have, whatever its workload."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.checkers.definition import CheckDefinition, Slowed
+
+CHECKS: Final = (
+    CheckDefinition("fault_effects", title="Did the faults bite, and were they healed?"),
+    CheckDefinition("fast_forward", title="Was detection skipped, as requested?"),
+    CheckDefinition(
+        "recovery",
+        title="Did the cluster become whole again?",
+        slowed=Slowed.EVENTS,
+        awaited=True,
+        symptom="node-behind",
+    ),
+    CheckDefinition("experiment", slowed=Slowed.EVENTS),
+    CheckDefinition("expected_finding", slowed=Slowed.EVENTS),
+)

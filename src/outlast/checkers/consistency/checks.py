@@ -1,0 +1,63 @@
+"""Declares the checks of registers, counters, sets, logs and transactions."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from outlast.checkers.definition import CheckDefinition, LimitDefinition, LimitKind, OnDemand, Slowed
+
+if TYPE_CHECKING:
+    from outlast.checkers.consistency import counter, set_full, stale_reads
+    from outlast.checkers.linearizable import check as linearizable
+    from outlast.checkers.logs import log_order
+    from outlast.checkers.transactions import check as transactions
+    from outlast.checkers.transactions import long_fork
+else:
+    counter, set_full, stale_reads = OnDemand.each(__package__, "counter set_full stale_reads")
+    linearizable, log_order, transactions, long_fork = OnDemand.each(
+        "outlast.checkers", "linearizable.check logs.log_order transactions.check transactions.long_fork"
+    )
+
+_ORDER: Final = "Do the transactions fit into an order?"
+
+CHECKS: Final = (
+    CheckDefinition("log_order", lambda terms: log_order.LogOrder(terms.workload)),
+    CheckDefinition(
+        "list_append",
+        lambda terms: transactions.ListAppend(terms.consistency),
+        title=_ORDER,
+        extra="transactions",
+    ),
+    CheckDefinition(
+        "rw_register",
+        lambda terms: transactions.RwRegister(terms.consistency),
+        title=_ORDER,
+        extra="transactions",
+    ),
+    CheckDefinition(
+        "long_fork", lambda _: long_fork.LongFork(), title="Did all see writes in the same order?"
+    ),
+    CheckDefinition(
+        "cas_register",
+        lambda _: linearizable.Linearizable("cas-register"),
+        finding="linearizable",
+        title="Did it behave like a single copy?",
+    ),
+    CheckDefinition("counter_bounds", lambda _: counter.CounterBounds()),
+    CheckDefinition("set_full", lambda terms: set_full.SetFull(terms.limit("stale_read_s") is None)),
+    CheckDefinition(
+        "stale_reads",
+        lambda terms: stale_reads.StaleReads(terms.number("stale_read_s")),
+        limit=LimitDefinition(
+            "stale_read_s",
+            LimitKind.SECONDS,
+            "age of the oldest committed write that a read missed",
+            whole_run=True,
+            includes_detection=True,
+            rank=13,
+        ),
+        suits=lambda workload: "set_full" in workload.checkers,
+        slowed=Slowed.TIMERS,
+        symptom="stale-reads",
+    ),
+)

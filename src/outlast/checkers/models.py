@@ -1,0 +1,136 @@
+"""The models that ``outlast check --model`` takes. A plugin lists each ``ModelDefinition`` under ``models``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Set
+from dataclasses import KW_ONLY, dataclass
+from typing import Final
+
+from outlast.checkers.base import Checker
+from outlast.checkers.consistency.counter import CounterBounds
+from outlast.checkers.consistency.sessions import SessionGuarantees
+from outlast.checkers.consistency.set_full import SetFull
+from outlast.checkers.consistency.unique_ids import UniqueIds
+from outlast.checkers.consistency.visible_in_order import Comments, Sequential
+from outlast.checkers.linearizable.check import Linearizable
+from outlast.checkers.linearizable.models import MODELS as LINEARIZABLE_MODELS
+from outlast.checkers.logs.kafka import FUNCTIONS as KAFKA_FUNCTIONS
+from outlast.checkers.logs.kafka import KafkaQueue
+from outlast.checkers.logs.log import Log
+from outlast.checkers.logs.total_queue import TotalQueue
+from outlast.checkers.transactions.bank import Bank
+from outlast.checkers.transactions.check import ListAppend, RwRegister
+from outlast.checkers.transactions.long_fork import LongFork
+from outlast.history.history import JSON
+from outlast.history.op import Ops
+from outlast.history.values import freeze
+from outlast.registry import Registry
+
+STRICT: Final = "strict-serializable"
+
+
+@dataclass(frozen=True, slots=True)
+class ModelDefinition:
+    """What a history can be judged as.
+
+    Attributes:
+        name: Its name in the plugin's ``models``.
+        functions: Those that it knows. A history with any other is ``unknown``.
+        make: Returns its checkers, the cheapest first, for a consistency level and an initial value or None.
+        has_initial: Whether it takes an initial value.
+        initial_count: What the initial value counts, if that must be an integer.
+        micro_ops: Whether a list of micro-operations is a transaction whatever its function is called, as in Elle.
+        rank: Its place in listings, lowest first.
+    """
+
+    name: str
+    functions: Set[str]
+    make: Callable[[str, JSON], tuple[Checker, ...]]
+    _: KW_ONLY
+    has_initial: bool = False
+    initial_count: str = ""
+    micro_ops: bool = False
+    rank: int = 0
+
+
+MODEL_DEFINITIONS: Final[Registry[ModelDefinition]] = Registry("models", ModelDefinition)
+
+
+def model_for(name: str, ops: Ops) -> ModelDefinition:
+    """Return the model that a name means for these operations. Jepsen calls its test of Kafka a queue too."""
+    return MODEL_DEFINITIONS["kafka" if name == "queue" and KAFKA_FUNCTIONS & set(ops.f_names) else name]
+
+
+def model_names(*, with_initial: bool = False) -> tuple[str, ...]:
+    """Return the names of all models, or of those that take an initial value."""
+    models = sorted(MODEL_DEFINITIONS.values(), key=lambda model: model.rank)
+    return tuple(model.name for model in models if model.has_initial or not with_initial)
+
+
+def _one_object(name: str, *, has_initial: bool = False, initial_count: str = "") -> ModelDefinition:
+    """Return a model that is judged by linearizability whatever the consistency, which is about transactions."""
+    return ModelDefinition(
+        name,
+        LINEARIZABLE_MODELS[name].functions,
+        lambda _, initial: (Linearizable(name, initial=freeze(initial)),),
+        has_initial=has_initial,
+        initial_count=initial_count,
+    )
+
+
+def _queue(consistency: str, _: JSON) -> tuple[Checker, ...]:
+    balance = TotalQueue(linearizable=consistency == STRICT)
+    return (balance, Linearizable("queue")) if consistency == STRICT else (balance,)
+
+
+def _set(consistency: str, _: JSON) -> tuple[Checker, ...]:
+    complete = SetFull(linearizable=consistency == STRICT)
+    return (complete, Linearizable("set")) if consistency == STRICT else (complete,)
+
+
+def _counter(consistency: str, initial: JSON) -> tuple[Checker, ...]:
+    exact = Linearizable("counter", initial=freeze(initial))
+    if initial is not None and type(initial) is not int:
+        return (exact,)
+    bounds = CounterBounds(initial if isinstance(initial, int) else 0)
+    return (bounds, exact) if consistency == STRICT else (bounds,)
+
+
+_READ_WRITE: Final = frozenset({"read", "write"})
+_TXN: Final = _READ_WRITE | {"txn"}
+
+BUILT_IN: Final = (
+    *(_one_object(name, has_initial=True) for name in ("register", "cas-register", "kv")),
+    *map(_one_object, ("multi-register", "mutex", "owner-mutex", "reentrant-mutex", "stack")),
+    _one_object("semaphore", has_initial=True, initial_count="a number of permits"),
+    ModelDefinition("queue", {"enqueue", "dequeue", "drain"}, _queue),
+    ModelDefinition("set", LINEARIZABLE_MODELS["set"].functions, _set),
+    ModelDefinition("counter", LINEARIZABLE_MODELS["counter"].functions, _counter, has_initial=True),
+    ModelDefinition(
+        "bank",
+        {"read", "transfer"},
+        lambda _, total: (Bank(total if isinstance(total, int) else None),),
+        has_initial=True,
+        initial_count="the total of all balances",
+    ),
+    ModelDefinition("log", {"append", "read"}, lambda level, _: (Log(linearizable=level == STRICT),)),
+    ModelDefinition("list-append", _TXN, lambda level, _: (ListAppend(level),), micro_ops=True),
+    ModelDefinition(
+        "rw-register",
+        _TXN,
+        lambda level, initial: (RwRegister(level, freeze(initial)),),
+        has_initial=True,
+        micro_ops=True,
+    ),
+    ModelDefinition("long-fork", _TXN, lambda *_: (LongFork(),), micro_ops=True),
+    ModelDefinition("sessions", _READ_WRITE, lambda *_: (SessionGuarantees(),)),
+    ModelDefinition("unique-ids", {"generate"}, lambda *_: (UniqueIds(),)),
+    ModelDefinition(
+        "kafka",
+        KAFKA_FUNCTIONS | {"txn", "assign", "subscribe", "crash", "debug-topic-partitions"},
+        lambda *_: (KafkaQueue(),),
+        rank=1,
+    ),
+    ModelDefinition("comments", _READ_WRITE, lambda *_: (Comments(),), rank=1),
+    ModelDefinition("sequential", _READ_WRITE, lambda *_: (Sequential(),), rank=1),
+)

@@ -1,0 +1,61 @@
+"""Declares the checks of PostgreSQL's own workloads, and the findings of a soak."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from outlast.checkers.definition import CheckDefinition, LimitDefinition, LimitKind, OnDemand, Slowed
+
+if TYPE_CHECKING:
+    from outlast.checkers.durability import change_stream, drivers, rows_as_acked
+    from outlast.checkers.transactions import bank
+    from outlast.plugins.postgres.workloads import bank as accounts
+    from outlast.plugins.postgres.workloads.drivers import workload as kit
+else:
+    change_stream, drivers, rows_as_acked = OnDemand.each(
+        "outlast.checkers.durability", "change_stream drivers rows_as_acked"
+    )
+    bank = OnDemand("outlast.checkers.transactions.bank")
+    accounts, kit = OnDemand.each(__package__, "workloads.bank workloads.drivers.workload")
+
+CHECKS: Final = (
+    CheckDefinition("bank", lambda _: bank.Bank(accounts.TOTAL), title="Is the total unchanged?"),
+    CheckDefinition(
+        "change_stream", lambda _: change_stream.ChangeStream(), own_ops=True, symptom="change-stream"
+    ),
+    CheckDefinition(
+        "exactly_once", lambda terms: drivers.ExactlyOnce(kit.named_setups(terms.params)), own_ops=True
+    ),
+    CheckDefinition(
+        "reconnect",
+        lambda terms: drivers.Reconnect(
+            terms.number("reconnect_s"), kit.chosen_setups(terms.params), kit.named_setups(terms.params)
+        ),
+        limit=LimitDefinition(
+            "reconnect_s",
+            LimitKind.SECONDS,
+            "how long a driver may fail to write while other clients can",
+            10,
+            rank=20,
+        ),
+        own_ops=True,
+        slowed=Slowed.TIMERS,
+        symptom="outage",
+    ),
+    CheckDefinition(
+        "rows_as_acked",
+        lambda terms: rows_as_acked.RowsAsAcked(terms.workload, terms.count("altered_rows")),
+        limit=LimitDefinition(
+            "altered_rows",
+            LimitKind.COUNT,
+            "rows of the soak's table that are not as acknowledged",
+            0,
+            rank=18,
+        ),
+        own_ops=True,
+        symptom="lost-writes",
+    ),
+    CheckDefinition("nodes_healthy", slowed=Slowed.EVENTS, symptom="node-behind"),
+    CheckDefinition("failovers", slowed=Slowed.EVENTS),
+    CheckDefinition("validations", slowed=Slowed.EVENTS),
+)
