@@ -46,7 +46,7 @@ def test_inject_heal_and_load(lab: str) -> None:
     assert paused.code == 0, paused.err
     assert paused.json["effective"] is True
     frozen = outlast("inject", "replay_pause", "--on", paused.json["targets"][0])
-    assert frozen.code == 70, "its server is stopped, so it cannot be asked"
+    assert frozen.code == 2, "its server is stopped, so it cannot be asked"
     assert paused.json["targets"][0] in frozen.err
     assert outlast("inject", "slot_drop", "--on", "primary", "--json").json["effective"] is True
     healed = outlast("heal", "--lab", lab, "--json")

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.clock import now_ns
-from outlast.errors import HostError, OutlastError
+from outlast.errors import FaultError, HostError, OutlastError
 from outlast.faults.base import Fault, Injection, Mechanism
 from outlast.faults.registry import fault
 from outlast.files import write_atomic
@@ -33,8 +33,19 @@ SERVER_TIMEOUT_S: Final = 60.0
 RETRY_S: Final = 0.5
 
 
+class TargetError(HostError):
+    """The server that a fault acts through refused a request or did not answer. That is not an error of Outlast's.
+
+    Attributes:
+        is_away: The server is down, starting, shutting down or silent, so the request may succeed later.
+    """
+
+    exit_code = FaultError.exit_code
+    is_away = False
+
+
 class NotHealedError(HostError):
-    """A fault was injected by half and could not be healed; its entry stays."""
+    """A fault could not be healed. Its entry stays."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +106,12 @@ async def inject(
         try:
             await kind.heal(cluster, entry.injection)
         except (OutlastError, OSError) as worse:
-            raise NotHealedError(f"{error}; nor could it be healed: {worse}") from error
+            failure = NotHealedError(
+                f"{error}; nor could it be healed: {worse}", hint="outlast heal tries again"
+            )
+            if isinstance(worse, TargetError):
+                failure.exit_code = worse.exit_code
+            raise failure from error
         entry.remove()
         raise
     return entry
@@ -122,13 +138,7 @@ async def heal(kind: Fault, cluster: Cluster, injection: Injection) -> None:
 
 def is_server_away(error: Exception) -> bool:
     """Whether a healing failed only because its server is down, starting, shutting down or not answering."""
-    from outlast.plugins.postgres.faults.sql_fault import (
-        SqlError,  # imports psycopg, which most commands do not need
-    )
-
-    return isinstance(error, SqlError) and (
-        error.sqlstate is None or error.sqlstate.startswith(("08", "53", "57"))
-    )
+    return isinstance(error, TargetError) and error.is_away
 
 
 async def heal_all(cluster: Cluster, spared: Collection[Path] = ()) -> tuple[list[Injection], list[str]]:

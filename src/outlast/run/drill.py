@@ -20,7 +20,6 @@ from outlast.faults.registry import fault
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.moved import moved_names
 from outlast.notify.notifier import notifying
-from outlast.plugins.postgres.servers.process_watch import ProcessWatch
 from outlast.report.load_end import LOAD_END, LoadEnd
 from outlast.run.by_hand import BY_HAND, Bystander
 from outlast.run.cluster_subject import ClusterSubject
@@ -32,6 +31,7 @@ from outlast.run.nemesis import Nemesis
 from outlast.run.operator import operator
 from outlast.run.own_watch import OwnWatch
 from outlast.run.prepare import PreparedDrill
+from outlast.run.process_watch import ProcessWatch
 from outlast.run.recovery_watch import RecoveryWatch
 from outlast.run.request import RunRequest
 from outlast.run.resource_watch import ResourceWatch

@@ -9,15 +9,14 @@ from __future__ import annotations
 from dataclasses import replace
 
 from outlast.clusters import lifecycle
+from outlast.clusters.system_registry import system
 from outlast.clusters.unstarted import unstarted
 from outlast.config import ClusterSpec, check_targets
-from outlast.config.cluster import WITHOUT_SERVERS
-from outlast.errors import UnavailableError
 from outlast.faults.base import Mechanism
 from outlast.faults.registry import fault
-from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.run.load import CLIENT_HOST
 from outlast.run.prepare import PlannedDrill, check_workloads, prepare_drill
+from outlast.systems.base import HasServers
 
 
 def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) -> None:
@@ -31,19 +30,11 @@ def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) 
     if is_up:
         return
     lifecycle.check_spec(spec)
-    if any(fault(step.fault).mechanism is Mechanism.UPGRADE for step in planned.plan) and not _is_installed(
-        spec
-    ):
-        # Bring-up offers to fetch the missing PostgreSQL. Only then can the versions be compared.
+    upgrades = any(fault(step.fault).mechanism is Mechanism.UPGRADE for step in planned.plan)
+    if upgrades and not system(spec.system).is_installed(spec):
+        # Bring-up offers to fetch the missing server. Only then can the versions be compared.
         planned = replace(planned, drill=replace(planned.drill, timeline=()), plan=())
-    # The members of a Raft group elect their first leader themselves.
-    first_primary = None if spec.system in WITHOUT_SERVERS else spec.primary().name
-    prepare_drill(planned, unstarted(spec, CLIENT_HOST), first_primary=first_primary)
-
-
-def _is_installed(spec: ClusterSpec) -> bool:
-    try:
-        postgres_of(spec)
-    except UnavailableError:
-        return False
-    return True
+    cluster = unstarted(spec, CLIENT_HOST)
+    # The members of a consensus group elect their first leader themselves.
+    first_primary = spec.primary().name if isinstance(cluster, HasServers) else None
+    prepare_drill(planned, cluster, first_primary=first_primary)

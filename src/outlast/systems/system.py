@@ -79,6 +79,10 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         if spec.backup:
             raise UnavailableError(f"backup=on needs PostgreSQL, which {spec.system} has not")
 
+    def is_installed(self, spec: ClusterSpec) -> bool:
+        """Return False if the cluster's server is not on this machine yet, which ``prepare`` may change."""
+        return True
+
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Provide what the cluster needs before its lab is made in folder, and return the cluster to bring up."""
         return spec

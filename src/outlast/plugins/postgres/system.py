@@ -6,7 +6,9 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from outlast.config.cluster import ClusterSpec
+from outlast.errors import UnavailableError
 from outlast.plugins.postgres.backups import backup
+from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.builds.provisioning import provide_postgres
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
 from outlast.plugins.postgres.servers.server_group import POSTGRES, POSTMASTER
@@ -34,6 +36,14 @@ class PostgresSystem(System[ClusterT]):
     def check(self, spec: ClusterSpec) -> None:
         """Refuse rows that the dataset cannot generate."""
         check_dataset(spec)
+
+    def is_installed(self, spec: ClusterSpec) -> bool:
+        """Return whether this machine has the cluster's PostgreSQL."""
+        try:
+            postgres_of(spec)
+        except UnavailableError:
+            return False
+        return True
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Fetch PostgreSQL if this machine lacks it, and set up WAL archiving."""

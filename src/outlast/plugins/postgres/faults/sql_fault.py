@@ -9,6 +9,7 @@ import psycopg
 
 from outlast.errors import HostError
 from outlast.faults.base import Fault, Mechanism
+from outlast.faults.journal import TargetError
 from outlast.faults.scope import Scope
 from outlast.pace import scaled
 from outlast.systems.base import Cluster, HasServers
@@ -16,12 +17,13 @@ from outlast.systems.base import Cluster, HasServers
 TIMEOUT_S: Final = 5.0
 
 
-class SqlError(HostError):
+class SqlError(TargetError):
     """A server refused a statement, or did not answer. sqlstate: its code, None without an answer."""
 
     def __init__(self, node: str, error: Exception) -> None:
         super().__init__(f"{node}: {str(error).strip() or type(error).__name__}")
         self.sqlstate = error.sqlstate if isinstance(error, psycopg.Error) else None
+        self.is_away = self.sqlstate is None or self.sqlstate.startswith(("08", "53", "57"))
 
 
 class SqlFault(Fault):

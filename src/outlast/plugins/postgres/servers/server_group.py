@@ -11,8 +11,8 @@ import psycopg
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.errors import ClusterError, HostError
-from outlast.hosts.base import Host, Lab
-from outlast.plugins.postgres.servers import server, views
+from outlast.hosts.base import Host, Lab, ProcessInfo
+from outlast.plugins.postgres.servers import process_watch, server, views
 from outlast.plugins.postgres.servers.probed import ProbedServers
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
@@ -49,6 +49,10 @@ class ServerGroup(ProbedServers):
             if node.name == name:
                 return node
         raise ClusterError(f"{name} is not a node of {self.spec.name}")
+
+    def waits(self, processes: Sequence[ProcessInfo]) -> Mapping[tuple[int, str], str]:
+        """Return what a host's processes wait for; see ``ShowsWaits``."""
+        return process_watch.waits(processes)
 
     def address(self, name: str) -> str:
         """Return the address of a node. Raises ClusterError for a name that no node has."""

@@ -1,0 +1,73 @@
+"""Records what a cluster's processes are stuck on, for waits that appear in no log."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
+
+from outlast.clock import now_ns
+from outlast.errors import OutlastError
+from outlast.history.history import Said
+from outlast.hosts.base import Host, ProcessInfo
+from outlast.moved import moved_names
+from outlast.run.said import LineGroups
+from outlast.systems.base import Cluster
+
+LOG: Final = "processes"
+EVERY_S: Final = 1.0
+TIMEOUT_S: Final = 2.0
+
+
+@runtime_checkable
+class ShowsWaits(Protocol):
+    """A cluster that has its hosts to itself, and whose processes show what they wait for."""
+
+    def waits(self, processes: Sequence[ProcessInfo]) -> Mapping[tuple[int, str], str]:
+        """Return a line for each of a host's processes that waits, by pid and title."""
+        ...
+
+
+class ProcessWatch:
+    """Samples the processes of every node while it runs, and keeps the waits that last from one sample to the next."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._groups = LineGroups()
+
+    def lines(self) -> tuple[Said, ...]:
+        """Return the waits so far, as lines of the log ``processes``."""
+        return self._groups.lines()
+
+    @contextlib.asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        """Sample for the length of a with block."""
+        cluster = self._cluster
+        tasks = [
+            asyncio.create_task(self._watch(cluster, cluster.lab.hosts[node.name]))
+            for node in cluster.spec.nodes
+            if isinstance(cluster, ShowsWaits)
+        ]
+        try:
+            yield
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _watch(self, cluster: ShowsWaits, host: Host) -> None:
+        before: Mapping[tuple[int, str], str] = {}
+        while True:
+            await asyncio.sleep(EVERY_S)
+            now: Mapping[tuple[int, str], str] = {}
+            with contextlib.suppress(OutlastError, OSError, TimeoutError):  # the host is off or frozen
+                async with asyncio.timeout(TIMEOUT_S):
+                    now = cluster.waits(await host.processes())
+            for key in sorted(now.keys() & before.keys()):
+                self._groups.add(Said(now_ns(), host.name, LOG, now[key]))
+            before = now
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)
