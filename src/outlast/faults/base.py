@@ -12,12 +12,12 @@ from __future__ import annotations
 import random
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Any
 
 from outlast.errors import ConfigError
 from outlast.faults.scope import Scope
+from outlast.history.documents import Documented
 from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
 from outlast.unavailable import MayBeUnavailable
@@ -34,23 +34,13 @@ class Param:
 
 
 @dataclass(frozen=True, slots=True)
-class Injection:
+class Injection(Documented):
     """One occurrence of a fault. details: what healing and proof need to know."""
 
     fault: str
     targets: tuple[str, ...]
     params: Mapping[str, JSON] = field(default_factory=dict)
     details: Mapping[str, JSON] = field(default_factory=dict)
-
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as a JSON document."""
-        document: dict[str, JSON] = asdict(self)
-        return document
-
-    @classmethod
-    def from_document(cls, document: Mapping[str, Any]) -> Injection:
-        """Read what to_document wrote."""
-        return cls(document["fault"], tuple(document["targets"]), document["params"], document["details"])
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from typing import Final
 
+from outlast.history.documents import Documented
 from outlast.history.history import JSON
 
 DIFFERENCES: Final = "differences"
@@ -13,7 +14,7 @@ DIFFERENCES: Final = "differences"
 
 
 @dataclass(frozen=True, slots=True)
-class SettingDifference:
+class SettingDifference(Documented):
     """One setting of one program.
 
     Attributes:
@@ -29,25 +30,10 @@ class SettingDifference:
     stated: bool
     affects_failover: bool
 
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored and printed."""
-        return asdict(self)
-
 
 def stored_differences(notes: Mapping[str, JSON]) -> tuple[SettingDifference, ...] | None:
     """Return the differences in a run's notes; None for a run that did not record them."""
     stored = notes.get(DIFFERENCES)
     if not isinstance(stored, list):
         return None
-    return tuple(
-        SettingDifference(
-            str(entry.get("program")),
-            str(entry.get("setting")),
-            str(entry.get("value")),
-            None if entry.get("default") is None else str(entry["default"]),
-            bool(entry.get("stated")),
-            bool(entry.get("affects_failover")),
-        )
-        for entry in stored
-        if isinstance(entry, dict)
-    )
+    return tuple(SettingDifference.from_document(entry) for entry in stored if isinstance(entry, dict))

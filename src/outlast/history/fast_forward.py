@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from typing import Final
 
-from outlast.history.history import JSON, FaultRecord
+from outlast.history.documents import Documented
+from outlast.history.history import FaultRecord
 
 FAST_FORWARD: Final = "fast_forward"
 """The name of the drill's key, of the entry in a fault's details, and of the check."""
@@ -16,7 +17,7 @@ SKIPPED_DETECTION: Final = "fast-forward: detection was skipped; outage and avai
 
 
 @dataclass(frozen=True, slots=True)
-class DetectionSkip:
+class DetectionSkip(Documented):
     """The outcome for one node. evidence: what was done, or why it could not be done."""
 
     node: str
@@ -27,10 +28,6 @@ class DetectionSkip:
         return (
             f"detection of {self.node} {'was' if self.skipped else 'could not be'} skipped: {self.evidence}"
         )
-
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored and printed."""
-        return asdict(self)
 
 
 def detection_skips(faults: Iterable[FaultRecord]) -> list[DetectionSkip]:

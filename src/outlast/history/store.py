@@ -25,13 +25,13 @@ import numpy as np
 from outlast.errors import HistoryError
 from outlast.files import atomic_path, write_atomic
 from outlast.history.changes import CHANGES_FILE, event_line, read_changes
+from outlast.history.documents import document_of, value_of
 from outlast.history.envelope import RUN_VERSION, read_envelope
 from outlast.history.history import (
     JSON,
     FaultRecord,
     FinalRead,
     History,
-    NodeContent,
     NodeObservation,
     ResourceSample,
     RestoredRead,
@@ -109,7 +109,7 @@ def is_stored(folder: Path) -> bool:
 def save_document(folder: Path, document: RunDocument) -> None:
     """Replace the document of a stored run and leave its history as it is (a check that was run again)."""
     run = _read_json(folder / _RUN_FILE)
-    run["document"] = _plain(document)
+    run["document"] = document_of(document)
     _write_json(folder / _RUN_FILE, run)
 
 
@@ -121,25 +121,22 @@ def load_run(folder: Path) -> tuple[History, RunDocument]:
         final = _final(run["final"], _read_values(folder / _FINAL_FILE)) if run["final"] else None
         history = History(
             ops=replace(_load_any_ops(folder), probes=tuple(run.get("probes", ()))),
-            faults=tuple(
-                FaultRecord(**{**fault, "targets": tuple(fault["targets"])}) for fault in run["faults"]
-            ),
+            faults=tuple(value_of(FaultRecord, fault) for fault in run["faults"]),
             observations=tuple(NodeObservation(*row) for row in run["observations"]),
             final=final,
             start_ns=run["start_ns"],
             end_ns=run["end_ns"],
             complete=run["complete"],
             restored=_restored(run.get("restored"), folder / _RESTORED_FILE),
-            lateness=_lateness(run.get("lateness")),  # runs of older versions have none
-            said=tuple(Said(**entry) for entry in run.get("said", ())),
+            lateness=value_of(Lateness, run["lateness"]) if run.get("lateness") else None,
+            said=tuple(value_of(Said, entry) for entry in run.get("said", ())),
             changes=read_changes(folder),
             resources=tuple(ResourceSample(*row) for row in run.get("resources", ())),
-            operator_actions=tuple(OperatorAction(**entry) for entry in run.get("operator_actions", ())),
+            operator_actions=tuple(
+                value_of(OperatorAction, entry) for entry in run.get("operator_actions", ())
+            ),
         )
-        document = run["document"]
-        return history, RunDocument(
-            **{**document, "plan": tuple(document["plan"]), "findings": tuple(document["findings"])}
-        )
+        return history, value_of(RunDocument, run["document"])
     except (KeyError, TypeError, ValueError) as error:
         raise HistoryError(f"is no run document: {type(error).__name__}: {error}", file=str(path)) from error
 
@@ -154,33 +151,26 @@ def _to_json(history: History, document: RunDocument) -> dict[str, Any]:
     return {
         "format": "outlast-run",
         "version": FORMAT_VERSION,
-        "document": _plain(document),
+        "document": document_of(document),
         "start_ns": history.start_ns,
         "end_ns": history.end_ns,
         "complete": history.complete,
-        "faults": [_plain(fault) for fault in history.faults],
-        "observations": [list(_plain(observation).values()) for observation in history.observations],
+        "faults": [document_of(fault) for fault in history.faults],
+        "observations": [list(document_of(observation).values()) for observation in history.observations],
         "final": None
         if final is None
-        else _plain(final)
-        | {
-            "values": sorted(final.values),
-            "contents": [_plain(c) for c in final.contents],
-            "strays": {node: sorted(values) for node, values in final.strays.items()},
-        },
-        "lateness": None if history.lateness is None else _plain(history.lateness),
-        "said": [_plain(entry) for entry in history.said],
-        "resources": [list(_plain(sample).values()) for sample in history.resources],
+        else document_of(
+            final,
+            values=sorted(final.values),
+            strays={node: sorted(values) for node, values in final.strays.items()},
+        ),
+        "lateness": None if history.lateness is None else document_of(history.lateness),
+        "said": [document_of(entry) for entry in history.said],
+        "resources": [list(document_of(sample).values()) for sample in history.resources],
         "probes": list(history.ops.probes),
-        "operator_actions": [_plain(action) for action in history.operator_actions],
-        "restored": None if restored is None else _plain(restored) | {"values": sorted(restored.values)},
+        "operator_actions": [document_of(action) for action in history.operator_actions],
+        "restored": None if restored is None else document_of(restored, values=sorted(restored.values)),
     }
-
-
-def _plain(value: Any) -> dict[str, Any]:
-    """Return a dataclass's fields by name; tuples become lists and mappings dicts when JSON writes them."""
-    fields = {name: getattr(value, name) for name in value.__dataclass_fields__}
-    return {name: dict(item) if isinstance(item, Mapping) else item for name, item in fields.items()}
 
 
 def _all_values(final: FinalRead) -> dict[str, I64]:
@@ -195,35 +185,20 @@ def _final(stored: dict[str, Any], values: dict[str, I64]) -> FinalRead:
     missing = [name for name in stored["values"] if name not in values]
     if missing:
         raise ValueError(f"{_FINAL_FILE} lacks the values of {', '.join(missing)}")
-    return FinalRead(
-        **{
-            **stored,
-            "values": {name: values[name] for name in stored["values"]},
-            "contents": tuple(NodeContent(**content) for content in stored["contents"]),
-            "missing": tuple(stored["missing"]),
-            "removed": tuple(stored.get("removed", ())),
-            "strays": {
-                node: {name: values[f"{node}/{name}"] for name in names}
-                for node, names in stored.get("strays", {}).items()
-            },
-            "timeline_starts": tuple((start[0], start[1]) for start in stored["timeline_starts"]),
-        }
+    strays = {
+        node: {name: values[f"{node}/{name}"] for name in names}
+        for node, names in stored.get("strays", {}).items()
+    }
+    return value_of(
+        FinalRead, stored, values={name: values[name] for name in stored["values"]}, strays=strays
     )
-
-
-def _lateness(stored: dict[str, Any] | None) -> Lateness | None:
-    if stored is None:
-        return None
-    samples = tuple((at_ns, wanted_s, stolen_s) for at_ns, wanted_s, stolen_s in stored["samples"])
-    lags = tuple((at_ns, lag_s) for at_ns, lag_s in stored["lags"])
-    return Lateness(**{**stored, "samples": samples, "lags": lags})
 
 
 def _restored(stored: dict[str, Any] | None, path: Path) -> RestoredRead | None:
     if stored is None:
         return None
     values = _read_values(path)
-    return RestoredRead(**{**stored, "values": {name: values[name] for name in stored["values"]}})
+    return value_of(RestoredRead, stored, values={name: values[name] for name in stored["values"]})
 
 
 def _write_values(path: Path, values: Mapping[str, I64]) -> None:

@@ -12,6 +12,7 @@ from typing import Final
 
 from outlast.checkers.base import Verdict
 from outlast.history.campaigns import DRILL, CampaignRun, CampaignStore
+from outlast.history.documents import Documented, document_of
 from outlast.history.fast_forward import SKIPPED_DETECTION
 from outlast.history.history import JSON
 from outlast.report.postgresql_version import version_lines
@@ -136,18 +137,13 @@ class CampaignCell:
 
 
 @dataclass(frozen=True, slots=True)
-class CellDifference:
+class CellDifference(Documented):
     """Whether a cell differs from the first of its drill: in how often it fails, and in how long its outages are."""
 
     settings: str
     base: str
     rate: Comparison
     outage_s: Comparison
-
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed."""
-        document: dict[str, JSON] = asdict(self)
-        return document
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,19 +172,10 @@ class CampaignReport:
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as ``outlast campaign --json`` prints it."""
-        return {
-            "drill": self.drill,
-            "verdict": self.verdict.value,
-            "version_lines": list(self.version_lines),
-            "seed": self.seed,
-            "replay": self.replay,
-            "store": self.store,
-            "started": self.started,
-            "cells": [cell.to_document() for cell in self.cells],
-            "differences": [difference.to_document() for difference in self.differences],
-            "first_bad": list(self.first_bad),
-            "fresh_repeats": [repeat.to_document() for repeat in self.fresh_repeats],
-        }
+        return document_of(
+            self,
+            "drill verdict version_lines seed replay store started cells differences first_bad fresh_repeats",
+        )
 
 
 def campaign_verdict(runs: Sequence[CampaignRun]) -> Verdict:

@@ -4,18 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Final
 
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.transactions.glossary import meaning
+from outlast.history.documents import Documented, document_of
 from outlast.history.history import JSON
 
 NOT_JUDGED: Final = "not judged"
 
 
 @dataclass(frozen=True, slots=True)
-class CheckResult:
+class CheckResult(Documented):
     """What a check found, as reports show it: see Finding. margin: how far the value is from its limit."""
 
     name: str
@@ -71,50 +72,13 @@ class CheckResult:
             finding.judged,
         )
 
-    @classmethod
-    def from_document(cls, document: Mapping[str, Any]) -> CheckResult:
-        """Return a result as it was stored; what older versions did not store is as if there were none of it.
-
-        Raises KeyError, ValueError for what is no result.
-        """
-        return cls(
-            document["name"],
-            Verdict(document["verdict"]),
-            document["summary"],
-            document.get("value"),
-            document.get("limit"),
-            document.get("margin"),
-            dict(document.get("anomalies", {})),
-            tuple(
-                Evidence(piece["message"], tuple(piece["ops"]), piece["details"])
-                for piece in document.get("evidence", ())
-            ),
-            document.get("elapsed_s", 0.0),
-            document.get("consistency", ""),
-            Cause.from_document(document["cause"]) if document.get("cause") else None,
-            document.get("judged", True),
-        )
-
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is stored and printed."""
-        return {
-            "name": self.name,
-            "verdict": self.verdict.value,
-            "summary": self.summary,
-            "value": self.value,
-            "limit": self.limit,
-            "margin": self.margin,
-            "anomalies": dict(self.anomalies),
-            "evidence": [
-                {"message": piece.message, "ops": list(piece.ops), "details": dict(piece.details)}
-                for piece in self.evidence
-            ],
-            "elapsed_s": self.elapsed_s,
-            "consistency": self.consistency,
-            "explained": dict(self.explained),
-            "cause": self.cause.to_document() if self.cause else None,
-            "judged": self.judged,
-        }
+        return document_of(
+            self,
+            "name verdict summary value limit margin anomalies evidence elapsed_s consistency explained "
+            "cause judged",
+        )
 
 
 def finding_document(finding: Finding) -> dict[str, JSON]:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from outlast.history.documents import Documented
 from outlast.history.history import JSON
 
 LOAD_END: Final = "load_end"
@@ -13,7 +14,7 @@ LOAD_END: Final = "load_end"
 
 
 @dataclass(frozen=True, slots=True)
-class LoadEnd:
+class LoadEnd(Documented):
     """The end of a drill's load.
 
     Args:
@@ -51,12 +52,3 @@ class LoadEnd:
         if self.missing:
             return f"ended at {self.at_s:.1f} s, before recovery was shown: {self.missing}"
         return ""
-
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored and printed."""
-        return {
-            "reason": self.reason,
-            "at_s": self.at_s,
-            "duration_s": self.duration_s,
-            "missing": self.missing,
-        }

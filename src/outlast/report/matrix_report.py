@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from outlast.history.documents import Documented, document_of, value_of
 from outlast.history.fast_forward import FAST_FORWARD, SKIPPED_DETECTION
 from outlast.history.history import JSON
 from outlast.report.postgresql_version import version_lines
@@ -30,18 +31,11 @@ class FigureRange:
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is stored."""
-        interval = median_interval(self.values)
-        return {
-            "median": self.median,
-            "interval": None if interval is None else list(interval),
-            "min": self.min,
-            "max": self.max,
-            "values": list(self.values),
-        }
+        return document_of(self, "median interval min max values", interval=median_interval(self.values))
 
 
 @dataclass(frozen=True, slots=True)
-class CellFigures:
+class CellFigures(Documented):
     """What the runs of a cell have measured. runs: how many ended. stores: one folder a run; else None without any."""
 
     runs: int = 0
@@ -54,21 +48,6 @@ class CellFigures:
     within_model: bool | None = None
     replay: str | None = None
     stores: tuple[str, ...] = ()
-
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as it is stored."""
-        return {
-            "runs": self.runs,
-            "outage_s": _or_none(self.outage_s),
-            "rejoin_s": _or_none(self.rejoin_s),
-            "acked": self.acked,
-            "acked_lost": self.acked_lost,
-            "two_writers_s": self.two_writers_s,
-            "model": _or_none(self.model),
-            "within_model": self.within_model,
-            "replay": self.replay,
-            "stores": list(self.stores),
-        }
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,20 +65,16 @@ class CellReport:
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is stored."""
-        return {
-            "system": self.system,
-            "profile": self.profile,
-            "drill": self.drill,
-            "title": self.title,
-            "sync": self.sync,
-            "verdict": self.verdict,
-            "reason": self.reason,
-            **self.figures.to_document(),
-        }
+        return document_of(self, "system profile drill title sync verdict reason *figures")
+
+    @classmethod
+    def from_document(cls, document: Mapping[str, Any]) -> CellReport:
+        """Return a cell as it was stored."""
+        return value_of(cls, document, figures=value_of(CellFigures, document))
 
 
 @dataclass(frozen=True, slots=True)
-class MatrixReport:
+class MatrixReport(Documented):
     """A matrix. complete: whether all cells are there. names: the drills'. runs: asked for a cell.
 
     drills: each run's document, which are stored beside the cells for whoever wants to look further.
@@ -131,46 +106,3 @@ class MatrixReport:
         return version_lines(
             (run.get("postgresql_version"), run.get("version_warning")) for run in self.drills
         )
-
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as ``outlast matrix --json`` prints it."""
-        return {
-            "matrix": self.matrix,
-            "verdict": self.verdict,
-            "complete": self.complete,
-            "systems": list(self.systems),
-            "profiles": list(self.profiles),
-            "names": list(self.names),
-            "runs": self.runs,
-            "seed": self.seed,
-            "replay": self.replay,
-            "store": self.store,
-            "started": self.started,
-            "duration_s": self.duration_s,
-            "cells": [cell.to_document() for cell in self.cells],
-            "drills": [dict(run) for run in self.drills],
-        }
-
-    @classmethod
-    def from_document(cls, document: Mapping[str, Any]) -> MatrixReport:
-        """Return a matrix as it was stored. Raises KeyError, TypeError for what is none."""
-        listed = {key: tuple(document[key]) for key in ("systems", "profiles", "names")}
-        cells = tuple(_cell(cell) for cell in document["cells"])
-        return cls(**{**document, **listed, "cells": cells})
-
-
-def _cell(document: Mapping[str, Any]) -> CellReport:
-    own = {key: document[key] for key in ("system", "profile", "drill", "title", "sync", "verdict", "reason")}
-    figures = {key: document[key] for key in CellFigures.__dataclass_fields__}
-    for key in ("outage_s", "rejoin_s"):
-        if (spread := figures[key]) is not None:
-            figures[key] = FigureRange(
-                spread["median"], spread["min"], spread["max"], tuple(spread["values"])
-            )
-    if figures["model"] is not None:
-        figures["model"] = ModelOutage(**figures["model"])
-    return CellReport(**own, figures=CellFigures(**{**figures, "stores": tuple(figures["stores"])}))
-
-
-def _or_none(value: FigureRange | ModelOutage | None) -> JSON:
-    return None if value is None else value.to_document()

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import JSON, History
+from outlast.history.documents import Documented
+from outlast.history.history import History
 from outlast.history.store import RunDocument
 
 
@@ -25,7 +26,7 @@ class ActionReport:
 
 
 @dataclass(frozen=True, slots=True)
-class OperatorReport:
+class OperatorReport(Documented):
     """What Outlast did for a cluster, and the names of the actions that the drill turned off."""
 
     actions: tuple[ActionReport, ...] = ()
@@ -37,16 +38,6 @@ class OperatorReport:
         switches = document.drill.get("operator")
         off = tuple(name for name, on in switches.items() if not on) if isinstance(switches, dict) else ()
         return cls(action_reports(history), off)
-
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed."""
-        return {
-            "actions": [
-                {"at_s": one.at_s, "action": one.action, "node": one.node, "detail": one.detail}
-                for one in self.actions
-            ],
-            "off": list(self.off),
-        }
 
 
 def action_reports(history: History) -> tuple[ActionReport, ...]:

@@ -9,7 +9,8 @@ from typing import Final
 import numpy as np
 
 from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import JSON, History
+from outlast.history.documents import Documented
+from outlast.history.history import History
 from outlast.history.op import NEVER, Outcome
 
 REASONS_MAX: Final = 12
@@ -24,7 +25,7 @@ _VARYING: Final = re.compile(r"(?<![\d.])\d{3,}(?!\.?\d)|0x[0-9a-f]+")
 
 
 @dataclass(frozen=True, slots=True)
-class Refusal:
+class Refusal(Documented):
     """Ops that ended without an acknowledgement for one reason. outcome: ``fail``, ``info`` (unknown) or ``local``.
 
     first_s, last_s: when the first and the last of them was sent, seconds into the load.
@@ -35,16 +36,6 @@ class Refusal:
     ops: int
     first_s: float
     last_s: float
-
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed."""
-        return {
-            "outcome": self.outcome,
-            "reason": self.reason,
-            "ops": self.ops,
-            "first_s": self.first_s,
-            "last_s": self.last_s,
-        }
 
 
 def refusals(history: History) -> tuple[Refusal, ...]:

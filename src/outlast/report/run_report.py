@@ -17,6 +17,7 @@ from outlast.checkers.too_busy import figures as lateness_figures
 from outlast.checkers.too_busy import unsent_share
 from outlast.history.access import writes
 from outlast.history.differences import SettingDifference, stored_differences
+from outlast.history.documents import Documented, document_of
 from outlast.history.fast_forward import is_fast_forwarded
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.op import Outcome
@@ -36,7 +37,7 @@ Number = int | float
 
 
 @dataclass(frozen=True, slots=True)
-class OpCounts:
+class OpCounts(Documented):
     """How many operations ended how. local: of those of unknown outcome, committed on the primary alone.
 
     ok_writes: the writes among those that were acknowledged. probes: Outlast's own among those that were invoked.
@@ -50,42 +51,22 @@ class OpCounts:
     ok_writes: int = 0
     probes: int = 0
 
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed."""
-        return {
-            "invoked": self.invoked,
-            "ok": self.ok,
-            "fail": self.fail,
-            "info": self.info,
-            "local": self.local,
-            "ok_writes": self.ok_writes,
-            "probes": self.probes,
-        }
-
 
 @dataclass(frozen=True, slots=True)
-class OutagePhases:
+class OutagePhases(Documented):
     """An outage taken apart, seconds; None where it could not be told."""
 
     detect_s: Number | None = None
     promote_s: Number | None = None
     route_s: Number | None = None
 
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed."""
-        return {"detect_s": self.detect_s, "promote_s": self.promote_s, "route_s": self.route_s}
-
 
 @dataclass(frozen=True, slots=True)
-class ModelOutage:
+class ModelOutage(Documented):
     """The longest outage that a system's own settings allow, seconds, and how it is made up."""
 
     outage_s: Number | None
     reason: str | None
-
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as it is printed."""
-        return {"outage_s": self.outage_s, "reason": self.reason}
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,22 +103,12 @@ class FaultReport:
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is printed."""
-        return {
-            "fault": self.fault,
-            "targets": list(self.targets),
-            "params": dict(self.params),
-            "planned_s": self.planned_s,
-            "at_s": self.at_s,
-            "healed_s": self.healed_s,
-            "effective": self.effective,
-            "evidence": self.evidence,
-            "means": list(self.means),
-            "permanent": self.permanent,
-            "start_s": self.start_s,
-            "end_s": self.end_s,
-            "ending": self.ending or None,
-            "ending_evidence": self.ending_evidence,
-        }
+        return document_of(
+            self,
+            "fault targets params planned_s at_s healed_s effective evidence means permanent start_s "
+            "end_s ending ending_evidence",
+            ending=self.ending or None,
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,14 +124,9 @@ class Expectation:
 
     def to_document(self) -> dict[str, JSON]:
         """Return the fields that it adds to its run's."""
-        document: dict[str, JSON] = {"outcome": self.outcome, "expected": dict(self.expected)}
-        if self.run is not None:
-            verdict, checks = self.run
-            document["run"] = {
-                "verdict": verdict.value,
-                "checks": [check.to_document() for check in checks],
-            }
-        return document
+        if self.run is None:
+            return document_of(self, "outcome expected")
+        return document_of(self, run={"verdict": self.run[0], "checks": self.run[1]})
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,47 +202,14 @@ class RunReport:
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as ``outlast drill --json`` prints it."""
-        return {
-            "drill": self.drill,
-            "title": self.title,
-            "system": self.system,
-            "profile": self.profile,
-            "sync": self.sync,
-            "verdict": self.verdict.value,
-            **self.postgresql.to_document(),
-            "seed": self.seed,
-            "replay": self.replay,
-            "store": self.store,
-            "started": self.started,
-            "duration_s": self.duration_s,
-            "load_s": self.load_s,
-            "load_end": None if self.load_end is None else self.load_end.to_document(),
-            "ops": self.ops.to_document(),
-            "acked": self.acked,
-            "acked_writes": self.acked_writes,
-            "acked_lost": self.acked_lost,
-            "outage_s": self.outage_s,
-            "outage": self.outage.to_document(),
-            "model": self.model.to_document(),
-            "availability": self.availability,
-            "two_writers_s": self.two_writers_s,
-            "replicas_equal": self.replicas_equal,
-            "rejoin_s": self.rejoin_s,
-            "fast_forward": self.fast_forward,
-            "plan": [dict(step) for step in self.plan],
-            "faults": [fault.to_document() for fault in self.faults],
-            "operator": self.operator.to_document(),
-            "two_primaries": [period.to_document() for period in self.two_primaries],
-            "transitions": [dict(change) for change in self.transitions],
-            "differences": None
-            if self.differences is None
-            else [one.to_document() for one in self.differences],
-            "refused": [refusal.to_document() for refusal in self.refused],
-            "lateness": None if self.lateness is None else dict(self.lateness),
-            "checks": [check.to_document() for check in self.checks],
-            **({} if self.soak is None else {"soak": dict(self.soak)}),
-            **({} if self.expectation is None else self.expectation.to_document()),
-        }
+        document = document_of(
+            self,
+            "drill title system profile sync verdict *postgresql seed replay store started duration_s "
+            "load_s load_end ops acked acked_writes acked_lost outage_s outage model availability "
+            "two_writers_s replicas_equal rejoin_s fast_forward plan faults operator two_primaries "
+            "transitions differences refused lateness checks",
+        )
+        return document | document_of(self, "*expectation" if self.soak is None else "soak *expectation")
 
 
 def run_report(history: History, document: RunDocument, store: Path) -> RunReport:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from outlast.checkers.base import Verdict
+from outlast.history.documents import document_of
 from outlast.history.history import JSON
 from outlast.report.findings import CheckResult
 from outlast.report.postgresql_version import PostgresqlVersion, version_lines
@@ -39,27 +40,13 @@ class CodeCheckReport:
 
     def to_document(self) -> dict[str, JSON]:
         """Return it in the shape of a run's document, as far as that goes."""
-        return {
-            "drill": self.drill,
-            "title": self.title,
-            "system": self.system,
-            "profile": self.profile,
-            "sync": self.sync,
-            "verdict": self.verdict.value,
-            **self.postgresql.to_document(),
-            "seed": self.seed,
-            "replay": self.replay,
-            "store": self.store or None,
-            "started": self.started,
-            "duration_s": self.duration_s,
-            "acked": None,
-            "acked_lost": None,
-            "outage_s": None,
-            "two_writers_s": None,
-            "lateness": None if self.lateness is None else dict(self.lateness),
-            "checks": [check.to_document() for check in self.checks],
-            **({} if self.expectation is None else self.expectation.to_document()),
-        }
+        return document_of(
+            self,
+            "drill title system profile sync verdict *postgresql seed replay store started duration_s "
+            "acked acked_lost outage_s two_writers_s lateness checks *expectation",
+            store=self.store or None,
+            **dict.fromkeys(("acked", "acked_lost", "outage_s", "two_writers_s")),
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,18 +99,9 @@ class SuiteReport:
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as ``outlast suite --json`` prints it."""
-        return {
-            "suite": self.suite,
-            "title": self.title,
-            "system": self.system,
-            "verdict": self.verdict.value,
-            "version_lines": list(self.version_lines),
-            "ended": self.ended,
-            "seed": self.seed,
-            "replay": self.replay,
-            "started": self.started,
-            "duration_s": self.duration_s,
-            "ran": self.ran,
-            "skipped": self.skipped,
-            "drills": [member.to_document() for member in self.members],
-        }
+        return document_of(
+            self,
+            "suite title system verdict version_lines ended seed replay started duration_s ran skipped "
+            "drills",
+            drills=self.members,
+        )

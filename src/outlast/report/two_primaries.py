@@ -15,6 +15,7 @@ import numpy as np
 
 from outlast.checkers.durability.writes import seconds_in
 from outlast.history.access import writes
+from outlast.history.documents import document_of
 from outlast.history.history import JSON, History, NodeObservation
 from outlast.history.op import Outcome
 from outlast.units import NS_PER_S
@@ -58,13 +59,7 @@ class TwoPrimaries:
 
     def to_document(self) -> dict[str, JSON]:
         """Return it as it is printed."""
-        return {
-            "nodes": list(self.nodes),
-            "start_s": self.start_s,
-            "end_s": self.end_s,
-            "committed": None if self.committed is None else list(self.committed),
-            "summary": self.summary,
-        }
+        return document_of(self, "nodes start_s end_s committed summary")
 
 
 def two_primaries(history: History) -> tuple[TwoPrimaries, ...]:

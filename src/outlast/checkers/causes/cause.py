@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import asdict, dataclass
-from typing import Any, Final
+from dataclasses import dataclass
+from typing import Final
 
-from outlast.history.history import JSON
+from outlast.history.documents import Documented
 
 NOT_IDENTIFIED: Final = "cause not identified"
 
@@ -28,7 +27,7 @@ class QuotedLine:
 
 
 @dataclass(frozen=True, slots=True)
-class Cause:
+class Cause(Documented):
     """Why a finding does not pass.
 
     Attributes:
@@ -53,12 +52,3 @@ class Cause:
             heading = f"cause: {self.sentence}"
         remedy = [f"what helps: {self.remedy}"] if self.remedy else []
         return [heading, *(f"  {line}" for line in self.lines), *remedy]
-
-    def to_document(self) -> dict[str, JSON]:
-        """Return it as a JSON object."""
-        return asdict(self) | {"lines": [asdict(line) for line in self.lines]}
-
-    @classmethod
-    def from_document(cls, document: Mapping[str, Any]) -> Cause:
-        """Return a cause as it was stored. Raises KeyError or TypeError for anything else."""
-        return cls(**{**document, "lines": tuple(QuotedLine(**line) for line in document["lines"])})

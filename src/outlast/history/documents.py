@@ -1,0 +1,108 @@
+"""Turns dataclasses into JSON documents and back. Stored runs and every report's ``--json`` go through here."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Mapping
+from dataclasses import MISSING, fields, is_dataclass
+from enum import Enum
+from functools import cache
+from inspect import get_annotations
+from types import NoneType, SimpleNamespace, UnionType
+from typing import TYPE_CHECKING, Any, Self, TypeVar, Union, get_args, get_origin, get_type_hints
+
+if TYPE_CHECKING:
+    from outlast.history.history import JSON
+
+T = TypeVar("T")
+
+
+class Documented:
+    """Base of a dataclass whose document holds its fields, in their order."""
+
+    __slots__ = ()
+
+    def to_document(self) -> dict[str, JSON]:
+        """Return it as it is stored and printed."""
+        return document_of(self)
+
+    @classmethod
+    def from_document(cls, document: Mapping[str, Any]) -> Self:
+        """Return the value that a document holds. Raises as ``value_of`` does."""
+        return value_of(cls, document)
+
+
+def document_of(value: Any, keys: str = "", /, **given: object) -> dict[str, JSON]:
+    """Return a dataclass as a document. A value inside it that has a ``to_document`` is written by that.
+
+    Args:
+        value: The dataclass.
+        keys: The attributes to write, in order and separated by spaces; all fields by default. ``*name`` stands for
+            the keys of that attribute's own document, or for none if it is None.
+        given: What to write for some of the keys, instead of the attribute.
+    """
+    document: dict[str, JSON] = {}
+    for key in keys.split() or [field.name for field in fields(value)]:
+        if key.startswith("*"):
+            document |= _plain(getattr(value, key[1:])) or {}
+        else:
+            document[key] = _plain(given[key] if key in given else getattr(value, key))
+    return document
+
+
+def _plain(value: Any) -> Any:
+    if isinstance(value, Enum):
+        return value.value
+    if value is None or isinstance(value, str | int | float):
+        return value
+    if isinstance(value, list | tuple):
+        return [_plain(item) for item in value]
+    if isinstance(value, Mapping):
+        return {key: _plain(item) for key, item in value.items()}
+    if hasattr(value, "to_document"):
+        return value.to_document()
+    return document_of(value) if is_dataclass(value) else value
+
+
+def value_of(kind: type[T], document: Mapping[str, Any], /, **given: object) -> T:
+    """Return the dataclass that a document holds, with the tuples, enums and dataclasses that its annotations name.
+
+    A field that an older version did not store has its default, and keys that are not fields are left out. Raises
+    KeyError, TypeError or ValueError for a document of something else.
+
+    Args:
+        kind: The dataclass.
+        document: As ``document_of`` wrote it.
+        given: Fields that are not read from the document.
+    """
+    if not isinstance(document, Mapping):
+        raise TypeError(f"a {kind.__name__} is stored as an object, not as {type(document).__name__}")
+    for field in fields(kind):  # type: ignore[arg-type]
+        is_required = field.default is MISSING and field.default_factory is MISSING
+        if field.name not in given and (is_required or field.name in document):
+            given[field.name] = _field_reader(kind, field.name)(document[field.name])  # type: ignore[arg-type]
+    return kind(**given)
+
+
+@cache
+def _field_reader(kind: type, name: str) -> Callable[[Any], Any]:
+    # One field at a time: a field that is always given may name a type that only type checkers import.
+    owner = next(base for base in kind.__mro__ if name in get_annotations(base))
+    alone = SimpleNamespace(__annotations__={name: get_annotations(owner)[name]})
+    return _reader(get_type_hints(alone, vars(sys.modules[owner.__module__]))[name])
+
+
+def _reader(hint: Any) -> Callable[[Any], Any]:
+    """Return what turns a JSON value into a value of the annotated type."""
+    origin, arguments = get_origin(hint), get_args(hint)
+    if origin in (Union, UnionType) and len(arguments) == 2 and arguments[1] is NoneType:
+        present = _reader(arguments[0])
+        return lambda stored: None if stored is None else present(stored)
+    if origin is tuple and arguments[-1] is Ellipsis:
+        item = _reader(arguments[0])
+        return lambda stored: tuple(map(item, stored))
+    if origin is tuple:
+        return tuple
+    if isinstance(hint, type) and is_dataclass(hint):
+        return getattr(hint, "from_document", lambda stored: value_of(hint, stored))
+    return hint if isinstance(hint, type) and issubclass(hint, Enum) else lambda stored: stored
