@@ -39,6 +39,7 @@ class Plugin:
     systems: Listing = field(default_factory=dict)
     faults: Listing = field(default_factory=dict)
     workloads: Listing = field(default_factory=dict)
+    clients: Listing = field(default_factory=dict)
     checks: Listing = field(default_factory=dict)
     models: Listing = field(default_factory=dict)
     formats: Listing = field(default_factory=dict)

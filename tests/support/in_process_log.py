@@ -10,9 +10,9 @@ from typing import Any
 from outlast.history.history import History
 from outlast.history.reading import read_ops
 from outlast.pace import scaled
-from outlast.run.external_final_read import ExternalFinalRead
 from outlast.workloads.config import WorkerConfig
 from outlast.workloads.protocol_worker import ProtocolWorker
+from outlast.workloads.read_back import ExternalFinalRead
 from raftlog.config import parse
 from raftlog.kafka.broker import KafkaBroker
 from raftlog.kafka.server import KafkaServer

@@ -42,14 +42,13 @@ from outlast.history.lateness import Lateness
 from outlast.history.reading import read_ops
 from outlast.history.store import RECORDINGS, RunDocument, save_run
 from outlast.pace import scaled
-from outlast.plugins.postgres.backups.restored_final_read import restored_final_read
 from outlast.report.findings import finding_document
 from outlast.report.postgresql_version import UPGRADED_FROM
 from outlast.report.run_report import RunReport, run_report
 from outlast.run.cause_rules import diagnostician_for, explained_again, logged_lines
 from outlast.run.checks import Terms, make_checkers, measured_availability, not_installed
 from outlast.run.differences import differences
-from outlast.run.final_read import final_reader
+from outlast.run.final_read import final_reader, read_restored
 from outlast.run.node_logs import store_logs
 from outlast.run.operator import operator_actions
 from outlast.run.prepare import PreparedDrill, prepared_again, priorities
@@ -133,7 +132,7 @@ async def conclude(
     prepared = prepared_again(prepared, cluster)
     say("reading everything back")
     final, trouble = await _read(cluster, drill, record, start.folder)
-    restored = await restored_final_read(cluster, drill, record.faults, say)
+    restored = await read_restored(cluster, drill, record.faults, say)
     await asyncio.to_thread(store_logs, cluster, start.folder)
     said = await asyncio.to_thread(logged_lines, cluster, record.start_ns, record.faults, record.waits)
     say("judging the history")

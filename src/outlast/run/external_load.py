@@ -21,19 +21,18 @@ from outlast.history.history import History
 from outlast.history.reading import live_counts, read_ops
 from outlast.history.store import RECORDINGS, RunDocument
 from outlast.pace import scaled, scaled_deadline_ns
-from outlast.plugins.kafka.security import kafka_security
 from outlast.run.checks import Terms, make_checkers
 from outlast.run.conclude import RunResult, RunStart, judge_and_store
-from outlast.run.external_final_read import ExternalFinalRead
 from outlast.run.request import RunRequest
 from outlast.run.stated_limits import judgeable
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import with_defaults
 from outlast.workloads.config import WORKER_ENV, WorkerConfig
-from outlast.workloads.protocol_registry import CLIENTS, client_for
+from outlast.workloads.protocol_registry import client_for, factory_of, spoken
+from outlast.workloads.read_back import ExternalFinalRead
 
-PROTOCOLS: Final = tuple(dict.fromkeys(kind for _, kind in CLIENTS))
-DEFAULT_PROTOCOL: Final = {"log": "kafka", "log-group": "kafka", "log-transactions": "kafka", "kv": "etcd"}
+PROTOCOLS: Final = tuple(dict.fromkeys(kind for _, kind in spoken()))
+DEFAULT_PROTOCOL: Final = {name: kind for (name, kind), factory in spoken().items() if factory.is_default}
 FIRST_ACK_TIMEOUT_S: Final = 20.0
 CONNECT_TIMEOUT_S: Final = 5.0
 STOP_MARGIN_S: Final = 10.0
@@ -102,7 +101,7 @@ def _document(
         versions=own_versions(),
         notes={
             "title": drill.title,
-            "sync": "acks=all" if endpoint.protocol == "kafka" else "majority",
+            "sync": spoken()[config.workload, config.transport].durability,
             "duration_s": None,
             "rejoin_s": None,
             "model_s": drill.duration_s,
@@ -114,8 +113,9 @@ def _document(
 
 
 def _config(endpoint: ExternalEndpoint, load: WorkloadSpec, seed: int) -> WorkerConfig:
-    if (load.name, endpoint.protocol) not in CLIENTS:
-        choices = ", ".join(f"{name} over {kind}" for name, kind in CLIENTS)
+    factory = factory_of(load.name, endpoint.protocol)
+    if factory is None:
+        choices = ", ".join(f"{name} over {kind}" for name, kind in spoken())
         raise ConfigError(
             f"{load.name} does not speak {endpoint.protocol}",
             key="--bootstrap",
@@ -136,9 +136,10 @@ def _config(endpoint: ExternalEndpoint, load: WorkloadSpec, seed: int) -> Worker
     )
     if not endpoint.client_config:
         return config
-    if endpoint.protocol != "kafka":
-        raise ConfigError("is only for the protocol kafka", key="--client-config")
-    kafka_security(endpoint.client_config)  # a mistake in it is reported here, not by a worker
+    if factory.check_config is None:
+        able = dict.fromkeys(kind for (_, kind), other in spoken().items() if other.check_config)
+        raise ConfigError(f"is only for the protocol {' or '.join(able)}", key="--client-config")
+    factory.check_config(endpoint.client_config)  # a mistake in it is reported here, not by a worker
     # TLS and SASL take five more round trips a connection.
     return replace(config, client_config=endpoint.client_config, connect_timeout_s=scaled(CONNECT_TIMEOUT_S))
 

@@ -1,40 +1,49 @@
-"""The final read: what the surviving timeline holds, and whether every node holds the same.
-
-There is one way for each kind of cluster, all with the same interface:
-
-    SqlFinalRead        PostgreSQL's tables, each node asked itself        sql_final_read.py
-    RoutedFinalRead     over the loads' own routes, in their own protocol  routed_final_read.py
-    ExternalFinalRead   a cluster that is not ours, likewise               external_final_read.py
-
-A drill on backups also reads what was restored: restored_final_read.py.
-"""
+"""The final read: what survived a run, and whether every node holds the same. The workloads do the reading."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import reduce
 from pathlib import Path
-from typing import Protocol
+from typing import Final
 
 from outlast.config import DrillSpec
-from outlast.history.history import FinalRead
-from outlast.plugins.postgres.clients.sql_final_read import SqlFinalRead
-from outlast.run.load import CLIENT_HOST
-from outlast.run.routed_final_read import RoutedFinalRead
-from outlast.systems.base import Cluster, HasServers
+from outlast.errors import UnavailableError
+from outlast.history.history import FaultRecord, FinalRead, RestoredRead
+from outlast.routes.registry import own_route
+from outlast.systems.base import Cluster, Progress
 from outlast.workloads import WORKLOADS
+from outlast.workloads.base import FinishedLoad, ReadsRestores, Workload
 from outlast.workloads.config import WorkerConfig
+from outlast.workloads.routed import RoutedWorkload
+
+_RESTORABLE: Final = "restorable"
 
 
-class FinalReader(Protocol):
+@dataclass(frozen=True, slots=True)
+class FinalReader:
     """Reads back everything that a run has left behind."""
 
-    async def read(self) -> FinalRead:
-        """Read everything, once all is healed and the writers have stopped.
+    load: FinishedLoad
 
-        Each node is compared once it has what had been committed by then; one that does not get there in time is named
-        as missing. Raises ClusterError when nothing can be read.
+    async def read(self) -> FinalRead:
+        """Read everything, once the faults are healed and the writers have stopped.
+
+        Each node is compared once it has all that was committed by then. A node that does not catch up in time is
+        reported as missing. Raises ClusterError if nothing can be read.
         """
-        ...
+        load = self.load
+        groups: dict[Callable[[FinishedLoad], Awaitable[FinalRead]], list[Workload]] = {}
+        for workload in load.workloads:
+            groups.setdefault(workload.read_back, []).append(workload)
+        reads = []
+        for read_back, workloads in (groups or {_stand_in(load.cluster).read_back: []}).items():
+            names = {workload.name for workload in workloads}
+            configs = [config for config in load.configs if config.workload in names]
+            reads.append(await read_back(load._replace(workloads=workloads, configs=configs)))
+        return reduce(_merged, reads)
 
 
 def final_reader(
@@ -46,13 +55,60 @@ def final_reader(
     recovered: bool,
     excused: Collection[str] = (),
 ) -> FinalReader:
-    """Return what reads a drill's writes back from its cluster.
+    """Return the reader of a drill's writes. routed: the first worker of each workload. See ``FinishedLoad``."""
+    workloads = [WORKLOADS[name] for name in drill.workload]
+    return FinalReader(FinishedLoad(cluster, workloads, routed, folder, recovered, excused))
 
-    routed: the loads over routes of the system's own. folder: for what is read, below the folder of runs.
-    recovered: whether the cluster became whole again. excused: nodes with a fault that is never healed.
-    """
-    if isinstance(cluster, HasServers):
-        return SqlFinalRead(
-            cluster, [WORKLOADS[name] for name in drill.workload], recovered=recovered, excused=excused
+
+def check_restorable(drill: DrillSpec, cluster: Cluster) -> None:
+    """Raise UnavailableError or ConfigError if a drill asks for a restore that is impossible or would prove nothing."""
+    if drill.checks.get(_RESTORABLE, False):
+        _restorer(drill, cluster).check_restorable(drill, cluster)
+
+
+async def read_restored(
+    cluster: Cluster, drill: DrillSpec, faults: Sequence[FaultRecord], progress: Progress
+) -> RestoredRead | None:
+    """Restore a backup and read it, if the drill asks for that."""
+    if not drill.checks.get(_RESTORABLE, False):
+        return None
+    return await _restorer(drill, cluster).read_restored(cluster, drill, faults, progress)
+
+
+def _restorer(drill: DrillSpec, cluster: Cluster) -> ReadsRestores:
+    workloads: Sequence[object] = [WORKLOADS[name] for name in drill.workload] or [_stand_in(cluster)]
+    for workload in workloads:
+        if isinstance(workload, ReadsRestores):
+            return workload
+    raise UnavailableError(
+        f"{drill.name} restores from an archive, and {cluster.spec.name} keeps none",
+        hint="--set backup=on, on a fresh lab",
+    )
+
+
+def _stand_in(cluster: Cluster) -> Workload:
+    """Return the first workload that can reach a cluster. It compares the nodes for a drill without a workload."""
+    for workload in WORKLOADS.values():
+        with suppress(UnavailableError):
+            workload.check_access(cluster, own_route(cluster))
+            return workload
+    return RoutedWorkload()
+
+
+def _merged(first: FinalRead, second: FinalRead) -> FinalRead:
+    """Combine the final reads of workloads that read back in different ways."""
+    contents = {content.node: content for content in first.contents}
+    for content in second.contents:
+        known = contents.get(content.node, content)
+        contents[content.node] = replace(
+            known,
+            table_hashes={**known.table_hashes, **content.table_hashes},
+            row_counts={**known.row_counts, **content.row_counts},
         )
-    return RoutedFinalRead(cluster, routed, cluster.lab.hosts[CLIENT_HOST], folder, excused)
+    missing = tuple(dict.fromkeys((*first.missing, *second.missing)))
+    return replace(
+        first if first.timeline else second,
+        values={**first.values, **second.values},
+        contents=tuple(content for node, content in contents.items() if node not in missing),
+        missing=missing,
+    )

@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 
 from outlast.checkers.base import Checker
 from outlast.config import ClusterSpec, DrillSpec
-from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.config.document import did_you_mean, dotted
 from outlast.config.drill import check_targets
 from outlast.config.until import until_conflict
@@ -21,20 +20,16 @@ from outlast.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast.faults.fast_forward import unavailable_reason
 from outlast.faults.registry import fault
 from outlast.history.fast_forward import FAST_FORWARD
-from outlast.plugins.postgres.backups.restored_final_read import check_restorable
-from outlast.plugins.postgres.clients.client_timeouts import check_timeouts
-from outlast.routes.registry import check_route, own_route
+from outlast.routes.registry import own_route
 from outlast.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
+from outlast.run.final_read import check_restorable
 from outlast.run.permanent_faults import check_permanent
 from outlast.run.plan import PlannedInjection, make_plan
-from outlast.run.routed_load import load_route
 from outlast.run.stated_limits import check_limits_on
 from outlast.run.timeline_fit import check_timeline_fits
-from outlast.systems.base import CAPABILITIES, Cluster, HasServers
+from outlast.systems.base import CAPABILITIES, Cluster
 from outlast.systems.safety import HasSafetyLimits
 from outlast.workloads import WORKLOADS
-from outlast.workloads.base import ProgramKit, Restricted, Workload, with_defaults
-from outlast.workloads.protocol_client import Routed
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,8 +65,8 @@ def plan_drill(drill: DrillSpec, spec: ClusterSpec | None) -> PlannedDrill:
                 key="workload",
                 hint=did_you_mean(name, sorted(WORKLOADS)),
             )
-        with_defaults(WORKLOADS[name], workload.params)
-        check_timeouts(workload)
+        WORKLOADS[name].resolve(workload.params)
+        WORKLOADS[name].check_settings(workload)
     for need in drill.needs:
         if need not in CAPABILITIES:
             raise ConfigError(
@@ -95,7 +90,7 @@ def _check_until(drill: DrillSpec) -> None:
     if conflict := until_conflict(drill):
         raise ConfigError(conflict.reason, file=file, key=dotted(conflict.path), hint=conflict.hint)
     for name in drill.workload if drill.until == "recovered" else ():
-        if isinstance(WORKLOADS[name], ProgramKit):
+        if WORKLOADS[name].is_kit:
             reason = f"the workload {name} is judged on how its programs recover over the whole duration"
             raise ConfigError(reason, file=file, key="until", hint="remove until: recovered")
 
@@ -104,10 +99,7 @@ def check_workloads(drill: DrillSpec, spec: ClusterSpec) -> None:
     """Raise UnavailableError for a workload or limit that cannot work on such a cluster here. Needs no lab."""
     for name, asked in drill.workload.items():
         workload = WORKLOADS[name]
-        if spec.system in WITHOUT_SERVERS and not isinstance(workload, Routed):
-            raise _no_servers(name, spec)
-        if isinstance(workload, Restricted):
-            workload.check_cluster(spec, with_defaults(workload, asked.params))
+        workload.check_system(spec, workload.resolve(asked.params))
     check_limits_on(drill, spec)
     check_fast_forward(drill, spec)
     if (error := missing_checker_extra(drill)) is not None:
@@ -123,13 +115,6 @@ def check_fast_forward(drill: DrillSpec, spec: ClusterSpec) -> None:
         )
 
 
-def _no_servers(workload: str, spec: ClusterSpec) -> UnavailableError:
-    return UnavailableError(
-        f"the workload {workload} needs PostgreSQL servers, which {spec.system} lacks",
-        hint="workloads log and kv speak other protocols",
-    )
-
-
 def prepare_drill(
     planned: PlannedDrill, cluster: Cluster, *, first_primary: str | None = None
 ) -> PreparedDrill:
@@ -142,7 +127,7 @@ def prepare_drill(
     check_workloads(drill, cluster.spec)
     route = drill.route or own_route(cluster)
     for name in drill.workload:
-        _check_way(WORKLOADS[name], route, cluster)
+        WORKLOADS[name].check_access(cluster, route)
     for need in drill.needs:
         if not isinstance(cluster, CAPABILITIES[need]):
             raise UnavailableError(f"{drill.name} needs {need}, which {cluster.spec.system} lacks")
@@ -175,13 +160,3 @@ def priorities(spec: ClusterSpec) -> Mapping[str, int]:
         for node in spec.nodes
         if node.role != "read-only" and node.priority is not None
     }
-
-
-def _check_way(workload: Workload, route: str, cluster: Cluster) -> None:
-    """Raise UnavailableError when a workload's clients have no way to this cluster."""
-    if isinstance(workload, Routed):
-        load_route(cluster, workload)
-    elif not isinstance(cluster, HasServers):
-        raise _no_servers(workload.name, cluster.spec)
-    else:
-        check_route(cluster, route)

@@ -1,54 +1,35 @@
-"""What every workload is, and how a reply says which node gave it."""
+"""The interface of a workload, and the operations that it generates.
+
+Worker processes import this module, so it imports little: what only the runner needs is imported for types alone.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import count
 from random import Random
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Protocol, cast, runtime_checkable
 
-from outlast.errors import ConfigError, UnavailableError
+from outlast.errors import ConfigError
 from outlast.history.op import Outcome
-from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
+from outlast.moved import moved_names
+from outlast.workloads.parameters import Parameter, parse_all, untyped
 
-if TYPE_CHECKING:  # it brings pydantic, which no worker needs
-    from outlast.config.cluster import ClusterSpec
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from outlast.config import ClusterSpec, DrillSpec, WorkloadSpec
+    from outlast.history.history import FaultRecord, FinalRead, RestoredRead
+    from outlast.hosts.base import Host
+    from outlast.systems.base import Cluster, Progress
+    from outlast.systems.defaults import RenderedSettings
+    from outlast.workloads.config import WorkerConfig
 
 PROCESS_SHIFT: Final = 40
 """A unique number is ``process << PROCESS_SHIFT | n``: 2^23 processes of 2^40 ops each, all above 0."""
 
-_NODE: Final = f"coalesce(current_setting('outlast.node', true), {SERVER_ADDRESS})"
-
-SERVED_BY: Final = (
-    f"pg_current_wal_insert_lsn(), left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) || {_NODE}"
-)
-"""The two columns by which a reply says where, on which timeline and by which node it was served.
-
-They are asked for in every statement, not once a connection. For a direct connection once would do: only a
-server outside recovery writes, its timeline is fixed until it stops, and stopping ends the connection (a
-connection that a standby opened read-only survives its promotion, so even then "once" is once *it wrote*).
-But a pooler or balancer moves a connection between servers unseen, and the price is about a microsecond:
-``outlast.node``, a setting that each server is given, is a look-up, and the first eight digits of a WAL
-file name are the timeline on which this very server inserts. ``pg_control_checkpoint()`` is no substitute: it
-reads a file, and after a promotion shows the old timeline until the next checkpoint.
-
-A server that is not ours lacks that setting unless the connection brings it, and gives its address instead.
-
-The position is that of the row's own record or a little later; its commit record follows.
-"""
-
-READ_BY: Final = (
-    "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END, "
-    "CASE WHEN pg_is_in_recovery() THEN '00000000' "
-    "ELSE left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) END "
-    f"|| {_NODE}"
-)
-"""``SERVED_BY`` for a read that a standby may serve too: how far it had replayed, and timeline 0, unknown,
-since a server in recovery does not tell an ordinary user which timeline it is on."""
-
 _SMALL_SHIFT: Final = 16
-_PARAM_MAX: Final = 1000
 
 
 def unique_number(process: int, n: int) -> int:
@@ -61,39 +42,35 @@ def small_number(process: int, n: int) -> int:
     return n << _SMALL_SHIFT | process
 
 
-class TxnStep(NamedTuple):
-    """One statement of a transaction, its parameters as text.
-
-    Its result's first two columns are ``SERVED_BY`` or ``READ_BY``, a third one is what it read. needed: whether
-    the transaction is given up, and certainly did not happen, when there is no row.
-    """
-
-    sql: bytes
-    params: Sequence[bytes]
-    needed: bool = False
-
-
 Answers = Sequence[bytes | None]
-"""What each step read: its third column as text; None for a null, no row or no such column."""
+"""What each step of an op read, as text. None if it read nothing."""
 
 
 class Txn(NamedTuple):
-    """One op that is a transaction. f: its function. steps: its statements, between BEGIN and COMMIT.
+    """An op with a function of its own, such as a transaction or a read.
 
-    payload: its value as JSON, as it is invoked. told: from what the steps read to what the history says once it
-    is acknowledged: an integer is the op's value, text its payload as JSON, None leaves it as it is.
+    Args:
+        f: Its function in the history.
+        steps: What the client sends, in a form that the workload and its client agree on.
+        payload: Its value at invocation, as JSON.
+        told: Turns what the steps read into the result. An integer becomes the op's value, a string its JSON
+            payload, and None leaves both as they are.
     """
 
     f: str
-    steps: Sequence[TxnStep]
+    steps: Sequence[Any] = ()
     payload: str | None = None
     told: Callable[[Answers], int | str | None] = lambda _answers: None
 
 
 class Invocation(NamedTuple):
-    """One op to send. value, key: as the history records them. params: of the statement, in binary format.
+    """One op to send.
 
-    txn: what is sent instead of the workload's statement by a workload of transactions.
+    Args:
+        value: Its value in the history.
+        params: Arguments for the client. PostgreSQL's clients take them in binary format.
+        key: Its key in the history.
+        txn: Its function and steps. Without one, its function is the workload's name.
     """
 
     value: int
@@ -115,94 +92,183 @@ def numbered_invocations(process: int) -> Iterator[Invocation]:
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """What a drill may choose of a workload's ops.
+    """What a workload's generator is told about the run.
 
-    reads_only: only read, for clients of standbys. params: the workload's own, complete (``with_defaults``).
-    epoch_ns: monotonic; the moment from which all clients of a run count, where they must choose alike.
-    first_process, clients: of the worker, for those whose clients share one sequence between them.
+    Args:
+        reads_only: Whether this client only reads, as clients of standbys do.
+        params: The workload's parameters, with defaults filled in.
+        epoch_ns: The monotonic time from which all clients count, so that they can make the same choices.
+        first_process: The process number of the worker's first client.
+        clients: How many clients the worker has.
     """
 
     reads_only: bool = False
-    params: Mapping[str, int] = field(default_factory=dict)
+    params: Mapping[str, Any] = field(default_factory=dict)
     epoch_ns: int = 0
     first_process: int = 0
     clients: int = 1
 
 
-class Workload(Protocol):
-    """A kind of load: its table, its endless ops, what its clients send, and who judges it.
+class LoadContext(NamedTuple):
+    """Where a load runs: the cluster, the clients' host, the kind of route that they take, and the run's directory."""
 
-    Implementations are stateless: a worker process finds one by name and drives it. There are two sorts: ops of
-    one statement, in a transaction of its own and one round trip, and ops that are transactions (``Invocation.txn``).
+    cluster: Cluster
+    host: Host
+    route: str
+    folder: Path
+
+
+class FinishedLoad(NamedTuple):
+    """What a final read needs to know about a load that has stopped.
+
+    Args:
+        cluster: The cluster, after its faults were healed.
+        workloads: The workloads to read back.
+        configs: The first worker's configuration of each of them.
+        folder: The run's directory.
+        recovered: Whether the cluster became healthy again.
+        excused: Nodes with a fault that is never healed.
     """
 
-    @property
-    def name(self) -> str:
-        """The name under which drills and histories know it; also the function of ops that are no ``Txn``."""
+    cluster: Cluster
+    workloads: Sequence[Workload]
+    configs: Sequence[WorkerConfig]
+    folder: Path
+    recovered: bool
+    excused: Collection[str]
+
+
+class Worker(Protocol):
+    """Runs the clients of one configuration in a worker process. ``needs_gc = False`` turns off garbage collection."""
+
+    def run(self) -> None:
+        """Send and record ops until the configured end, or until ``stop``."""
         ...
 
-    @property
-    def setup(self) -> tuple[str, ...]:
-        """SQL statements, run in order on the primary before the load; a table of an earlier run goes."""
+    def stop(self) -> None:
+        """Send no more ops. Called from a signal handler."""
         ...
 
-    @property
-    def statement(self) -> str:
-        """What a client sends for each op. Its first two result columns are ``SERVED_BY``. "": transactions."""
-        ...
 
-    @property
-    def params(self) -> Mapping[str, int]:
-        """What a drill may set, with defaults. ``readers``, where it is there: clients that only read, any node."""
-        ...
+class Companion(NamedTuple):
+    """A program that runs beside a workload's workers.
+
+    Args:
+        start: Called before the workers start. It returns once the program is ready.
+        stop: Called after the workers have stopped, also if ``start`` failed.
+    """
+
+    start: Callable[[], Awaitable[None]]
+    stop: Callable[[], Awaitable[None]]
+
+
+class Workload:
+    """A kind of load: its set-up, its operations, its clients, its final read and its checks.
+
+    A workload is stateless, because each worker process finds it again by name. Most workloads extend
+    ``RoutedWorkload`` or the PostgreSQL plugin's ``SqlWorkload``, which supply the workers and the final read.
+    """
+
+    name: ClassVar[str]
+    """Its name in drills and histories, and the function of ops that have no ``Txn``."""
+    checkers: ClassVar[tuple[str, ...]]
+    """The names of the checks that judge it."""
+    parameters: ClassVar[tuple[Parameter, ...]] = ()
+    """What a drill may set."""
+    params: ClassVar[Mapping[str, Any]] = {}
+    """The defaults of its parameters. Derived from ``parameters``."""
+    names_timelines: ClassVar[bool] = False
+    """Whether each acknowledgement names the timeline that it came from, which ``two_writers_s`` needs."""
+    first_ack_timeout_s: ClassVar[float] = 20.0
+    """How long its workers may take to get a first acknowledgement."""
+    is_kit: ClassVar[bool] = False
+    """Whether its workers are programs that are under test themselves. They are prepared before other workloads start,
+    one process records them all, and they need not write again after a fault."""
+    worker_module: ClassVar[str] = "outlast.workloads.worker"
+    """The module that a worker process runs, with the paths of its configurations as arguments."""
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        super().__init_subclass__(**options)
+        if "parameters" in vars(cls):
+            stated = (each for each in cls.parameters if each.default is not None)
+            cls.params = {each.name: each.parse(each.default, cls.__name__) for each in stated}
+        elif "params" in vars(cls):
+            cls.parameters = untyped(cls.params)
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield the ops of one process for ever; every choice comes from rng, or from the time."""
-        ...
+        """Yield the ops of one client forever. Every choice comes from rng or from the time."""
+        raise NotImplementedError
 
-    @property
-    def tables(self) -> tuple[str, ...]:
-        """The tables that replicas must agree on."""
-        ...
+    # Refusing what cannot be honoured, before anything starts.
 
-    @property
-    def values_sql(self) -> str:
-        """The final read: a query of one bigint column, sorted, without nulls. "": there is none."""
-        ...
+    def resolve(self, given: Mapping[str, object]) -> dict[str, Any]:
+        """Return the values of its parameters, with defaults filled in. Raises ConfigError."""
+        return {**self.params, **parse_all(self.name, self.parameters, given)}
 
-    @property
-    def checkers(self) -> tuple[str, ...]:
-        """Names of the checkers that judge it, as ``run.checks`` knows them."""
-        ...
+    def check_settings(self, spec: WorkloadSpec) -> None:
+        """Raise ConfigError for a common setting that its clients would not honour. By default, any timeout."""
+        for name in spec.timeouts:
+            raise ConfigError(
+                "cannot be set: this workload does not use libpq, and its protocol's timeouts are fixed",
+                key=f"workload.{self.name}.timeouts.{name}",
+            )
+
+    def check_system(self, spec: ClusterSpec, params: Mapping[str, Any]) -> None:
+        """Raise UnavailableError if it cannot run on a cluster that is configured like this. Needs no lab."""
+
+    def check_access(self, cluster: Cluster, route: str) -> None:
+        """Raise UnavailableError if its clients cannot reach a running cluster by this kind of route."""
+
+    # Running.
+
+    async def set_up(self, context: LoadContext) -> None:
+        """Create what its clients write to, and remove what an earlier run left there."""
+
+    async def configs(
+        self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
+    ) -> list[WorkerConfig]:
+        """Return a configuration for each worker. base: the name, clients, rate, seed and parameters, without a DSN."""
+        raise NotImplementedError
+
+    def companion(self, context: LoadContext, first: WorkerConfig) -> Companion | None:
+        """Return the program that runs beside its workers, if there is one. first: the first worker's configuration."""
+        return None
+
+    def worker(self, config: WorkerConfig) -> Worker:
+        """Return the worker for a configuration. Called in the worker process."""
+        raise NotImplementedError
+
+    @staticmethod
+    async def read_back(load: FinishedLoad) -> FinalRead:
+        """Read what survived, and compare the nodes. Raises ClusterError if nothing can be read.
+
+        Workloads of one drill that share this function are read together, in one call.
+        """
+        raise NotImplementedError
+
+    def client_settings(self, cluster: Cluster, spec: WorkloadSpec, route: str) -> list[RenderedSettings]:
+        """Return its clients' settings, so that the report can show how they differ from the library's defaults."""
+        return []
 
 
 @runtime_checkable
-class Paced(Protocol):
-    """A workload whose ops are due in a rhythm of their own, not evenly."""
+class ReadsRestores(Protocol):
+    """A workload whose writes can also be read from a restored backup, for the check ``restorable``."""
 
-    @property
-    def rate_per_s(self) -> float:
-        """Ops a second on average, when nobody asks for another rate; another one stretches the rhythm."""
+    def check_restorable(self, drill: DrillSpec, cluster: Cluster) -> None:
+        """Raise UnavailableError or ConfigError if the restore is impossible or would prove nothing."""
         ...
 
-    def due_s(self, number: int) -> float:
-        """Return when op number 0, 1, … of all clients together is due, in seconds since the start."""
-        ...
-
-
-@runtime_checkable
-class Audited(Protocol):
-    """A workload whose rows are compared one by one with what was acknowledged of each."""
-
-    @property
-    def rows_sql(self) -> str:
-        """A query of one bigint column that lists every row, several numbers each, as its checker reads them."""
+    async def read_restored(
+        self, cluster: Cluster, drill: DrillSpec, faults: Sequence[FaultRecord], progress: Progress
+    ) -> RestoredRead | None:
+        """Restore a backup, read the drill's workloads from it, and remove it."""
         ...
 
 
 @runtime_checkable
 class OwnProgram(Protocol):
-    """A load that is a program of somebody's: see ``workloads.own_program``."""
+    """A workload that runs an external program and records what it reports."""
 
     @property
     def restarts(self) -> bool:
@@ -228,74 +294,17 @@ class ProgramKit(Protocol):
         ...
 
 
-@runtime_checkable
-class Consumed(Protocol):
-    """A workload whose writes a consumer of logical replication follows."""
-
-    def consumer(self, params: Mapping[str, int]) -> str:
-        """Return the module that is the consumer's program."""
-        ...
+def as_workload(part: Any) -> Workload:
+    """Return a workload as it is, or adapted if it was written for the interface of release 0.3."""
+    if getattr(type(part), "worker", Workload.worker) is Workload.worker and hasattr(part, "statement"):
+        part = moved_names(__name__)("adapted_workload")(part)
+    return cast("Workload", part)
 
 
-@runtime_checkable
-class Restricted(Protocol):
-    """A workload that not every cluster can carry."""
-
-    def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
-        """Raise UnavailableError when it cannot run on such a cluster. Needs no lab."""
-        ...
+def with_defaults(workload: Workload, given: Mapping[str, object]) -> dict[str, Any]:
+    """Return a workload's parameters: the given values, and the defaults of the others. Raises ConfigError."""
+    return as_workload(workload).resolve(given)
 
 
-@runtime_checkable
-class NeedsSuperuser(Protocol):
-    """A workload whose tables need something that only the superuser may make."""
-
-    @property
-    def superuser_setup(self) -> tuple[str, ...]:
-        """SQL statements, run as the superuser before ``setup``."""
-        ...
-
-
-@runtime_checkable
-class OnReadOnly(Protocol):
-    """A workload that runs on each read-only node, or each standby where there are none, by clients of its own."""
-
-    @property
-    def pinned_to_read_only(self) -> bool:
-        """True."""
-        ...
-
-
-def refuse_tls(workload: Workload, spec: ClusterSpec) -> None:
-    """Raise UnavailableError for a cluster with TLS: for workloads whose programs are not told of its authority."""
-    if spec.tls:
-        raise UnavailableError(f"the workload {workload.name} cannot use TLS", hint="--set tls=off")
-
-
-def with_defaults(workload: Workload, given: Mapping[str, object]) -> dict[str, int]:
-    """Return a workload's params, those given and the defaults of all others. Raises ConfigError."""
-    if isinstance(workload, OwnProgram):
-        workload.argv(given, 1)  # it knows its own settings
-        return {}
-    for name, value in given.items():
-        key = f"workload.{workload.name}.{name}"
-        if name not in workload.params:
-            known = ", ".join(("clients", "rate", "timeouts", *workload.params))
-            raise ConfigError("is not a setting of this workload", key=key, hint=f"choose one of: {known}")
-        if type(value) is not int or not 0 <= value <= _PARAM_MAX:
-            raise ConfigError(f"must be a whole number from 0 to {_PARAM_MAX}, got {value!r}", key=key)
-    return {**workload.params, **{name: value for name, value in given.items() if isinstance(value, int)}}
-
-
-def content_sql(table: str) -> str:
-    """Return the query for (row count, content hash as text) of a table.
-
-    The hash is the sum of a 64-bit hash of each row, so it does not depend on the order in which a node
-    stores them; one pass, about 0.2 s for a million small rows. It needs PostgreSQL 14.
-    """
-    return f"SELECT count(*), coalesce(sum(hash_record_extended(t.*, 0)), 0)::text FROM {table} AS t"
-
-
-def text_content_sql(table: str) -> str:
-    """Return the query of ``content_sql`` for a table with a type that has no hash of its own: slower, by its text."""
-    return f"SELECT count(*), coalesce(sum(hashtextextended(t::text, 0)), 0)::text FROM {table} AS t"
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

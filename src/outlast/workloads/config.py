@@ -6,10 +6,13 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, fields, replace
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from outlast.errors import ConfigError
 from outlast.units import NS_PER_S
+
+CLIENT_HOST: Final = "client-1"
+"""The host of a lab on which workers run."""
 
 WORKER_ENV: Final = {"OPENBLAS_NUM_THREADS": "1"}
 """Added to a worker's environment. Importing numpy otherwise starts a thread for each core, which spins for a while."""
@@ -39,7 +42,7 @@ class WorkerConfig:
     sent. drain_s: how long open ops may take to finish after the stop. prepared: False behind a pooler that
     does not carry prepared statements (PgBouncer before 1.21); still one round trip an op.
 
-    transport: the kind of the route, ``libpq`` or one of ``transports``; of those others the dsn is
+    transport: the kind of the route, ``libpq`` or the protocol of a registered client, whose dsn is usually
     ``host:port,host:port``. pinned: keep to the one address of the dsn, whoever leads. target: what is written to: a
     topic, a prefix of keys, a subscriber server. nodes: names by address, for the record.
     client_config: the path of a Kafka client's TLS and SASL properties, "" for plaintext.
@@ -73,7 +76,7 @@ class WorkerConfig:
     pause_s: float = 0.0
     level: str = "read-committed"
     reads_only: bool = False
-    params: Mapping[str, int] = field(default_factory=dict)
+    params: Mapping[str, Any] = field(default_factory=dict)
     argv: Sequence[str] = ()
     folder: str = ""
     epoch_ns: int = 0

@@ -1,17 +1,17 @@
-"""Clients that are no libpq: what one is, and which there are.
+"""The interface of an asyncio client for a routed workload.
 
-A workload that names a ``route`` instead of sending SQL is driven by ``protocol_worker.py``, whose clients speak the
-protocol of that route's kind. A new protocol is one file with a ``ProtocolClient`` (and a reader, where the load is
-read back at the end) and a line in ``protocol_registry.py``.
+``protocol_worker.py`` drives such clients. A plugin offers one by listing a ``ClientFactory`` under ``clients``, as
+``"WORKLOAD/PROTOCOL"``. The protocol is the kind of the route that the system gives the workload.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from typing import NamedTuple, Protocol, runtime_checkable
 
 from outlast.history.op import I64, Outcome
 from outlast.workloads.base import Invocation
+from outlast.workloads.config import WorkerConfig
 
 LIBPQ = "libpq"
 
@@ -64,6 +64,25 @@ class Routed(Protocol):
 
 Contents = Mapping[str, I64]
 """What a load left behind, by name: under the workload's own all its values, sorted; see the workload for others."""
+
+
+class ClientFactory(NamedTuple):
+    """How one workload speaks one protocol.
+
+    Args:
+        make: Returns a client from the worker's configuration and the client's number. A ValueError refuses the DSN.
+        read: The final read, which runs on the clients' host. It raises OSError if it fails. Without one, the
+            workload is judged by its ops alone.
+        is_default: Whether ``outlast load --bootstrap`` uses this protocol for the workload unless told otherwise.
+        durability: What an acknowledgement promises, for the report of such a load.
+        check_config: Raises ConfigError for a bad ``--client-config`` file. Without one, that option is refused.
+    """
+
+    make: Callable[[WorkerConfig, int], ProtocolClient]
+    read: Callable[[WorkerConfig], Awaitable[Contents]] | None = None
+    is_default: bool = False
+    durability: str = "majority"
+    check_config: Callable[[str], object] | None = None
 
 
 def addresses_of(dsn: str) -> list[tuple[str, int]]:

@@ -1,49 +1,52 @@
-"""Which client a workload has on which kind of route, and how what it left is read back."""
+"""The clients that plugins offer for routed workloads. Each is listed as ``WORKLOAD/PROTOCOL``."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
-from typing import Final
+from typing import Any, Final
 
 from outlast.errors import ConfigError
-from outlast.plugins.etcd.client import EtcdLog, EtcdRegisters, read_etcd_log
-from outlast.plugins.kafka.churn_client import KafkaChurner
-from outlast.plugins.kafka.client import KafkaLog, read_kafka_log
-from outlast.plugins.kafka.group_client import group_client
-from outlast.plugins.kafka.transaction_client import KafkaTransactor, read_transactions
-from outlast.plugins.raftlog.client import RaftlogRegisters
+from outlast.registry import Registry
+from outlast.workloads import WORKLOADS
 from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import Contents, ProtocolClient
+from outlast.workloads.protocol_client import ClientFactory, ProtocolClient
 
-CLIENTS: Final[Mapping[tuple[str, str], Callable[[WorkerConfig, int], ProtocolClient]]] = {
-    ("log", "kafka"): KafkaLog,
-    ("log", "etcd"): EtcdLog,
-    ("log-group", "kafka"): group_client,
-    ("log-transactions", "kafka"): KafkaTransactor,
-    ("log-churn", "kafka"): KafkaChurner,
-    ("kv", "etcd"): EtcdRegisters,
-    ("kv", "raftlog"): RaftlogRegisters,
-}
-"""By workload and kind of route."""
+CLIENT_FACTORIES: Final[Registry[ClientFactory]] = Registry("clients")
 
-READERS: Final[Mapping[tuple[str, str], Callable[[WorkerConfig], Awaitable[Contents]]]] = {
-    ("log", "kafka"): read_kafka_log,
-    ("log", "etcd"): read_etcd_log,
-    ("log-group", "kafka"): read_kafka_log,
-    ("log-transactions", "kafka"): read_transactions,
-}
-"""How the final read is made; a load without one is judged by its ops alone."""
+
+def factory_of(workload: str, protocol: str) -> ClientFactory | None:
+    """Return what makes a workload's clients for a protocol, or None if no plugin offers that."""
+    return CLIENT_FACTORIES.get(f"{workload}/{protocol}")
+
+
+def spoken() -> dict[tuple[str, str], ClientFactory]:
+    """Return every factory by workload and protocol: grouped by route, and a workload's default protocol first."""
+    offered = sorted(CLIENT_FACTORIES.items(), key=lambda item: not item[1].is_default)
+    by_route: dict[str, dict[tuple[str, str], ClientFactory]] = {}
+    for workload in WORKLOADS:
+        for name, factory in offered:
+            owner, _, protocol = name.rpartition("/")
+            if owner == workload:
+                by_route.setdefault(getattr(WORKLOADS[owner], "route", ""), {})[owner, protocol] = factory
+    return {pair: factory for group in by_route.values() for pair, factory in group.items()}
 
 
 def client_for(config: WorkerConfig, number: int) -> ProtocolClient:
-    """Return a worker's client of that number. Raises ConfigError when its protocol is not spoken here."""
-    make = CLIENTS.get((config.workload, config.transport))
-    if make is None:
+    """Return a worker's client of that number. Raises ConfigError if no plugin offers one for its protocol."""
+    factory = factory_of(config.workload, config.transport)
+    if factory is None:
         raise ConfigError(
             f"the workload {config.workload} does not speak {config.transport}",
-            hint=", ".join(f"{workload} over {kind}" for workload, kind in CLIENTS),
+            hint=", ".join(f"{workload} over {kind}" for workload, kind in spoken()),
         )
     try:
-        return make(config, number)
+        return factory.make(config, number)
     except ValueError as error:
         raise ConfigError(str(error), key="dsn") from error
+
+
+def __getattr__(name: str) -> Any:
+    """Return the tables ``CLIENTS`` and ``READERS`` of release 0.3, by workload and protocol."""
+    if name not in ("CLIENTS", "READERS"):
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    member = "make" if name == "CLIENTS" else "read"
+    return {pair: part for pair, factory in spoken().items() if (part := getattr(factory, member))}

@@ -1,4 +1,4 @@
-"""Reads back what a load left, from where its clients stand:
+"""Reads back what a routed workload wrote. In a lab it runs on the clients' host:
 
 python -m outlast.workloads.read_back CONFIG.json OUT.npz
 """
@@ -7,20 +7,49 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from dataclasses import replace
 from pathlib import Path
+from typing import Final
 
 import numpy as np
 
-from outlast.errors import ConfigError, OutlastError
+from outlast.clock import now_ns
+from outlast.errors import ClusterError, ConfigError, OutlastError
+from outlast.history.history import FinalRead
+from outlast.pace import scaled
 from outlast.workloads.config import WorkerConfig
 from outlast.workloads.protocol_client import Contents
-from outlast.workloads.protocol_registry import READERS
+from outlast.workloads.protocol_registry import factory_of
+
+READ_TIMEOUT_S: Final = 600.0
+READ_ATTEMPTS: Final = 3
+PAUSE_S: Final = 0.2
 
 
 async def read_back(config: WorkerConfig) -> Contents:
     """Return what the load of a config left; {} for a load that is judged by its ops alone. Raises OSError."""
-    reader = READERS.get((config.workload, config.transport))
-    return {} if reader is None else await reader(config)
+    factory = factory_of(config.workload, config.transport)
+    return await factory.read(config) if factory and factory.read else {}
+
+
+class ExternalFinalRead:
+    """Reads back a load on an external cluster, in this process. Its nodes cannot be asked singly or compared."""
+
+    def __init__(self, config: WorkerConfig) -> None:
+        self._config = config
+
+    async def read(self) -> FinalRead:
+        """Read everything. Raises ClusterError when it cannot be read."""
+        config = replace(self._config, name="read")
+        trouble = ""
+        for _ in range(READ_ATTEMPTS):
+            try:
+                async with asyncio.timeout(scaled(READ_TIMEOUT_S)):
+                    return FinalRead("", 0, 0, now_ns(), await read_back(config), ())
+            except (OSError, TimeoutError) as error:
+                trouble = str(error) or "no answer in time"
+                await asyncio.sleep(PAUSE_S)
+        raise ClusterError(f"{config.target} cannot be read back: {trouble}")
 
 
 def main(arguments: list[str]) -> int:

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
-from outlast.history.soak_rows import INSERT, UPDATE
-from outlast.workloads.base import OwnProgram, Workload
-from outlast.workloads.protocol_client import Routed
+from typing import ClassVar, Protocol
+
+from outlast.workloads.base import Workload, as_workload
+
+
+class Named(Protocol):
+    """A workload, of which only the name is needed."""
+
+    name: ClassVar[str]
 
 
 def read_function(workload: Workload) -> str:
@@ -12,7 +18,7 @@ def read_function(workload: Workload) -> str:
     return str(getattr(workload, "read_function", ""))
 
 
-def write_function(workload: Workload) -> str:
+def write_function(workload: Named) -> str:
     """Return the function of the writes that the final read finds: ``write_function``, or else its name."""
     return str(getattr(workload, "write_function", workload.name))
 
@@ -23,11 +29,11 @@ def has_writes(workload: Workload) -> bool:
 
 
 def functions(workload: Workload) -> tuple[str, ...]:
-    """Return the functions of a workload that can share its drill with others."""
-    more = UPDATE if workload.name == INSERT else read_function(workload)
-    return tuple(dict.fromkeys(filter(None, (workload.name, more))))
+    """Return the functions of a workload that shares its drill: its name, its reads and any ``other_functions``."""
+    more = getattr(workload, "other_functions", ())
+    return tuple(dict.fromkeys(filter(None, (workload.name, read_function(workload), *more))))
 
 
 def names_timelines(workload: Workload) -> bool:
     """Whether each acknowledgement says which PostgreSQL timeline it came from."""
-    return not isinstance(workload, Routed | OwnProgram)
+    return as_workload(workload).names_timelines

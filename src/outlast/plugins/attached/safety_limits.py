@@ -20,10 +20,11 @@ from outlast.plugins.attached.cluster import AttachedCluster
 from outlast.plugins.attached.load_schema import SIZE_BYTES
 from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
 from outlast.plugins.postgres.servers.views import fetch_within, standby_views, within
+from outlast.plugins.postgres.workloads.sql import NeedsSuperuser, Paced
 from outlast.run.permanent_faults import needs_restrictions
 from outlast.systems import http
 from outlast.workloads import WORKLOADS
-from outlast.workloads.base import NeedsSuperuser, OwnProgram, Paced
+from outlast.workloads.base import OwnProgram
 
 EVERY_S: Final = 1.0
 LOOK_TIMEOUT_S: Final = 3.0

@@ -8,4 +8,5 @@ PLUGIN = Plugin(
     formats=dict.fromkeys(("porcupine-etcd", "etcd-robustness"), ".histories:FORMATS"),
     presets="presets/*.yaml",
     suites={"consensus": ".suite"},
+    clients={"log/etcd": ".client:LOG_CLIENT", "kv/etcd": ".client:KV_CLIENT"},
 )

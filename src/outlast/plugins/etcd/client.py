@@ -17,7 +17,7 @@ from outlast.plugins.generic.workloads.log import contents_of
 from outlast.systems.http import HttpConnection
 from outlast.workloads.base import Invocation
 from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import Contents, Reply, addresses_of
+from outlast.workloads.protocol_client import ClientFactory, Contents, Reply, addresses_of
 
 PAGE: Final = 5_000
 _NOT_DONE: Final = ("too many requests", "request is too large", "mvcc: database space exceeded")
@@ -148,3 +148,7 @@ def _refused(status: int, answer: dict[str, Any], node: str) -> Reply:
 
 def _words(status: int, answer: dict[str, Any]) -> str:
     return f"{status}: {answer.get('error') or answer.get('message') or 'no reason given'}"
+
+
+LOG_CLIENT: Final = ClientFactory(EtcdLog, read_etcd_log)
+KV_CLIENT: Final = ClientFactory(EtcdRegisters, is_default=True)

@@ -9,4 +9,10 @@ PLUGIN = Plugin(
         "log-churn": ".log_churn:LogChurnWorkload",
     },
     checks={"group_reads": ".checks:CHECKS", "log_transactions": ".checks:CHECKS"},
+    clients={
+        "log/kafka": ".factories:LOG",
+        "log-group/kafka": ".factories:GROUP",
+        "log-transactions/kafka": ".factories:TRANSACTIONS",
+        "log-churn/kafka": ".factories:CHURN",
+    },
 )

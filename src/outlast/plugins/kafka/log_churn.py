@@ -7,28 +7,27 @@ keeps of clients that are gone, and ``log`` is for what it loses.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar
 
 from outlast.workloads.base import Invocation, Options, unique_number
+from outlast.workloads.parameters import Parameter, small_int
+from outlast.workloads.routed import RoutedWorkload
 
 
 @dataclass(frozen=True, slots=True)
-class LogChurnWorkload:
-    """Clients that come and go. kib: of a message. retention_mib: of the topic's one partition, 0 for no limit.
-
-    transactions: 0 for a cluster that has none.
-    """
+class LogChurnWorkload(RoutedWorkload):
+    """Clients that come and go. Their topic has one partition."""
 
     name: ClassVar[str] = "log-churn"
     route: ClassVar[str] = "log-primary"
-    tables: ClassVar[tuple[str, ...]] = ()
-    setup: ClassVar[tuple[str, ...]] = ()
-    statement: ClassVar[str] = "append"
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {"kib": 24, "retention_mib": 16, "transactions": 1}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        small_int("kib", 24, "the size of a message, in KiB"),
+        small_int("retention_mib", 16, "the topic's retention in MiB, 0 for no limit"),
+        small_int("transactions", 1, "0 for a cluster without transactions"),
+    )
     checkers: ClassVar[tuple[str, ...]] = ("command_outage",)
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:

@@ -14,6 +14,8 @@ from random import Random
 from typing import ClassVar, Final
 
 from outlast.workloads.base import Invocation, Options, Txn, unique_number
+from outlast.workloads.parameters import Parameter, small_int
+from outlast.workloads.routed import RoutedWorkload
 
 TAKE: Final = "take"
 
@@ -24,16 +26,16 @@ def members_of(params: Mapping[str, int], clients: int) -> int:
 
 
 @dataclass(frozen=True, slots=True)
-class LogGroupWorkload:
-    """Appends unique numbers and takes them. members: of the group. partitions, bytes: as of ``log``."""
+class LogGroupWorkload(RoutedWorkload):
+    """Appends unique numbers and takes them."""
 
     name: ClassVar[str] = "log-group"
     route: ClassVar[str] = "log-primary"
-    tables: ClassVar[tuple[str, ...]] = ()
-    setup: ClassVar[tuple[str, ...]] = ()
-    statement: ClassVar[str] = "append"
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {"members": 5, "partitions": 10, "bytes": 64}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        small_int("members", 5, "how many of the clients are members of the consumer group"),
+        small_int("partitions", 10, "how many partitions are written to"),
+        small_int("bytes", 64, "the least size of a message"),
+    )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "group_reads", "outage")
     read_function: ClassVar[str] = TAKE
 

@@ -17,6 +17,8 @@ from random import Random
 from typing import ClassVar, Final
 
 from outlast.workloads.base import Invocation, Options, Txn, unique_number
+from outlast.workloads.parameters import Parameter, small_int
+from outlast.workloads.routed import RoutedWorkload
 
 COMMIT, ABORT, ABANDON = "commit", "abort", "abandon"
 _ENDS: Final = {COMMIT: 16, ABORT: 3, ABANDON: 1}
@@ -29,16 +31,15 @@ def partitions_of(params: Mapping[str, int]) -> int:
 
 
 @dataclass(frozen=True, slots=True)
-class LogTransactionsWorkload:
-    """Transactions over the partitions of one topic. partitions: that are sent to. bytes: as of ``log``."""
+class LogTransactionsWorkload(RoutedWorkload):
+    """Transactions over the partitions of one topic."""
 
     name: ClassVar[str] = "log-transactions"
     route: ClassVar[str] = "log-primary"
-    tables: ClassVar[tuple[str, ...]] = ()
-    setup: ClassVar[tuple[str, ...]] = ()
-    statement: ClassVar[str] = "append"
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {"partitions": 4, "bytes": 64}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        small_int("partitions", 4, "how many partitions are written to"),
+        small_int("bytes", 64, "the least size of a message"),
+    )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_transactions", "outage")
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:

@@ -18,4 +18,5 @@ PLUGIN = Plugin(
         "raft-transactions": ".suites.raft_transactions",
         "registers": ".suites.registers",
     },
+    clients={"kv/raftlog": ".client:KV_CLIENT"},
 )

@@ -15,7 +15,7 @@ from outlast.history.op import Outcome
 from outlast.systems.http import HttpConnection
 from outlast.workloads.base import Invocation
 from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import Reply, addresses_of
+from outlast.workloads.protocol_client import ClientFactory, Reply, addresses_of
 
 ASK_TIMEOUT_S: Final = 0.7
 _NOT_DONE: Final = (421, 429, 413)
@@ -113,3 +113,6 @@ def _words(status: int, body: bytes) -> str:
         return f"{status}: {json.loads(body)['error']}"
     except (ValueError, KeyError, TypeError):
         return str(status)
+
+
+KV_CLIENT: Final = ClientFactory(RaftlogRegisters)

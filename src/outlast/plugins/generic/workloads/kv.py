@@ -2,31 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
 from outlast.clock import now_ns
 from outlast.history.op import NONE
-from outlast.plugins.postgres.workloads.register import VALUES
 from outlast.workloads.base import Invocation, Options, Txn
+from outlast.workloads.parameters import Parameter, small_int
+from outlast.workloads.routed import RoutedWorkload
+
+VALUES: Final = 5
+"""How many values there are: few, so that a compare-and-set often finds what it expects."""
 
 _NS_PER_MS: Final = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
-class KvWorkload:
+class KvWorkload(RoutedWorkload):
     """As ``register`` does on tables: a new register takes an old one's place every so often (key_ms), which keeps the
     search for a linearization short."""
 
     name: ClassVar[str] = "kv"
     route: ClassVar[str] = "kv-primary"
-    tables: ClassVar[tuple[str, ...]] = ()
-    setup: ClassVar[tuple[str, ...]] = ()
-    statement: ClassVar[str] = ""
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {"keys": 3, "key_ms": 1000}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        small_int("keys", 3, "how many keys are in use at a time"),
+        small_int("key_ms", 1000, "how often a new key replaces an old one, in milliseconds"),
+    )
     checkers: ClassVar[tuple[str, ...]] = ("cas_register",)
     read_function: ClassVar[str] = "read"
 

@@ -10,27 +10,32 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from random import Random
-from typing import ClassVar
+from typing import Any, ClassVar
 
 import numpy as np
 
 from outlast.history.op import I64
 from outlast.workloads.base import Invocation, Options, unique_number
+from outlast.workloads.parameters import Parameter, small_int
 from outlast.workloads.protocol_client import Contents
+from outlast.workloads.routed import RoutedWorkload
 
 
 @dataclass(frozen=True, slots=True)
-class LogWorkload:
-    """Appends unique numbers. partitions: how many; a process keeps to one. bytes: of a message, at least."""
+class LogWorkload(RoutedWorkload):
+    """Appends unique numbers. Each client keeps to one partition."""
 
     name: ClassVar[str] = "log"
     route: ClassVar[str] = "log-primary"
-    tables: ClassVar[tuple[str, ...]] = ()
-    setup: ClassVar[tuple[str, ...]] = ()
-    statement: ClassVar[str] = "append"
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {"partitions": 1, "bytes": 64}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        small_int("partitions", 1, "how many partitions are written to"),
+        small_int("bytes", 64, "the least size of a message"),
+    )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "outage")
+
+    def pinned_params(self, params: Mapping[str, Any], clients: int) -> Mapping[str, Any]:
+        """Keep pinned clients on partitions that others write: one of their own is out while another node leads it."""
+        return {**params, "partitions": min(params["partitions"], clients)}
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Yield appends; there is nothing to choose."""

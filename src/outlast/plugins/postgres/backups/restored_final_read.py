@@ -17,6 +17,7 @@ from outlast.plugins.postgres.backups import backups
 from outlast.plugins.postgres.backups.backup import RecoveryTarget
 from outlast.plugins.postgres.clients.sql_final_read import READ_TIMEOUT_S, values_of
 from outlast.plugins.postgres.faults.mistake import NAME as MISTAKE
+from outlast.plugins.postgres.workloads.sql import SendsSql
 from outlast.systems.base import Cluster, HasServers
 from outlast.workloads import WORKLOADS
 
@@ -68,9 +69,9 @@ async def restored_final_read(
 def _queries(drill: DrillSpec) -> dict[str, str]:
     """Return the final reads of those workloads whose rows are unique numbers."""
     return {
-        name: WORKLOADS[name].values_sql
-        for name in drill.workload
-        if "lost_writes" in WORKLOADS[name].checkers and WORKLOADS[name].values_sql
+        workload.name: workload.values_sql
+        for workload in (WORKLOADS[name] for name in drill.workload)
+        if isinstance(workload, SendsSql) and "lost_writes" in workload.checkers and workload.values_sql
     }
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
@@ -12,19 +11,12 @@ from outlast.config.timeouts import KEEPALIVES, Timeouts
 from outlast.errors import ConfigError
 from outlast.plugins.attached.spec import LOCAL, AttachedSpec
 from outlast.workloads import WORKLOADS
-from outlast.workloads.base import Consumed, OwnProgram, ProgramKit
 from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import Routed
-
-_LIBPQ_CONNECT_LEAST_S: Final = 2
-"""libpq before version 17 raises a shorter connect_timeout to this."""
 
 
 def check_timeouts(spec: WorkloadSpec) -> None:
     """Raise ConfigError for a stated timeout that the workload's clients would not honour."""
-    for name, seconds in spec.timeouts.items():
-        if reason := _refusal(WORKLOADS[spec.name], name, seconds):
-            raise ConfigError(f"cannot be set: {reason}", key=f"workload.{spec.name}.timeouts.{name}")
+    WORKLOADS[spec.name].check_settings(spec)
 
 
 def check_relayed(spec: WorkloadSpec, attached: AttachedSpec) -> None:
@@ -37,22 +29,6 @@ def check_relayed(spec: WorkloadSpec, attached: AttachedSpec) -> None:
                 "cannot be set: these clients connect through a relay on another machine, which has its own",
                 key=f"workload.{spec.name}.timeouts.{name}",
             )
-
-
-def _refusal(workload: object, name: str, seconds: float | None) -> str:
-    if isinstance(workload, ProgramKit):
-        return "each driver's own timeouts are under test; choose a set-up with `only`"
-    if isinstance(workload, Routed):
-        return "this workload does not use libpq, and its protocol's timeouts are fixed"
-    if isinstance(workload, Consumed):
-        return "the consumer of this workload has fixed timeouts; add the workload append for a writer's"
-    if not isinstance(workload, OwnProgram) or seconds is None:
-        return ""
-    if name != "connect":
-        return "a program gets only connect from Outlast, as PGCONNECT_TIMEOUT; set the others in the program"
-    if seconds < _LIBPQ_CONNECT_LEAST_S or seconds != int(seconds):
-        return f"libpq takes whole seconds from {_LIBPQ_CONNECT_LEAST_S}"
-    return ""
 
 
 def with_timeouts(config: WorkerConfig, timeouts: Timeouts) -> WorkerConfig:

@@ -19,9 +19,9 @@ from outlast.history.soak_rows import ROWS
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres.servers.settings import text
 from outlast.plugins.postgres.servers.views import Connection, server_view, timeline_starts
+from outlast.plugins.postgres.workloads.sql import Audited, SendsSql
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.wait import wait_for
-from outlast.workloads.base import Audited, Workload, content_sql, text_content_sql
 from outlast.workloads.traits import write_function
 
 READ_TIMEOUT_S: Final = 60.0
@@ -50,7 +50,7 @@ class SqlFinalRead:
     def __init__(
         self,
         cluster: Cluster,
-        workloads: Sequence[Workload],
+        workloads: Sequence[SendsSql],
         *,
         recovered: bool = True,
         excused: Collection[str] = (),
@@ -70,7 +70,7 @@ class SqlFinalRead:
         }
 
     async def read(self) -> FinalRead:
-        """Read everything; see FinalReader. Raises ClusterError without a primary, and while commits wait on it."""
+        """Read everything. Raises ClusterError without a primary, and while commits wait on it."""
         cluster = self._cluster
         primary = (await cluster.view()).primary
         if primary is None:
@@ -193,3 +193,17 @@ async def _hashes(connection: Connection, node: str, lsn: int, tables: Sequence[
         assert row is not None
         counts[table], hashes[table] = row
     return NodeContent(node, lsn, hashes, counts)
+
+
+def content_sql(table: str) -> str:
+    """Return the query for (row count, content hash as text) of a table.
+
+    The hash is the sum of a 64-bit hash of each row, so it does not depend on the order in which a node
+    stores them; one pass, about 0.2 s for a million small rows. It needs PostgreSQL 14.
+    """
+    return f"SELECT count(*), coalesce(sum(hash_record_extended(t.*, 0)), 0)::text FROM {table} AS t"
+
+
+def text_content_sql(table: str) -> str:
+    """Return the query of ``content_sql`` for a table with a type that has no hash of its own: slower, by its text."""
+    return f"SELECT count(*), coalesce(sum(hashtextextended(t::text, 0)), 0)::text FROM {table} AS t"

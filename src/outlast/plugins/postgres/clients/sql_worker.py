@@ -30,9 +30,10 @@ from outlast.history.recorder import Recorder
 from outlast.plugins.postgres.clients.endpoints import endpoints
 from outlast.plugins.postgres.clients.outcome import READ_ONLY, error_text, outcome_of_error
 from outlast.plugins.postgres.clients.sql_client import STATEMENT_NAME, ClientState, Sockets, SqlClient
+from outlast.plugins.postgres.workloads.sql import Paced, SendsSql
 from outlast.units import NS_PER_S
 from outlast.workloads import WORKLOADS
-from outlast.workloads.base import Invocation, Options, Paced, Workload
+from outlast.workloads.base import Invocation, Options, Workload
 from outlast.workloads.config import WorkerConfig
 
 TICK_NS: Final = 10_000_000
@@ -53,11 +54,14 @@ _IDLE, _BUSY, _PAUSED, _WAITING = ClientState.IDLE, ClientState.BUSY, ClientStat
 class SqlWorker:
     """Drives the clients of one config. Raises ConfigError or HistoryError when it cannot start."""
 
+    needs_gc = False
+    """The loop creates no reference cycles, and a collection would show up as latency."""
+
     def __init__(self, config: WorkerConfig) -> None:
-        if config.workload not in WORKLOADS:
+        workload = WORKLOADS.get(config.workload)
+        if not isinstance(workload, SendsSql):
             raise ConfigError(f"no such workload: {config.workload}", key="workload")
         targets = endpoints(config)
-        workload = WORKLOADS[config.workload]
         self._config = config
         self._follows = targets.follows
         self._statement = workload.statement.encode()

@@ -6,16 +6,18 @@ its own, and the reply says which node, on which timeline, took it. A number is 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar
 
-from outlast.workloads.base import SERVED_BY, Invocation, Options, numbered_invocations
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.sql import SERVED_BY
+from outlast.workloads.base import Invocation, Options, numbered_invocations
 
 
 @dataclass(frozen=True, slots=True)
-class AppendWorkload:
+class AppendWorkload(SqlWorkload):
     """Inserts unique numbers into ``outlast_append``; their upper bits name the process that wrote them."""
 
     name: ClassVar[str] = "append"
@@ -26,7 +28,6 @@ class AppendWorkload:
     )
     statement: ClassVar[str] = f"INSERT INTO outlast_append (id) VALUES ($1::bigint) RETURNING {SERVED_BY}"
     values_sql: ClassVar[str] = "SELECT id FROM outlast_append ORDER BY id"
-    params: ClassVar[Mapping[str, int]] = {}
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
 
     def generator(self, process: int, rng: Random, options: Options = Options()) -> Iterator[Invocation]:  # noqa: B008

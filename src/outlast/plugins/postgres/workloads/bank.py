@@ -7,14 +7,17 @@ Source: Jepsen, jepsen.tests.bank.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
 from outlast.history.op import NONE
+from outlast.plugins.postgres.workloads.base import READERS, SqlWorkload
 from outlast.plugins.postgres.workloads.micro_ops import number
-from outlast.workloads.base import READ_BY, SERVED_BY, Answers, Invocation, Options, Txn, TxnStep
+from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
+from outlast.workloads.base import Answers, Invocation, Options, Txn
+from outlast.workloads.parameters import Parameter
 
 ACCOUNTS: Final = 8
 TOTAL: Final = 800
@@ -31,7 +34,7 @@ _READ: Final = f"SELECT {READ_BY}, (SELECT json_object_agg(account, balance) FRO
 
 
 @dataclass(frozen=True, slots=True)
-class BankWorkload:
+class BankWorkload(SqlWorkload):
     """Moves money between the accounts in ``outlast_bank``."""
 
     name: ClassVar[str] = "bank"
@@ -41,9 +44,7 @@ class BankWorkload:
         "CREATE TABLE outlast_bank (account bigint PRIMARY KEY, balance bigint NOT NULL)",
         f"INSERT INTO outlast_bank SELECT n, {TOTAL // ACCOUNTS} FROM generate_series(1, {ACCOUNTS}) AS n",
     )
-    statement: ClassVar[str] = ""
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {"readers": 0}
+    parameters: ClassVar[tuple[Parameter, ...]] = (READERS,)
     checkers: ClassVar[tuple[str, ...]] = ("bank",)
     read_function: ClassVar[str] = "read"
 

@@ -9,32 +9,25 @@ say more: see ``own_program``, and docs/workloads.md.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
-from random import Random
 from typing import ClassVar
 
 from outlast.errors import ConfigError
 from outlast.history.op import Outcome
-from outlast.workloads.base import Invocation, Options
+from outlast.plugins.postgres.workloads.program import ProgramWorkload
+from outlast.workloads.parameters import Parameter
 
 
 @dataclass(frozen=True, slots=True)
-class CommandWorkload:
+class CommandWorkload(ProgramWorkload):
     """Runs any program."""
 
     name: ClassVar[str] = "command"
-    tables: ClassVar[tuple[str, ...]] = ()
-    setup: ClassVar[tuple[str, ...]] = ()
-    statement: ClassVar[str] = ""
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        Parameter("argv", "list", None, "the program and its arguments"),
+    )
     checkers: ClassVar[tuple[str, ...]] = ("command_ended", "command_outage")
-    restarts: ClassVar[bool] = False
-
-    def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield nothing: the program decides for itself."""
-        yield from ()
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
         """Return the program and its arguments. Raises ConfigError when there is none."""

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
 from outlast.history.op import NONE
+from outlast.plugins.postgres.workloads.base import READERS, SqlWorkload
 from outlast.plugins.postgres.workloads.micro_ops import number
-from outlast.workloads.base import READ_BY, SERVED_BY, Answers, Invocation, Options, Txn, TxnStep
+from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
+from outlast.workloads.base import Answers, Invocation, Options, Txn
+from outlast.workloads.parameters import Parameter
 
 AMOUNT_MAX: Final = 5
 
@@ -18,7 +21,7 @@ _READ: Final = f"SELECT {READ_BY}, (SELECT value FROM outlast_counter)".encode()
 
 
 @dataclass(frozen=True, slots=True)
-class CounterWorkload:
+class CounterWorkload(SqlWorkload):
     """Adds to the only row of ``outlast_counter``."""
 
     name: ClassVar[str] = "counter"
@@ -28,9 +31,7 @@ class CounterWorkload:
         "CREATE TABLE outlast_counter (value bigint NOT NULL)",
         "INSERT INTO outlast_counter VALUES (0)",
     )
-    statement: ClassVar[str] = ""
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {"readers": 0}
+    parameters: ClassVar[tuple[Parameter, ...]] = (READERS,)
     checkers: ClassVar[tuple[str, ...]] = ("counter_bounds",)
     read_function: ClassVar[str] = "read"
 

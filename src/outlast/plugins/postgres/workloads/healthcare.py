@@ -7,13 +7,16 @@ needs the dataset: ``--set dataset=healthcare``.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
 from outlast.history.op import NONE
-from outlast.workloads.base import READ_BY, SERVED_BY, Invocation, Options, Txn, TxnStep, unique_number
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
+from outlast.workloads.base import Invocation, Options, Txn, unique_number
+from outlast.workloads.parameters import Parameter, small_int
 
 READ: Final = "healthcare-read"
 ACTION: Final = "outlast_appointment"
@@ -40,7 +43,7 @@ _READ: Final = TxnStep(
 
 
 @dataclass(frozen=True, slots=True)
-class HealthcareWorkload:
+class HealthcareWorkload(SqlWorkload):
     """Writes ``appointments`` and ``audit_log`` together and reads ``patients``."""
 
     name: ClassVar[str] = "healthcare"
@@ -49,7 +52,6 @@ class HealthcareWorkload:
         f"DELETE FROM audit_log WHERE action = '{ACTION}'",
         f"DELETE FROM appointments WHERE appointment_type = '{TYPE}'",
     )
-    statement: ClassVar[str] = ""
     values_sql: ClassVar[str] = (
         "SELECT (l.context->>'number')::bigint AS number FROM audit_log AS l "
         "JOIN appointments AS a ON a.chief_complaint = l.context->>'number' "
@@ -57,7 +59,9 @@ class HealthcareWorkload:
     )
     """A number counts only when both rows are there: half a transaction is a lost one."""
 
-    params: ClassVar[Mapping[str, int]] = {"reads_percent": 50}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        small_int("reads_percent", 50, "the share of ops that are reads"),
+    )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
     read_function: ClassVar[str] = READ
 

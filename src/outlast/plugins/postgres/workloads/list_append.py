@@ -6,13 +6,16 @@ recover who came before whom. Source: Kingsbury and Alvaro, "Elle" (VLDB 2021).
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.plugins.postgres.workloads.micro_ops import PARAMS, micro_op_calls, number
-from outlast.workloads.base import READ_BY, SERVED_BY, Invocation, Options, TxnStep
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.micro_ops import PARAMETERS, micro_op_calls, number
+from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
+from outlast.workloads.base import Invocation, Options
+from outlast.workloads.parameters import Parameter
 
 _APPEND: Final = (
     "INSERT INTO outlast_list_append AS old (key, elements) VALUES ($1::bigint, ARRAY[$2::bigint]) "
@@ -22,7 +25,7 @@ _READ: Final = f"SELECT {READ_BY}, (SELECT elements FROM outlast_list_append WHE
 
 
 @dataclass(frozen=True, slots=True)
-class ListAppendWorkload:
+class ListAppendWorkload(SqlWorkload):
     """Appends unique elements to lists in ``outlast_list_append``, one row a list."""
 
     name: ClassVar[str] = "list-append"
@@ -31,9 +34,7 @@ class ListAppendWorkload:
         "DROP TABLE IF EXISTS outlast_list_append",
         "CREATE TABLE outlast_list_append (key bigint PRIMARY KEY, elements bigint[] NOT NULL)",
     )
-    statement: ClassVar[str] = ""
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = PARAMS
+    parameters: ClassVar[tuple[Parameter, ...]] = PARAMETERS
     checkers: ClassVar[tuple[str, ...]] = ("list_append",)
     read_function: ClassVar[str] = "txn"
 

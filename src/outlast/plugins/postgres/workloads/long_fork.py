@@ -14,15 +14,18 @@ Source: jepsen.tests.long-fork; Kingsbury, "Amazon RDS for PostgreSQL 17.4" (Jep
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
 from outlast.clock import now_ns
 from outlast.history.op import NONE
+from outlast.plugins.postgres.workloads.base import SqlWorkload
 from outlast.plugins.postgres.workloads.micro_ops import number
-from outlast.workloads.base import READ_BY, SERVED_BY, Answers, Invocation, Options, Txn, TxnStep
+from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
+from outlast.workloads.base import Answers, Invocation, Options, Txn
+from outlast.workloads.parameters import Parameter, small_int
 
 _NS_PER_MS: Final = 1_000_000
 _WRITE: Final = (
@@ -36,7 +39,7 @@ _LOCAL: Final = TxnStep(b"SET LOCAL synchronous_commit = local", ())
 
 
 @dataclass(frozen=True, slots=True)
-class LongForkWorkload:
+class LongForkWorkload(SqlWorkload):
     """Writes each key of ``outlast_long_fork`` once, and reads the keys of a slice together."""
 
     name: ClassVar[str] = "long-fork"
@@ -46,9 +49,12 @@ class LongForkWorkload:
         "CREATE TABLE outlast_long_fork "
         "(slice bigint, writer bigint, value bigint NOT NULL, PRIMARY KEY (slice, writer))",
     )
-    statement: ClassVar[str] = ""
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {"writers": 4, "slice_ms": 15, "mixed": 0, "readers": 4}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        small_int("writers", 4, "how many clients write"),
+        small_int("slice_ms", 15, "the length of a slice, in milliseconds"),
+        small_int("mixed", 0, "1 to have every other writer commit with synchronous_commit = local"),
+        small_int("readers", 4, "further clients that only read, from any node"),
+    )
     checkers: ClassVar[tuple[str, ...]] = ("long_fork", "rw_register")
     read_function: ClassVar[str] = "txn"
 

@@ -15,11 +15,18 @@ from typing import Final
 
 from outlast.clock import now_ns
 from outlast.history.op import NONE
-from outlast.workloads.base import Answers, Invocation, Options, Txn, TxnStep, small_number
+from outlast.plugins.postgres.workloads.base import READERS
+from outlast.plugins.postgres.workloads.sql import TxnStep
+from outlast.workloads.base import Answers, Invocation, Options, Txn, small_number
+from outlast.workloads.parameters import small_int
 
-PARAMS: Final[Mapping[str, int]] = {"keys": 5, "key_ms": 40, "mops_max": 4, "readers": 0}
-"""keys: live at a time. key_ms: how often one of them is replaced. mops_max: micro-operations of a transaction.
-readers: clients that only read, at any node."""
+PARAMETERS: Final = (
+    small_int("keys", 5, "how many keys are in use at a time"),
+    small_int("key_ms", 40, "how often a new key replaces an old one, in milliseconds"),
+    small_int("mops_max", 4, "the most reads and writes in one transaction"),
+    READERS,
+)
+PARAMS: Final[Mapping[str, int]] = {parameter.name: parameter.default for parameter in PARAMETERS}
 
 _NS_PER_MS: Final = 1_000_000
 

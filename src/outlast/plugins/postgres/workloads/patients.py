@@ -6,20 +6,15 @@ rows of an earlier run go, and nobody else's.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
 from outlast.plugins.postgres.datasets.healthcare import HealthcareDataset
-from outlast.workloads.base import (
-    PROCESS_SHIFT,
-    READ_BY,
-    SERVED_BY,
-    Invocation,
-    Options,
-    numbered_invocations,
-)
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY
+from outlast.workloads.base import PROCESS_SHIFT, Invocation, Options, numbered_invocations
 
 _PREFIX: Final = "BENCH-"
 _OURS: Final = f"medical_record_number LIKE '{_PREFIX}%'"
@@ -33,7 +28,7 @@ _SETUP: Final = (
 
 
 @dataclass(frozen=True, slots=True)
-class PatientsWorkload:
+class PatientsWorkload(SqlWorkload):
     """Inserts one patient an op; the record number holds the op's number, so a lost one is found by name."""
 
     name: ClassVar[str] = "patients"
@@ -46,7 +41,6 @@ class PatientsWorkload:
     values_sql: ClassVar[str] = (
         f"SELECT substr(medical_record_number, {len(_PREFIX) + 1})::bigint FROM patients WHERE {_OURS} ORDER BY 1"
     )
-    params: ClassVar[Mapping[str, int]] = {}
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
 
     def generator(self, process: int, rng: Random, options: Options = Options()) -> Iterator[Invocation]:  # noqa: B008
@@ -55,7 +49,7 @@ class PatientsWorkload:
 
 
 @dataclass(frozen=True, slots=True)
-class PatientsReadWorkload:
+class PatientsReadWorkload(SqlWorkload):
     """Reads all patients whose last name starts with S, every column; the op's value is its number."""
 
     name: ClassVar[str] = "patients-read"
@@ -65,8 +59,6 @@ class PatientsReadWorkload:
         f"WITH served AS MATERIALIZED (SELECT {READ_BY}) "
         "SELECT served.*, p.* FROM served LEFT JOIN patients AS p ON p.last_name LIKE 'S%'"
     )
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {}
     checkers: ClassVar[tuple[str, ...]] = ("outage",)
     read_function: ClassVar[str] = name
 

@@ -8,14 +8,14 @@ transactions counts as one operation done: the outage is measured to a second. I
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
-from random import Random
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from outlast.errors import ConfigError
 from outlast.history.op import Outcome
-from outlast.workloads.base import Invocation, Options, refuse_tls
+from outlast.plugins.postgres.workloads.base import refuse_tls
+from outlast.plugins.postgres.workloads.program import ProgramWorkload
 
 if TYPE_CHECKING:
     from outlast.config.cluster import ClusterSpec
@@ -37,7 +37,7 @@ _TABLES: Final = (
 
 
 @dataclass(frozen=True, slots=True)
-class PgbenchWorkload:
+class PgbenchWorkload(ProgramWorkload):
     """Runs pgbench."""
 
     name: ClassVar[str] = "pgbench"
@@ -48,15 +48,8 @@ class PgbenchWorkload:
         "pgbench_tellers",
     )
     setup: ClassVar[tuple[str, ...]] = _TABLES
-    statement: ClassVar[str] = ""
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {}
     checkers: ClassVar[tuple[str, ...]] = ("command_ended", "command_outage")
     restarts: ClassVar[bool] = True
-
-    def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield nothing: pgbench decides for itself."""
-        yield from ()
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError for a cluster with TLS."""

@@ -6,14 +6,17 @@ newest, and an aggregate over all of it; 50 ms between two. Source: the document
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
 from outlast.history.op import NONE
+from outlast.plugins.postgres.workloads.base import SqlWorkload
 from outlast.plugins.postgres.workloads.soak_writer import COLUMNS, TABLE
-from outlast.workloads.base import READ_BY, Invocation, Options, Txn, TxnStep
+from outlast.plugins.postgres.workloads.sql import READ_BY, TxnStep
+from outlast.workloads.base import Invocation, Options, Txn
+from outlast.workloads.parameters import Parameter, small_int
 
 FUNCTION: Final = "read-load"
 PAUSE_MS: Final = 50
@@ -33,15 +36,14 @@ _STEPS: Final = tuple(
 
 
 @dataclass(frozen=True, slots=True)
-class ReadLoadWorkload:
+class ReadLoadWorkload(SqlWorkload):
     """Reads ``test_data`` on each read-only node; the table is the soak writer's."""
 
     name: ClassVar[str] = FUNCTION
-    tables: ClassVar[tuple[str, ...]] = ()
     setup: ClassVar[tuple[str, ...]] = (f"CREATE TABLE IF NOT EXISTS {TABLE} {COLUMNS}",)
-    statement: ClassVar[str] = ""
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {"pause_ms": PAUSE_MS}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        small_int("pause_ms", PAUSE_MS, "the pause between two queries of a client, in milliseconds"),
+    )
     checkers: ClassVar[tuple[str, ...]] = ("read_errors",)
     read_function: ClassVar[str] = FUNCTION
     pinned_to_read_only: ClassVar[bool] = True

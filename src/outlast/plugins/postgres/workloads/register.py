@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
 from outlast.clock import now_ns
 from outlast.history.op import NONE
+from outlast.plugins.postgres.workloads.base import READERS, SqlWorkload
 from outlast.plugins.postgres.workloads.micro_ops import number
 from outlast.plugins.postgres.workloads.rw_register import READ, WRITE
-from outlast.workloads.base import SERVED_BY, Answers, Invocation, Options, Txn, TxnStep
+from outlast.plugins.postgres.workloads.sql import SERVED_BY, TxnStep
+from outlast.workloads.base import Answers, Invocation, Options, Txn
+from outlast.workloads.parameters import Parameter, small_int
 
 VALUES: Final = 5
 """How many values there are: few, so that a compare-and-set often finds what it expects."""
@@ -26,7 +29,7 @@ _CAS: Final = (
 
 
 @dataclass(frozen=True, slots=True)
-class RegisterWorkload:
+class RegisterWorkload(SqlWorkload):
     """Uses registers in ``outlast_register``; a new one takes an old one's place every so often, which keeps the
     search for a linearization short."""
 
@@ -36,9 +39,11 @@ class RegisterWorkload:
         "DROP TABLE IF EXISTS outlast_register",
         "CREATE TABLE outlast_register (key bigint PRIMARY KEY, value bigint NOT NULL)",
     )
-    statement: ClassVar[str] = ""
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = {"keys": 3, "key_ms": 200, "readers": 0}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        small_int("keys", 3, "how many keys are in use at a time"),
+        small_int("key_ms", 200, "how often a new key replaces an old one, in milliseconds"),
+        READERS,
+    )
     checkers: ClassVar[tuple[str, ...]] = ("cas_register",)
     read_function: ClassVar[str] = "read"
 

@@ -6,13 +6,16 @@ Alvaro, "Elle" (VLDB 2021).
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.plugins.postgres.workloads.micro_ops import PARAMS, micro_op_calls, number
-from outlast.workloads.base import READ_BY, SERVED_BY, Invocation, Options, TxnStep
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.micro_ops import PARAMETERS, micro_op_calls, number
+from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
+from outlast.workloads.base import Invocation, Options
+from outlast.workloads.parameters import Parameter
 
 WRITE: Final = (
     "INSERT INTO {table} (key, value) VALUES ($1::bigint, $2::bigint) "
@@ -24,7 +27,7 @@ _READ: Final = READ.format(table="outlast_rw_register").encode()
 
 
 @dataclass(frozen=True, slots=True)
-class RwRegisterWorkload:
+class RwRegisterWorkload(SqlWorkload):
     """Writes unique values to registers in ``outlast_rw_register``, one row a register."""
 
     name: ClassVar[str] = "rw-register"
@@ -33,9 +36,7 @@ class RwRegisterWorkload:
         "DROP TABLE IF EXISTS outlast_rw_register",
         "CREATE TABLE outlast_rw_register (key bigint PRIMARY KEY, value bigint NOT NULL)",
     )
-    statement: ClassVar[str] = ""
-    values_sql: ClassVar[str] = ""
-    params: ClassVar[Mapping[str, int]] = PARAMS
+    parameters: ClassVar[tuple[Parameter, ...]] = PARAMETERS
     checkers: ClassVar[tuple[str, ...]] = ("rw_register",)
     read_function: ClassVar[str] = "txn"
 

@@ -2,23 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
 from outlast.history.op import NONE
+from outlast.plugins.postgres.workloads.base import READERS, SqlWorkload
 from outlast.plugins.postgres.workloads.micro_ops import number
-from outlast.workloads.base import (
-    READ_BY,
-    SERVED_BY,
-    Answers,
-    Invocation,
-    Options,
-    Txn,
-    TxnStep,
-    small_number,
-)
+from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
+from outlast.workloads.base import Answers, Invocation, Options, Txn, small_number
+from outlast.workloads.parameters import Parameter
 
 READ_SHARE: Final = 0.05
 """Reads are few, since each carries the whole set."""
@@ -28,7 +22,7 @@ _READ: Final = f"SELECT {READ_BY}, (SELECT array_agg(element) FROM outlast_set)"
 
 
 @dataclass(frozen=True, slots=True)
-class SetWorkload:
+class SetWorkload(SqlWorkload):
     """Adds elements to ``outlast_set``, one row each."""
 
     name: ClassVar[str] = "set"
@@ -37,9 +31,8 @@ class SetWorkload:
         "DROP TABLE IF EXISTS outlast_set",
         "CREATE TABLE outlast_set (element bigint PRIMARY KEY)",
     )
-    statement: ClassVar[str] = ""
     values_sql: ClassVar[str] = "SELECT element FROM outlast_set ORDER BY 1"
-    params: ClassVar[Mapping[str, int]] = {"readers": 0}
+    parameters: ClassVar[tuple[Parameter, ...]] = (READERS,)
     checkers: ClassVar[tuple[str, ...]] = ("set_full",)
     read_function: ClassVar[str] = "read"
     write_function: ClassVar[str] = "add"

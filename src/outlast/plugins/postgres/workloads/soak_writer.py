@@ -11,14 +11,16 @@ Rows are numbered: batch N, row i is number 10 · N + i. Source: the documents' 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
 from outlast.history.op import NONE
 from outlast.history.soak_rows import BATCH_ROWS, INSERT, NOT_OURS, UPDATE, UPDATE_ROWS, row_name
-from outlast.workloads.base import PROCESS_SHIFT, SERVED_BY, Answers, Invocation, Options, Txn, TxnStep
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.sql import SERVED_BY, TxnStep
+from outlast.workloads.base import PROCESS_SHIFT, Answers, Invocation, Options, Txn
 
 TABLE: Final = "test_data"
 BATCHES_PER_UPDATE: Final = 5
@@ -72,7 +74,7 @@ _UPDATE: Final = (
 
 
 @dataclass(frozen=True, slots=True)
-class SoakWriterWorkload:
+class SoakWriterWorkload(SqlWorkload):
     """Writes ``test_data`` for as long as it is let, and knows what each row must hold."""
 
     name: ClassVar[str] = INSERT
@@ -84,14 +86,13 @@ class SoakWriterWorkload:
         # The update looks for the oldest rows that still say INSERT; without this it reads all updated ones first.
         f"CREATE INDEX idx_test_not_updated ON {TABLE}(id) WHERE operation_type = 'INSERT'",
     )
-    statement: ClassVar[str] = ""
     values_sql: ClassVar[str] = f"SELECT {NUMBER_SQL} AS number FROM {TABLE} AS t ORDER BY 1"
     rows_sql: ClassVar[str] = (
         f"SELECT u.v FROM {TABLE} AS t, LATERAL unnest(ARRAY[t.id::bigint, {NUMBER_SQL}, {FIXED_HASH}, "
         f"{STATE_HASH}, {UPDATED_US_SQL}]) WITH ORDINALITY AS u(v, place) ORDER BY t.id, u.place"
     )
-    params: ClassVar[Mapping[str, int]] = {}
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain", "rows_as_acked")
+    other_functions: ClassVar[tuple[str, ...]] = (UPDATE,)
     rate_per_s: ClassVar[float] = _CYCLE_OPS / (BATCHES_PER_UPDATE * BATCH_S)
 
     def due_s(self, number: int) -> float:

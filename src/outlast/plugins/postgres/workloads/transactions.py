@@ -5,12 +5,14 @@ The table is the one of Patroni's own test suite: a unique transaction id, some 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.workloads.base import SERVED_BY, Invocation, Options, numbered_invocations
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.sql import SERVED_BY
+from outlast.workloads.base import Invocation, Options, numbered_invocations
 
 TABLE: Final = "ha_test_transactions"
 _PREFIX: Final = "outlast-"
@@ -18,7 +20,7 @@ _DATA: Final = "x" * 100
 
 
 @dataclass(frozen=True, slots=True)
-class TransactionsWorkload:
+class TransactionsWorkload(SqlWorkload):
     """Inserts rows with unique ids into ``ha_test_transactions``."""
 
     name: ClassVar[str] = "transactions"
@@ -36,7 +38,6 @@ class TransactionsWorkload:
         f"SELECT substr(transaction_id, {len(_PREFIX) + 1})::bigint AS number FROM {TABLE} "
         f"WHERE transaction_id ~ '^{_PREFIX}[0-9]{{1,18}}$' ORDER BY 1"
     )
-    params: ClassVar[Mapping[str, int]] = {}
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:

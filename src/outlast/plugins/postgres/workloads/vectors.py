@@ -7,13 +7,16 @@ Source: https://github.com/pgvector/pgvector
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
 from outlast.history.op import NONE
-from outlast.workloads.base import READ_BY, SERVED_BY, Invocation, Options, Txn, TxnStep, unique_number
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.sql import READ_BY, SERVED_BY, TxnStep
+from outlast.workloads.base import Invocation, Options, Txn, unique_number
+from outlast.workloads.parameters import Parameter, small_int
 
 DIMENSIONS: Final = 1536
 READ: Final = "vectors-read"
@@ -28,7 +31,7 @@ _STEPS: Final = tuple(str(step / 64) for step in range(-64, 65))
 
 
 @dataclass(frozen=True, slots=True)
-class VectorsWorkload:
+class VectorsWorkload(SqlWorkload):
     """Inserts into ``outlast_vectors`` and asks for neighbours."""
 
     name: ClassVar[str] = "vectors"
@@ -39,9 +42,10 @@ class VectorsWorkload:
         f"CREATE TABLE outlast_vectors (id bigint PRIMARY KEY, embedding vector({DIMENSIONS}) NOT NULL)",
         "CREATE INDEX ON outlast_vectors USING hnsw (embedding vector_l2_ops)",
     )
-    statement: ClassVar[str] = ""
     values_sql: ClassVar[str] = "SELECT id FROM outlast_vectors ORDER BY id"
-    params: ClassVar[Mapping[str, int]] = {"reads_percent": 50}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        small_int("reads_percent", 50, "the share of ops that are reads"),
+    )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain")
     read_function: ClassVar[str] = READ
 

@@ -24,7 +24,7 @@ from outlast.plugins.postgres.workloads.cdc.follower import (
     Session,
     follow,
 )
-from outlast.plugins.postgres.workloads.cdc.workload import PUBLICATION, SLOT
+from outlast.plugins.postgres.workloads.cdc.names import PUBLICATION, SLOT
 from outlast.units import format_lsn
 
 _POSTGRES_EPOCH_S: Final = 946_684_800

@@ -18,7 +18,7 @@ import psycopg
 
 from outlast.history.changes import CHANGES_FILE, StreamBroke, StreamEvent, StreamStarted, event_line
 from outlast.plugins.postgres.servers.seed import SUPERUSER
-from outlast.plugins.postgres.workloads.cdc.workload import SLOT
+from outlast.plugins.postgres.workloads.cdc.names import SLOT
 from outlast.units import parse_lsn
 from outlast.workloads.config import WorkerConfig
 

@@ -9,19 +9,19 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from outlast.config import NodeSpec
 from outlast.errors import ClusterError, HarnessError
 from outlast.files import last_lines
 from outlast.history.changes import StreamBroke, StreamStarted, read_changes
 from outlast.hosts.base import Host, Process, Program
 from outlast.pace import scaled
-from outlast.plugins.patroni.settings import may_lead, member_tags
 from outlast.plugins.postgres.faults.sql_fault import SqlError, rows
 from outlast.plugins.postgres.servers.settings import text
 from outlast.plugins.postgres.workloads.cdc.follower import THE_SLOT
+from outlast.plugins.postgres.workloads.cdc.names import SLOT
 from outlast.plugins.postgres.workloads.cdc.subscriber_server import SubscriberServer
-from outlast.plugins.postgres.workloads.cdc.workload import SLOT
 from outlast.routes.registry import route
-from outlast.systems.base import Cluster, Role
+from outlast.systems.base import Cluster, HasCandidates, Role
 from outlast.systems.wait import POLL_S, wait_for, wait_until_ready
 from outlast.workloads.config import WorkerConfig
 
@@ -49,9 +49,11 @@ class CdcLoad:
     async def start(self, module: str, writers: WorkerConfig) -> None:
         """Start its program with the writers' settings and wait until it streams. Raises ClusterError, HarnessError."""
         cluster, host = self._cluster, self._host
-        # Patroni restarts each standby to copy the slot, which is no part of the drill.
+        # The manager restarts each standby to copy the slot, which is not part of the drill.
         if self._is_permanent:
-            await wait_for(self._without_slot, COPY_TIMEOUT_S, f"Patroni to copy the slot {SLOT}")
+            await wait_for(
+                self._without_slot, COPY_TIMEOUT_S, f"{cluster.spec.system.title()} to copy the slot {SLOT}"
+            )
             await wait_until_ready(cluster, COPY_TIMEOUT_S)
         path = host.folder / f"{_NAME}.json"
         nodes = {node.address: node.name for node in cluster.spec.nodes}
@@ -104,13 +106,18 @@ class CdcLoad:
     async def _without_slot(self) -> str:
         for node in self._cluster.spec.nodes:
             try:
-                if may_lead(member_tags(node)) and not await rows(
+                if await self._is_candidate(node) and not await rows(
                     self._cluster, node.name, f"SELECT 1 {THE_SLOT} AND NOT temporary"
                 ):
                     return f"{node.name} does not have it"
-            except SqlError as error:
+            except (SqlError, ClusterError) as error:
                 return error.message
         return ""
+
+    async def _is_candidate(self, node: NodeSpec) -> bool:
+        if isinstance(self._cluster, HasCandidates):
+            return await self._cluster.is_candidate(node.name)
+        return node.role != "read-only" and node.priority != 0
 
     async def _not_synced(self) -> str:
         """A copy is temporary, and lost in a promotion, until the slot has passed a snapshot that the standby has."""

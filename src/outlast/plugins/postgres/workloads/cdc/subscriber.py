@@ -28,7 +28,7 @@ from outlast.plugins.postgres.workloads.cdc.follower import (
     Session,
     follow,
 )
-from outlast.plugins.postgres.workloads.cdc.workload import PUBLICATION, SLOT
+from outlast.plugins.postgres.workloads.cdc.names import PUBLICATION, SLOT
 from outlast.units import format_lsn, parse_lsn
 from outlast.workloads.config import WorkerConfig
 

@@ -4,29 +4,50 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from outlast.errors import UnavailableError
 from outlast.history.changes import CDC
 from outlast.plugins.postgres.workloads.append import AppendWorkload
-from outlast.workloads.base import SERVED_BY
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.cdc.names import PUBLICATION
+from outlast.plugins.postgres.workloads.cdc.names import SLOT as SLOT
+from outlast.plugins.postgres.workloads.sql import SERVED_BY
+from outlast.workloads.base import Companion, LoadContext
+from outlast.workloads.config import WorkerConfig
+from outlast.workloads.parameters import Parameter, small_int
 
 if TYPE_CHECKING:
     from outlast.config.cluster import ClusterSpec
 
-SLOT: Final = "outlast_cdc"
-PUBLICATION: Final = "outlast_cdc"
 FAILOVER_SLOTS_MAJOR: Final = 17
 
 
-@dataclass(frozen=True, slots=True)
-class CdcWorkload(AppendWorkload):
-    """Inserts unique numbers while a pgoutput consumer streams them; needs wal_level=logical.
+class ConsumedWorkload(SqlWorkload):
+    """A workload whose writes a consumer of logical replication follows."""
 
-    restart_s: how long the consumer takes to resume once a primary is back. offsets: 1 to resume from its own last
-    commit, 0 to rely on the slot. subscriber: 1 for a PostgreSQL server with a subscription as the consumer. failover:
-    1 to create the slot as a failover slot, from PostgreSQL 17 on.
-    """
+    def consumer(self, params: Mapping[str, int]) -> str:
+        """Return the module that is the consumer's program."""
+        return (
+            f"outlast.plugins.postgres.workloads.cdc.{'subscriber' if params['subscriber'] else 'consumer'}"
+        )
+
+    def timeout_refusal(self, name: str, seconds: float | None) -> str:
+        """Refuse every timeout."""
+        return "the consumer of this workload has fixed timeouts; add the workload append for a writer's"
+
+    def companion(self, context: LoadContext, first: WorkerConfig) -> Companion:
+        """Return the consumer."""
+        from outlast.plugins.postgres.workloads.cdc.load import CdcLoad  # here: no worker needs it
+
+        consumer = CdcLoad(context.cluster, context.host, context.folder)
+        return Companion(partial(consumer.start, self.consumer(first.params), first), consumer.stop)
+
+
+@dataclass(frozen=True, slots=True)
+class CdcWorkload(ConsumedWorkload, AppendWorkload):
+    """Inserts unique numbers while a pgoutput consumer streams them; needs wal_level=logical."""
 
     name: ClassVar[str] = CDC
     tables: ClassVar[tuple[str, ...]] = ("outlast_cdc",)
@@ -38,12 +59,13 @@ class CdcWorkload(AppendWorkload):
     )
     statement: ClassVar[str] = f"INSERT INTO outlast_cdc (id) VALUES ($1::bigint) RETURNING {SERVED_BY}"
     values_sql: ClassVar[str] = "SELECT id FROM outlast_cdc ORDER BY id"
-    params: ClassVar[Mapping[str, int]] = {"restart_s": 5, "offsets": 1, "subscriber": 0, "failover": 0}
+    parameters: ClassVar[tuple[Parameter, ...]] = (
+        small_int("restart_s", 5, "how long the consumer takes to resume once a primary is back, in seconds"),
+        small_int("offsets", 1, "1 to resume from the consumer's own last commit, 0 to rely on the slot"),
+        small_int("subscriber", 0, "1 to have a PostgreSQL server with a subscription as the consumer"),
+        small_int("failover", 0, "1 to create a failover slot, from PostgreSQL 17 on"),
+    )
     checkers: ClassVar[tuple[str, ...]] = (*AppendWorkload.checkers, "change_stream")
-
-    def consumer(self, params: Mapping[str, int]) -> str:
-        """Return the module that is the consumer's program."""
-        return f"outlast.workloads.{'cdc_subscriber' if params['subscriber'] else 'cdc_consumer'}"
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError when the cluster cannot serve the consumer."""

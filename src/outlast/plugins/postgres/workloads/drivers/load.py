@@ -18,8 +18,8 @@ from outlast.hosts.base import Host, Program
 from outlast.pace import scaled
 from outlast.plugins.postgres.clients.program_files import stage_program
 from outlast.plugins.postgres.workloads.drivers.kit import SETUPS, Driver
+from outlast.plugins.postgres.workloads.drivers.settings import chosen_setups, own_program
 from outlast.plugins.postgres.workloads.drivers.toolchains import Toolchain, build
-from outlast.plugins.postgres.workloads.drivers.workload import DriversWorkload, chosen_setups
 from outlast.systems.base import Cluster
 from outlast.workloads.config import WorkerConfig
 
@@ -58,7 +58,7 @@ async def driver_configs(
     for number, name in enumerate(chosen_setups(spec.params), 1):
         folder = host.folder / f"{PREFIX}{name}"
         if name == OWN:
-            argv, folder = stage_program(DriversWorkload().argv(spec.params, clients), Path.cwd(), folder)
+            argv, folder = stage_program(own_program(spec.params), Path.cwd(), folder)
         else:
             driver, settings = SETUPS[name]
             try:

@@ -7,25 +7,35 @@ An order is two rows in one transaction. The table accepts duplicates, unless a 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
-from random import Random
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar
 
 from outlast.errors import ConfigError, UnavailableError
-from outlast.history.op import Outcome
-from outlast.history.orders import DRIVERS, OWN
-from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
-from outlast.workloads.base import Invocation, Options, refuse_tls
+from outlast.history.orders import DRIVERS
+from outlast.plugins.postgres.workloads.base import refuse_tls
+from outlast.plugins.postgres.workloads.drivers.settings import (
+    ARGV,
+    ONLY,
+    chosen_setups,
+    named_setups,
+    own_program,
+)
+from outlast.plugins.postgres.workloads.program import ProgramWorkload
+from outlast.workloads.base import LoadContext
+from outlast.workloads.parameters import Parameter
 
 if TYPE_CHECKING:
     from outlast.checkers.base import Checker
     from outlast.checkers.definition import Terms
-    from outlast.config.cluster import ClusterSpec
+    from outlast.config import ClusterSpec, WorkloadSpec
+    from outlast.systems.base import Cluster
+    from outlast.systems.defaults import RenderedSettings
+    from outlast.workloads.config import WorkerConfig
 
 
 @dataclass(frozen=True, slots=True)
-class DriversWorkload:
+class DriversWorkload(ProgramWorkload):
     """Runs the driver kit's programs in Java, Go, JavaScript, Python and C."""
 
     name: ClassVar[str] = DRIVERS
@@ -35,16 +45,12 @@ class DriversWorkload:
         "CREATE TABLE outlast_orders (id bigint NOT NULL, item int NOT NULL CHECK (item IN (1, 2)), keyed boolean)",
         "CREATE UNIQUE INDEX ON outlast_orders (id, item) WHERE keyed",
     )
-    statement: ClassVar[str] = ""
     values_sql: ClassVar[str] = "SELECT id * 2 + item - 1 FROM outlast_orders ORDER BY 1"
-    params: ClassVar[Mapping[str, int]] = {}
+    parameters: ClassVar[tuple[Parameter, ...]] = (ONLY, ARGV)
     checkers: ClassVar[tuple[str, ...]] = ("exactly_once", "reconnect")
-    restarts: ClassVar[bool] = False
+    is_kit: ClassVar[bool] = True
     start_timeout_s: ClassVar[float] = 90.0
-
-    def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
-        """Yield nothing: the programs make their own orders."""
-        yield from ()
+    first_ack_timeout_s: ClassVar[float] = start_timeout_s
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError with TLS, and for an attached cluster, whose schema and limits it would ignore."""
@@ -65,7 +71,7 @@ class DriversWorkload:
                 hint="choose one of: clients, only, argv",
             )
         chosen_setups(given)
-        return _strings(given, "argv")
+        return own_program(given)
 
     def lost_writes_checker(self, terms: Terms) -> Checker:
         """Return the checker of ``acked_lost``, which counts orders and not rows."""
@@ -79,38 +85,21 @@ class DriversWorkload:
 
         return EachSetup(checker, named_setups(terms.params), add_up)
 
-    def heard(self, line: str) -> Outcome | None:
-        """Return None: only attempts that were announced with ``invoke`` count."""
-        return None
+    def timeout_refusal(self, name: str, seconds: float | None) -> str:
+        """Refuse every timeout."""
+        return "each driver's own timeouts are under test; choose a set-up with `only`"
 
+    async def configs(
+        self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
+    ) -> list[WorkerConfig]:
+        """Build the programs, and return a worker for each set-up."""
+        from outlast.plugins.postgres.clients.own_program import CLIENTS  # here: no worker needs these
+        from outlast.plugins.postgres.clients.sql_load import connected
+        from outlast.plugins.postgres.workloads.drivers.load import driver_configs
 
-def chosen_setups(given: Mapping[str, object]) -> tuple[str, ...]:
-    """Return the names of the set-ups that a drill's settings ask for. Raises ConfigError."""
-    drivers = tuple(driver.name for driver in KIT)
-    only = _strings(given, "only") if "only" in given else drivers
-    chosen = [name for name, (driver, _) in SETUPS.items() if name in only or driver.name in only]
-    chosen += [OWN] if _strings(given, "argv") else []
-    unknown = [name for name in only if name not in (*drivers, *SETUPS)]
-    if unknown or not chosen:
-        raise ConfigError(
-            f"there is no driver {unknown[0]}" if unknown else "selects no driver",
-            key="workload.drivers.only",
-            hint=f"choose from: {', '.join(drivers)}; or a single set-up, such as pgx-hardened",
-        )
-    return tuple(chosen)
+        base = replace(connected(context, spec, base), clients=CLIENTS)
+        return await driver_configs(context.cluster, spec, base, context.host)
 
-
-def named_setups(given: Mapping[str, object]) -> tuple[str, ...]:
-    """Return the set-ups that a drill's ``only`` lists by their full name. Raises ConfigError."""
-    return tuple(name for name in _strings(given, "only") if name in SETUPS)
-
-
-def _strings(given: Mapping[str, object], key: str) -> tuple[str, ...]:
-    value = given.get(key, ())
-    if key == "only" and isinstance(value, str):
-        value = value.split(",")
-    if not isinstance(value, list | tuple) or not all(isinstance(word, str) for word in value):
-        raise ConfigError(
-            "must be a list of strings", key=f"workload.drivers.{key}", hint="write it as [a, b]"
-        )
-    return tuple(value)
+    def client_settings(self, cluster: Cluster, spec: WorkloadSpec, route: str) -> list[RenderedSettings]:
+        """Return nothing: the programs choose their own settings."""
+        return []

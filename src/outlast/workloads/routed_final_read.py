@@ -18,7 +18,7 @@ from outlast.hosts.base import Host, Program
 from outlast.pace import scaled_deadline_ns
 from outlast.systems.base import Cluster, HasContents, HasPrimary
 from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_registry import READERS
+from outlast.workloads.protocol_registry import factory_of
 
 READ_TIMEOUT_S: Final = 120.0
 READ_ATTEMPTS: Final = 3
@@ -49,11 +49,12 @@ class RoutedFinalRead:
         self._folder = folder
 
     async def read(self) -> FinalRead:
-        """Read everything; see FinalReader. Raises ClusterError when it cannot be read, or nobody leads."""
+        """Read everything. Raises ClusterError when it cannot be read, or nobody leads."""
         cluster = self._cluster
         values: dict[str, I64] = {}
         for config in self._configs:
-            if (config.workload, config.transport) in READERS:
+            factory = factory_of(config.workload, config.transport)
+            if factory and factory.read:
                 values |= await self._values(config)
         primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
         if primary is None:

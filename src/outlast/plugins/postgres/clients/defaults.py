@@ -1,0 +1,56 @@
+"""The settings of a workload's libpq clients, beside libpq's own defaults."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from psycopg.conninfo import conninfo_to_dict
+
+from outlast.config import WorkloadSpec
+from outlast.plugins.postgres.clients.client_timeouts import with_timeouts
+from outlast.plugins.postgres.clients.endpoints import endpoints
+from outlast.routes.registry import route
+from outlast.systems.base import Cluster, Role
+from outlast.systems.defaults import DefaultsTable, RenderedSettings
+from outlast.workloads import WORKLOADS
+from outlast.workloads.base import OwnProgram
+from outlast.workloads.config import WorkerConfig
+
+_TIMEOUTS: Final = {
+    "query_timeout": "0",
+    "connect_timeout": "0",
+    "tcp_user_timeout": "0",
+    "keepalives_idle": "",
+    "keepalives_interval": "",
+    "keepalives_count": "",
+}
+LIBPQ: Final = DefaultsTable(
+    "clients",
+    {**_TIMEOUTS, "gssencmode": "prefer"},
+    tuple(_TIMEOUTS),
+    "host|hostaddr|port|dbname|user|passfile|service|options|application_name|target_session_attrs|ssl.*",
+)
+"""query_timeout is the client's own deadline for an answer, which libpq does not have."""
+
+_LIBPQ_NAMES: Final = {"connect": "connect_timeout", "query": "query_timeout"}
+
+
+def rendered_on_route(cluster: Cluster, workload: WorkloadSpec, kind: str) -> RenderedSettings:
+    """Return the settings of a workload's libpq clients, which take a route of this kind to the primary."""
+    return rendered_clients(workload, route(cluster, kind, Role.PRIMARY).dsn)
+
+
+def rendered_clients(workload: WorkloadSpec, dsn: str) -> RenderedSettings:
+    """Return the settings of a workload's libpq clients, which connect by dsn."""
+    config = with_timeouts(WorkerConfig(workload.name, "", dsn, 1), workload.timeouts)
+    if isinstance(WORKLOADS[workload.name], OwnProgram):  # the only timeout that has an environment variable
+        values = {"connect_timeout": str(conninfo_to_dict(config.dsn).get("connect_timeout", 0))}
+    else:
+        options = conninfo_to_dict(endpoints(config).hosts[0].conninfo.decode())
+        values = {name: str(value) for name, value in options.items()}
+        values["connect_timeout"] = f"{config.connect_timeout_s:g}s"
+        values["query_timeout"] = f"{config.query_timeout_s:g}s"
+        values["tcp_user_timeout"] += "ms"
+    stated = {_LIBPQ_NAMES.get(name, name) for name in workload.timeouts}
+    return RenderedSettings(replace(LIBPQ, program=f"clients ({workload.name})"), values, stated)

@@ -1,0 +1,147 @@
+"""Prepares a load of SQL: checks the cluster, creates the tables, and gives each worker its connection."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+import psycopg
+
+from outlast.config import ClusterSpec, NodeSpec, WorkloadSpec
+from outlast.config.cluster import WITHOUT_SERVERS
+from outlast.errors import ClusterError, UnavailableError
+from outlast.pace import scaled
+from outlast.plugins.postgres.clients.client_timeouts import with_timeouts
+from outlast.plugins.postgres.servers.dsn import multi_host_dsn
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+from outlast.plugins.postgres.servers.views import Connection
+from outlast.plugins.postgres.workloads.sql import NeedsSuperuser, OnReadOnly, Paced, SendsSql
+from outlast.routes.registry import carries_prepared, check_route, route
+from outlast.systems.base import Cluster, HasServers, Role
+from outlast.systems.credentials import PASSFILE
+from outlast.systems.safety import ConfinesLoad
+from outlast.workloads.base import LoadContext
+from outlast.workloads.config import WorkerConfig
+
+SETUP_TIMEOUT_S: Final = 10.0
+PACED_LATE_MAX_S: Final = 2.0
+"""A paced workload sends its ops in bursts, so some wait for earlier ones. Like the application that it stands for, it
+runs late when a commit is slow, and then catches up."""
+
+
+def check_servers(workload: SendsSql, spec: ClusterSpec) -> None:
+    """Raise UnavailableError if the system has no PostgreSQL servers. Needs no lab."""
+    if spec.system in WITHOUT_SERVERS:
+        raise _no_servers(workload, spec)
+
+
+def check_access(workload: SendsSql, cluster: Cluster, kind: str) -> None:
+    """Raise UnavailableError if the cluster has no PostgreSQL servers, or no route of this kind."""
+    if not isinstance(cluster, HasServers):
+        raise _no_servers(workload, cluster.spec)
+    check_route(cluster, kind)
+
+
+def _no_servers(workload: SendsSql, spec: ClusterSpec) -> UnavailableError:
+    return UnavailableError(
+        f"the workload {workload.name} needs PostgreSQL servers, which {spec.system} lacks",
+        hint="workloads log and kv speak other protocols",
+    )
+
+
+async def create_tables(workload: SendsSql, cluster: Cluster) -> None:
+    """Run a workload's set-up on the primary. Raises ClusterError, or UnavailableError for a missing extension."""
+    assert isinstance(cluster, HasServers)
+    primary = (await cluster.view()).primary
+    if primary is None:
+        raise ClusterError("no node accepts writes, so the workload's tables cannot be made")
+    database, user = cluster.spec.database, cluster.spec.user
+    try:
+        if isinstance(workload, NeedsSuperuser):
+            above = await cluster.connect(primary, database=database, timeout_s=scaled(SETUP_TIMEOUT_S))
+            async with above:
+                await _execute(above, workload.superuser_setup)
+        connection = await cluster.connect(
+            primary, database=database, user=user, timeout_s=scaled(SETUP_TIMEOUT_S)
+        )
+        async with connection:
+            await _execute(connection, workload.setup)
+    except psycopg.errors.FeatureNotSupported as error:  # an extension that this PostgreSQL comes without
+        raise UnavailableError(
+            f"the workload {workload.name} needs what {primary} lacks: {error.diag.message_primary}",
+            hint="outlast ls workloads says what each needs",
+        ) from error
+    except psycopg.Error as error:
+        raise ClusterError(
+            f"the tables of the workload {workload.name} cannot be made on {primary}: {str(error).strip()}",
+            hint="outlast ls workloads says what each needs",
+        ) from error
+
+
+def connected(context: LoadContext, spec: WorkloadSpec, base: WorkerConfig) -> WorkerConfig:
+    """Return a worker's configuration with the route to the primary and the stated timeouts."""
+    config = replace(
+        base,
+        dsn=route(context.cluster, context.route, Role.PRIMARY).dsn,
+        passfile=str(context.host.folder / PASSFILE),
+        pause_s=base.params.get("pause_ms", 0) / 1000,
+        prepared=carries_prepared(context.route),
+    )
+    if isinstance(context.cluster, ConfinesLoad):
+        config = context.cluster.confine(config)
+    return with_timeouts(config, spec.timeouts)
+
+
+async def sql_configs(
+    workload: SendsSql, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
+) -> list[WorkerConfig]:
+    """Return the configurations of a workload's workers."""
+    cluster = context.cluster
+    base = connected(context, spec, base)
+    if isinstance(workload, Paced):
+        base = replace(base, rate_per_s=spec.rate_per_s or workload.rate_per_s, late_max_s=PACED_LATE_MAX_S)
+    if isinstance(workload, OnReadOnly):
+        pinned = [_pinned(cluster, base, node, "on") for node in read_only_nodes(cluster.spec)]
+        return [with_timeouts(config, spec.timeouts) for config in pinned]
+    configs = [base] if spec.clients.follow else []
+    if readers := base.params.get("readers"):  # they start at different hosts, so that every node is read
+        name, dsn = f"{spec.name}-readers", route(cluster, context.route, Role.STANDBY).dsn
+        configs.append(replace(base, name=name, dsn=dsn, clients=readers, reads_only=True))
+    if isinstance(cluster, ConfinesLoad):
+        configs = [
+            share for config in configs for share in _spread(config, await cluster.client_dsns(config.dsn))
+        ]
+    if spec.clients.pinned:
+        rate = None if spec.rate_per_s is None else spec.rate_per_s / max(1, spec.clients.follow)
+        for node in cluster.spec.nodes:
+            configs.append(replace(_pinned(cluster, base, node, "at"), clients=1, rate_per_s=rate))
+    return [with_timeouts(config, spec.timeouts) for config in configs]
+
+
+def _pinned(cluster: Cluster, base: WorkerConfig, node: NodeSpec, word: str) -> WorkerConfig:
+    if isinstance(cluster, ConfinesLoad):
+        dsn = cluster.pinned_dsn(node.name)
+    else:
+        dsn = multi_host_dsn([(node.address, POSTGRES_PORT)], cluster.spec.database, cluster.spec.user, "any")
+    return replace(base, name=f"{base.name}-{word}-{node.name}", dsn=dsn, prepared=True)
+
+
+async def _execute(connection: Connection, statements: Sequence[str]) -> None:
+    for statement in statements:
+        await connection.execute(statement.encode())
+
+
+def _spread(config: WorkerConfig, dsns: Sequence[str]) -> Iterator[WorkerConfig]:
+    """Divide a worker's clients, and its rate with them, among the machines that dsns leave from."""
+    for place, dsn in enumerate(dsns[: config.clients]):
+        clients = len(range(place, config.clients, len(dsns)))
+        rate = config.rate_per_s and config.rate_per_s * clients / config.clients
+        name = f"{config.name}-from-{place + 1}" if place else config.name
+        yield replace(config, name=name, dsn=dsn, clients=clients, rate_per_s=rate)
+
+
+def read_only_nodes(spec: ClusterSpec) -> tuple[NodeSpec, ...]:
+    """Return the nodes that only serve reads; where there are none, all that start as standbys."""
+    read_only = tuple(node for node in spec.nodes if node.role == "read-only")
+    return read_only or tuple(node for node in spec.nodes if node.role == "standby")

@@ -1,0 +1,126 @@
+"""The base class of workloads that send SQL.
+
+Worker processes import this module, so the methods that only the runner calls import their code when they are called.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar, Final
+
+from outlast.errors import ConfigError, UnavailableError
+from outlast.workloads.base import FinishedLoad, LoadContext, Worker, Workload
+from outlast.workloads.parameters import small_int
+
+if TYPE_CHECKING:
+    from outlast.config import ClusterSpec, DrillSpec, WorkloadSpec
+    from outlast.history.history import FaultRecord, FinalRead, RestoredRead
+    from outlast.systems.base import Cluster, Progress
+    from outlast.systems.defaults import RenderedSettings
+    from outlast.workloads.config import WorkerConfig
+
+READERS: Final = small_int("readers", 0, "further clients that only read, from any node")
+"""A workload that declares this parameter gets such clients."""
+
+
+class SqlWorkload(Workload):
+    """A workload whose clients connect to PostgreSQL with libpq.
+
+    Each op is either ``statement``, in one round trip and a transaction of its own, or a ``Txn`` of ``TxnStep``s.
+    """
+
+    setup: ClassVar[tuple[str, ...]] = ()
+    """Statements that run in order on the primary before the load. They remove the data of an earlier run."""
+    statement: ClassVar[str] = ""
+    """What a client sends for each op. Its first two result columns are ``SERVED_BY``. Empty for transactions."""
+    tables: ClassVar[tuple[str, ...]] = ()
+    """The tables that replicas must agree on."""
+    values_sql: ClassVar[str] = ""
+    """The final read: a query of one bigint column, sorted, without nulls. Empty if there is none."""
+    names_timelines: ClassVar[bool] = True
+
+    def timeout_refusal(self, name: str, seconds: float | None) -> str:
+        """Return why its clients cannot honour a stated timeout, or "" if they can."""
+        return ""
+
+    def check_cluster(self, spec: ClusterSpec, params: Mapping[str, Any]) -> None:
+        """Raise UnavailableError if it cannot run on PostgreSQL servers that are configured like this."""
+
+    def check_settings(self, spec: WorkloadSpec) -> None:
+        """Raise ConfigError for a stated timeout that its clients would not honour."""
+        for name, seconds in spec.timeouts.items():
+            if reason := self.timeout_refusal(name, seconds):
+                raise ConfigError(f"cannot be set: {reason}", key=f"workload.{self.name}.timeouts.{name}")
+
+    def check_system(self, spec: ClusterSpec, params: Mapping[str, Any]) -> None:
+        """Raise UnavailableError for a system without PostgreSQL servers, then ask ``check_cluster``."""
+        from outlast.plugins.postgres.clients.sql_load import check_servers
+
+        check_servers(self, spec)
+        self.check_cluster(spec, params)
+
+    def check_access(self, cluster: Cluster, route: str) -> None:
+        """Raise UnavailableError if the cluster lacks PostgreSQL servers or the route."""
+        from outlast.plugins.postgres.clients.sql_load import check_access
+
+        check_access(self, cluster, route)
+
+    async def set_up(self, context: LoadContext) -> None:
+        """Run ``setup`` on the primary."""
+        from outlast.plugins.postgres.clients.sql_load import create_tables
+
+        await create_tables(self, context.cluster)
+
+    async def configs(
+        self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
+    ) -> list[WorkerConfig]:
+        """Return the workers that follow the primary, those that only read, and those that are pinned to a node."""
+        from outlast.plugins.postgres.clients.sql_load import sql_configs
+
+        return await sql_configs(self, context, spec, base)
+
+    def worker(self, config: WorkerConfig) -> Worker:
+        """Return a worker for single statements or for transactions."""
+        if self.statement:
+            from outlast.plugins.postgres.clients.sql_worker import SqlWorker
+
+            return SqlWorker(config)
+        from outlast.plugins.postgres.clients.transaction_worker import TransactionWorker
+
+        return TransactionWorker(config)
+
+    @staticmethod
+    async def read_back(load: FinishedLoad) -> FinalRead:
+        """Read the values from the primary, and a hash of each table from every node."""
+        from outlast.plugins.postgres.clients.sql_final_read import SqlFinalRead
+
+        workloads = [workload for workload in load.workloads if isinstance(workload, SqlWorkload)]
+        return await SqlFinalRead(
+            load.cluster, workloads, recovered=load.recovered, excused=load.excused
+        ).read()
+
+    def client_settings(self, cluster: Cluster, spec: WorkloadSpec, route: str) -> list[RenderedSettings]:
+        """Return the settings of its libpq connections."""
+        from outlast.plugins.postgres.clients.defaults import rendered_on_route
+
+        return [rendered_on_route(cluster, spec, route)]
+
+    def check_restorable(self, drill: DrillSpec, cluster: Cluster) -> None:
+        """Raise UnavailableError without an archive, and ConfigError if no workload's rows can be read back."""
+        from outlast.plugins.postgres.backups.restored_final_read import check_restorable
+
+        check_restorable(drill, cluster)
+
+    async def read_restored(
+        self, cluster: Cluster, drill: DrillSpec, faults: Sequence[FaultRecord], progress: Progress
+    ) -> RestoredRead | None:
+        """Restore the archive to a separate server, read it, and remove it."""
+        from outlast.plugins.postgres.backups.restored_final_read import restored_final_read
+
+        return await restored_final_read(cluster, drill, faults, progress)
+
+
+def refuse_tls(workload: Workload, spec: ClusterSpec) -> None:
+    """Raise UnavailableError for a cluster with TLS: for workloads whose programs are not told of its authority."""
+    if spec.tls:
+        raise UnavailableError(f"the workload {workload.name} cannot use TLS", hint="--set tls=off")

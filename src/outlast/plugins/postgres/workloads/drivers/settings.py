@@ -1,0 +1,47 @@
+"""The settings of the workload ``drivers``: which set-ups run, and the user's own program."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.errors import ConfigError
+from outlast.history.orders import DRIVERS, OWN
+from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
+from outlast.workloads.parameters import Parameter
+
+ONLY: Final = Parameter("only", "list", None, "the drivers or set-ups to run; all by default")
+ARGV: Final = Parameter("argv", "list", None, "a program of your own to run beside them, and its arguments")
+
+
+def own_program(given: Mapping[str, object]) -> tuple[str, ...]:
+    """Return the user's own program with its arguments, or () if there is none. Raises ConfigError."""
+    return _strings(given, ARGV)
+
+
+def chosen_setups(given: Mapping[str, object]) -> tuple[str, ...]:
+    """Return the names of the set-ups that a drill's settings ask for. Raises ConfigError."""
+    drivers = tuple(driver.name for driver in KIT)
+    only = _strings(given, ONLY) if "only" in given else drivers
+    chosen = [name for name, (driver, _) in SETUPS.items() if name in only or driver.name in only]
+    chosen += [OWN] if _strings(given, ARGV) else []
+    unknown = [name for name in only if name not in (*drivers, *SETUPS)]
+    if unknown or not chosen:
+        raise ConfigError(
+            f"there is no driver {unknown[0]}" if unknown else "selects no driver",
+            key="workload.drivers.only",
+            hint=f"choose from: {', '.join(drivers)}; or a single set-up, such as pgx-hardened",
+        )
+    return tuple(chosen)
+
+
+def named_setups(given: Mapping[str, object]) -> tuple[str, ...]:
+    """Return the set-ups that a drill's ``only`` lists by their full name. Raises ConfigError."""
+    return tuple(name for name in _strings(given, ONLY) if name in SETUPS)
+
+
+def _strings(given: Mapping[str, object], parameter: Parameter) -> tuple[str, ...]:
+    value = given.get(parameter.name, ())
+    if parameter is ONLY and isinstance(value, str):
+        value = value.split(",")
+    return tuple(parameter.parse(value, DRIVERS))

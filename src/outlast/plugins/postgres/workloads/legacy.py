@@ -1,0 +1,49 @@
+"""Adapts workloads that were written for release 0.3, when a workload had no base class."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.cdc.workload import ConsumedWorkload
+from outlast.plugins.postgres.workloads.program import ProgramWorkload
+from outlast.workloads.base import OwnProgram, ProgramKit, Workload
+from outlast.workloads.parameters import untyped
+from outlast.workloads.protocol_client import Routed
+from outlast.workloads.routed import RoutedWorkload
+
+if TYPE_CHECKING:
+    from outlast.config import ClusterSpec
+
+
+@runtime_checkable
+class Consumed(Protocol):
+    """A workload whose writes a consumer of logical replication follows."""
+
+    def consumer(self, params: Mapping[str, int]) -> str:
+        """Return the module that is the consumer's program."""
+        ...
+
+
+@runtime_checkable
+class Restricted(Protocol):
+    """A workload that not every cluster can carry."""
+
+    def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
+        """Raise UnavailableError when it cannot run on such a cluster. Needs no lab."""
+        ...
+
+
+def adapted_workload(old: Any) -> Workload:
+    """Return an instance of the base class that suits an old workload, with that workload's attributes and methods."""
+    bases = {Routed: RoutedWorkload, OwnProgram: ProgramWorkload, Consumed: ConsumedWorkload}
+    new: Workload = next((base for shape, base in bases.items() if isinstance(old, shape)), SqlWorkload)()
+    inherited = {name for name in dir(Workload) if getattr(type(old), name, None) is getattr(Workload, name)}
+    own = {name: getattr(old, name) for name in dir(old) if name[0] != "_" and name not in inherited}
+    vars(new).update(own, parameters=untyped(old.params), __module__=old.__module__)
+    if isinstance(old, Routed) and isinstance(old, Restricted):
+        vars(new).update(check_system=old.check_cluster)
+    if isinstance(old, ProgramKit):
+        vars(new).update(is_kit=True, first_ack_timeout_s=old.start_timeout_s)
+    return new

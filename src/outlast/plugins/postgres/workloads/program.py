@@ -1,0 +1,74 @@
+"""The base class of workloads that run an external program against PostgreSQL."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from pathlib import Path
+from random import Random
+from typing import TYPE_CHECKING, Any, ClassVar, Final
+
+from outlast.history.op import Outcome
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.workloads.base import Invocation, LoadContext, Options, Worker
+from outlast.workloads.config import WorkerConfig
+
+if TYPE_CHECKING:
+    from outlast.config import WorkloadSpec
+
+_LIBPQ_CONNECT_LEAST_S: Final = 2
+"""libpq before version 17 raises a shorter connect_timeout to this."""
+
+
+class ProgramWorkload(SqlWorkload):
+    """Runs a program with the connection settings in its environment, and records what its output reports."""
+
+    worker_module: ClassVar[str] = "outlast.plugins.postgres.clients.own_program"
+    names_timelines: ClassVar[bool] = False
+    restarts: ClassVar[bool] = False
+    """Whether the program is started again if it ends before the load does."""
+
+    def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
+        """Return the program and its arguments from the drill's settings. Raises ConfigError."""
+        raise NotImplementedError
+
+    def heard(self, line: str) -> Outcome | None:
+        """Return the outcome of the operation that a line of output reports, or None."""
+        return None
+
+    def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
+        """Yield nothing: the program chooses its own operations."""
+        yield from ()
+
+    def resolve(self, given: Mapping[str, object]) -> dict[str, Any]:
+        """Check the settings, which reach the program as arguments rather than as parameters."""
+        self.argv(given, 1)
+        return {}
+
+    def timeout_refusal(self, name: str, seconds: float | None) -> str:
+        """Refuse every timeout but the one that libpq takes from the environment."""
+        if seconds is None:
+            return ""
+        if name != "connect":
+            return "a program gets only connect from Outlast, as PGCONNECT_TIMEOUT; set the others in the program"
+        if seconds < _LIBPQ_CONNECT_LEAST_S or seconds != int(seconds):
+            return f"libpq takes whole seconds from {_LIBPQ_CONNECT_LEAST_S}"
+        return ""
+
+    async def configs(
+        self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
+    ) -> list[WorkerConfig]:
+        """Copy the program's files to the clients' host, and return its one worker."""
+        from outlast.plugins.postgres.clients.own_program import CLIENTS
+        from outlast.plugins.postgres.clients.program_files import stage_program
+        from outlast.plugins.postgres.clients.sql_load import connected
+
+        written = self.argv(spec.params, spec.clients.follow)
+        argv, folder = stage_program(written, Path.cwd(), context.host.folder / f"{spec.name}-files")
+        return [replace(connected(context, spec, base), clients=CLIENTS, argv=argv, folder=str(folder))]
+
+    def worker(self, config: WorkerConfig) -> Worker:
+        """Return the worker that runs the program."""
+        from outlast.plugins.postgres.clients.own_program import ProgramWorker
+
+        return ProgramWorker(config)

@@ -1,0 +1,133 @@
+"""The typed parameters that a workload declares, and how the values in a drill are checked against them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
+from typing import Any, Final, Literal
+
+from outlast.errors import ConfigError
+from outlast.units import parse_duration_s
+
+COMMON_SETTINGS: Final = ("clients", "rate", "timeouts")
+"""The keys that every workload has in a drill. No parameter can have one of these names."""
+
+_KINDS: Final = {
+    "int": "a whole number",
+    "float": "a number",
+    "bool": "true or false",
+    "string": "a string",
+    "duration": "a duration",
+    "list": "a list of strings",
+}
+_COUNT_MAX: Final = 1000
+
+
+@dataclass(frozen=True, slots=True)
+class Parameter:
+    """A setting of a workload. Declaring one with a default that it would refuse raises ValueError.
+
+    Args:
+        name: Its key in a drill, below ``workload.NAME``.
+        kind: Its type. A duration is written like ``150ms``, and the workload receives it in seconds.
+        default: Its value if the drill leaves it out. With None, the workload then receives no value.
+        about: What it means.
+        minimum: The least number or duration that is accepted.
+        maximum: The greatest number or duration that is accepted.
+        choices: The strings that are accepted, also as members of a list. Empty accepts any.
+    """
+
+    name: str
+    kind: Literal["int", "float", "bool", "string", "duration", "list"]
+    default: Any
+    about: str
+    _: KW_ONLY
+    minimum: float | None = None
+    maximum: float | None = None
+    choices: tuple[str, ...] = ()
+
+    def __post_init__(self) -> None:
+        if self.name in COMMON_SETTINGS:
+            raise ValueError(f"a parameter cannot be named {self.name}: every workload has that setting")
+        if self.kind not in _KINDS:
+            raise ValueError(f"the kind of the parameter {self.name} must be one of: {', '.join(_KINDS)}")
+        if self.default is not None and self._accepted(self.default) is None:
+            raise ValueError(f"the default of the parameter {self.name} must be {self.expected}")
+
+    @property
+    def expected(self) -> str:
+        """The values that are accepted, in words."""
+        unit = " s" if self.kind == "duration" else ""
+        kind = _KINDS[self.kind]
+        if self.choices:
+            return f"{'a list of any' if self.kind == 'list' else 'one'} of {', '.join(self.choices)}"
+        if self.minimum is not None and self.maximum is not None:
+            return f"{kind} from {self.minimum}{unit} to {self.maximum}{unit}"
+        if self.minimum is not None:
+            return f"{kind} of at least {self.minimum}{unit}"
+        return kind if self.maximum is None else f"{kind} of at most {self.maximum}{unit}"
+
+    def parse(self, value: object, workload: str) -> Any:
+        """Return a drill's value as the workload receives it. Raises ConfigError."""
+        parsed = self._accepted(value)
+        if parsed is not None:
+            return parsed
+        key = f"workload.{workload}.{self.name}"
+        if self.kind == "list":
+            raise ConfigError(f"must be {self.expected}", key=key, hint="write it as [a, b]")
+        raise ConfigError(f"must be {self.expected}, got {value!r}", key=key)
+
+    def _accepted(self, value: Any) -> Any:
+        """Return the value in this parameter's type, or None if it is refused."""
+        if self.kind == "bool":
+            if isinstance(value, str):
+                return {"on": True, "off": False}.get(value)
+            return value if isinstance(value, bool) else None
+        if self.kind == "string":
+            return value if self._is_choice(value) else None
+        if self.kind == "list":
+            return (
+                list(value) if isinstance(value, list | tuple) and all(map(self._is_choice, value)) else None
+            )
+        number = self._number(value)
+        least = -math.inf if self.minimum is None else self.minimum
+        greatest = math.inf if self.maximum is None else self.maximum
+        return number if number is not None and least <= number <= greatest else None
+
+    def _is_choice(self, value: object) -> bool:
+        return isinstance(value, str) and (not self.choices or value in self.choices)
+
+    def _number(self, value: Any) -> float | None:
+        if self.kind == "int":
+            return value if type(value) is int else None
+        try:
+            if self.kind == "duration":
+                return parse_duration_s(value) if isinstance(value, str | int | float) else None
+            return float(value) if type(value) in (int, float) and math.isfinite(value) else None
+        except (ValueError, OverflowError):
+            return None
+
+
+def small_int(name: str, default: int, about: str) -> Parameter:
+    """Return a parameter that takes a whole number from 0 to 1000."""
+    return Parameter(name, "int", default, about, minimum=0, maximum=_COUNT_MAX)
+
+
+def untyped(defaults: Mapping[str, Any]) -> tuple[Parameter, ...]:
+    """Return the parameters of a workload that declares only ``params``. Their defaults may be out of range."""
+    return tuple(Parameter(name, "int", None, "", minimum=0, maximum=_COUNT_MAX) for name in defaults)
+
+
+def parse_all(workload: str, parameters: Sequence[Parameter], given: Mapping[str, object]) -> dict[str, Any]:
+    """Return the given values as a workload receives them. Raises ConfigError for an unknown name or a bad value."""
+    declared = {parameter.name: parameter for parameter in parameters}
+    values = {}
+    for name, value in given.items():
+        if name not in declared:
+            hint = f"choose one of: {', '.join((*COMMON_SETTINGS, *declared))}"
+            raise ConfigError(
+                "is not a setting of this workload", key=f"workload.{workload}.{name}", hint=hint
+            )
+        values[name] = declared[name].parse(value, workload)
+    return values

@@ -1,0 +1,129 @@
+"""The base class of workloads whose clients speak a system's own protocol over one of its routes.
+
+Worker processes import this module, so the methods that only the runner calls import their code when they are called.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from outlast.errors import UnavailableError
+from outlast.workloads.base import FinishedLoad, LoadContext, Worker, Workload
+from outlast.workloads.config import CLIENT_HOST, WorkerConfig
+from outlast.workloads.protocol_client import Routed
+from outlast.workloads.protocol_registry import factory_of
+
+if TYPE_CHECKING:
+    from outlast.config import WorkloadSpec
+    from outlast.history.history import FinalRead
+    from outlast.systems.base import Cluster, RouteView
+
+
+class RoutedWorkload(Workload):
+    """A workload with asyncio clients. A subclass declares ``name``, ``route``, ``checkers`` and ``generator``.
+
+    Its client and final read come from the ``ClientFactory`` that a plugin lists as ``"NAME/KIND"``, where KIND is the
+    kind of the route. The client finds the route's DSN in ``config.dsn``, and a name that is new in each run, for a
+    topic or a key, in ``config.target``.
+    """
+
+    route: ClassVar[str]
+    """The name of its route among those of the cluster's ``routes()``, for example ``log-primary``."""
+
+    def pinned_params(self, params: Mapping[str, Any], clients: int) -> Mapping[str, Any]:
+        """Return the parameters of a client that is pinned to a node. clients: how many follow the leader."""
+        return params
+
+    def check_access(self, cluster: Cluster, route: str) -> None:
+        """Raise UnavailableError if the cluster lacks its route, it has no client for it, or another was asked for."""
+        from outlast.routes.registry import own_route
+        from outlast.systems.base import HasServers
+
+        taken = load_route(cluster, self)
+        if route not in (taken.kind, own_route(cluster)) and not isinstance(cluster, HasServers):
+            raise UnavailableError(
+                f"the workload {self.name} takes the route {taken.name}, not {route}",
+                hint="leave the route out",
+            )
+
+    async def configs(
+        self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
+    ) -> list[WorkerConfig]:
+        """Return one worker that follows the leader and, if the drill asks for pinned clients, one for each node."""
+        return routed_configs(context.cluster, self, spec, base)
+
+    def worker(self, config: WorkerConfig) -> Worker:
+        """Return a worker that drives the clients in an event loop."""
+        from outlast.workloads.protocol_worker import ProtocolWorker
+
+        return ProtocolWorker(config)
+
+    @staticmethod
+    async def read_back(load: FinishedLoad) -> FinalRead:
+        """Read the values over the route, from the clients' host, and compare what the nodes hold."""
+        from outlast.workloads.routed_final_read import RoutedFinalRead
+
+        host = load.cluster.lab.hosts[CLIENT_HOST]
+        return await RoutedFinalRead(load.cluster, load.configs, host, load.folder, load.excused).read()
+
+
+def load_route(cluster: Cluster, workload: Routed) -> RouteView:
+    """Return the cluster's route for a workload. Raises UnavailableError if it has none."""
+    from outlast.systems.base import HasRoutes
+
+    routes = cluster.routes() if isinstance(cluster, HasRoutes) else ()
+    taken = next((route for route in routes if route.name == workload.route), None)
+    if taken is None:
+        names = ", ".join(route.name for route in routes) or "none"
+        raise UnavailableError(
+            f"{cluster.spec.system} has no route {workload.route}, which this load takes",
+            hint=f"its own routes: {names}",
+        )
+    if factory_of(workload.name, taken.kind) is None:
+        raise UnavailableError(
+            f"the workload {workload.name} does not speak {taken.kind}, as {cluster.spec.system} does"
+        )
+    return taken
+
+
+def routed_configs(
+    cluster: Cluster, workload: RoutedWorkload, spec: WorkloadSpec, base: WorkerConfig
+) -> list[WorkerConfig]:
+    """Return the workers of a load; the first one's target is what the final read reads.
+
+    base: what all have in common. Pinned clients keep to their node, whoever leads.
+    """
+    taken = load_route(cluster, workload)
+    first = replace(
+        base,
+        dsn=taken.dsn,
+        transport=taken.kind,
+        target=f"outlast-{workload.name}-{base.epoch_ns:x}",
+        nodes={host.address: name for name, host in cluster.lab.hosts.items()},
+    )
+    if not spec.clients.pinned:
+        return [first]
+    addresses = dict(part.rpartition(":")[::2] for part in taken.dsn.split(","))
+    if absent := [node.name for node in cluster.spec.nodes if node.address not in addresses]:
+        raise UnavailableError(
+            f"no client can be pinned to {absent[0]}: the route {taken.name} does not list it",
+            hint=f"remove workload.{workload.name}.clients.pinned",
+        )
+    rate = None if spec.rate_per_s is None else spec.rate_per_s / max(1, spec.clients.follow)
+    return [
+        first,
+        *(
+            replace(
+                first,
+                name=f"{base.name}-at-{node.name}",
+                dsn=f"{node.address}:{addresses[node.address]}",
+                clients=1,
+                rate_per_s=rate,
+                pinned=True,
+                params=workload.pinned_params(first.params, spec.clients.follow),
+            )
+            for node in cluster.spec.nodes
+        ),
+    ]
