@@ -272,7 +272,7 @@ class OwnProgram(Protocol):
 
     @property
     def restarts(self) -> bool:
-        """Whether it is started again when it ends before its time."""
+        """Whether the program is started again if it ends before the load does."""
         ...
 
     def argv(self, given: Mapping[str, object], clients: int) -> tuple[str, ...]:
@@ -280,22 +280,15 @@ class OwnProgram(Protocol):
         ...
 
     def heard(self, line: str) -> Outcome | None:
-        """Return what a line of its output says of an operation; None: nothing."""
-        ...
-
-
-@runtime_checkable
-class ProgramKit(Protocol):
-    """An OwnProgram of several, built first and recorded by one process. Some may never write again after a fault."""
-
-    @property
-    def start_timeout_s(self) -> float:
-        """How long all of them may take to have a first write acknowledged, seconds."""
+        """Return the outcome of the operation that a line of output reports, or None."""
         ...
 
 
 def as_workload(part: Any) -> Workload:
-    """Return a workload as it is, or adapted if it was written for the interface of release 0.3."""
+    """Return a workload as it is, or adapted if it was written for release 0.3.
+
+    That interface assumed SQL. It moved to a plugin together with its adapter, and ``moved.txt`` says where.
+    """
     if getattr(type(part), "worker", Workload.worker) is Workload.worker and hasattr(part, "statement"):
         part = moved_names(__name__)("adapted_workload")(part)
     return cast("Workload", part)

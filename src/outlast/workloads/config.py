@@ -22,36 +22,35 @@ WORKER_ENV: Final = {"OPENBLAS_NUM_THREADS": "1"}
 class WorkerConfig:
     """What one worker process does.
 
-    name: of the worker, and of its recording's folder in ops_folder. workload: see ``WORKLOADS``.
-
-    dsn: a libpq connection string. With several hosts and ``target_session_attrs=read-write`` the clients
-    follow the primary; with one host they are pinned to it. No password in it: passfile is the path of a
-    libpq password file (0600), "" to leave that to PGPASSFILE.
-
-    clients: how many, one op open at a time each; client i is process first_process + i of the history, and
-    process first_process + clients stands for ops that no client was free to send. seed: for every choice.
-
-    rate_per_s: of all clients together (open loop), or None: as fast as possible (closed loop).
-    start_ns, stop_ns: monotonic; ops are sent from start_ns (0: from the first connection on) until stop_ns
-    (0: until SIGTERM).
-
-    connect_timeout_s: for each host. query_timeout_s: after it an op is unknown and its connection dropped.
-    tcp_user_timeout_s: for data the peer does not acknowledge. For clients of libpq, 0 in any of these three
-    means no timeout. retry_min_s, retry_max_s: the pause after all
-    hosts were tried in vain, doubling, with jitter. late_max_s: a due op not sent by then is recorded as not
-    sent. drain_s: how long open ops may take to finish after the stop. prepared: False behind a pooler that
-    does not carry prepared statements (PgBouncer before 1.21); still one round trip an op.
-
-    transport: the kind of the route, ``libpq`` or the protocol of a registered client, whose dsn is usually
-    ``host:port,host:port``. pinned: keep to the one address of the dsn, whoever leads. target: what is written to: a
-    topic, a prefix of keys, a subscriber server. nodes: names by address, for the record.
-    client_config: the path of a Kafka client's TLS and SASL properties, "" for plaintext.
-    pause_s: after an op has ended, before a client of a closed loop sends the next.
-
-    argv, folder: of a load that is a program: what is run, and where.
-
-    level: isolation of ops that are transactions, as a drill writes it.
-    reads_only, params, epoch_ns: see ``workloads.base.Options``.
+    Args:
+        name: The worker's name, and that of its recording's directory in ops_folder.
+        dsn: Where to connect. For libpq it is a connection string without a password: with several hosts and
+            ``target_session_attrs=read-write`` the clients follow the primary. Other protocols usually take
+            ``host:port,host:port``.
+        clients: How many there are, each with one op open at a time. Client i is process first_process + i of the
+            history, and process first_process + clients stands for ops that no client was free to send.
+        workload: Its name in ``WORKLOADS``.
+        seed: For every random choice.
+        rate_per_s: The rate of all clients together (open loop), or None for as fast as possible (closed loop).
+        start_ns: The monotonic time of the first op, or 0 to start with the first connection.
+        stop_ns: The monotonic time at which sending ends, or 0 to go on until SIGTERM.
+        passfile: The path of a libpq password file (mode 0600), or "" to leave that to PGPASSFILE.
+        prepared: False behind a pooler that does not carry prepared statements. An op is still one round trip.
+        connect_timeout_s: For each host. For libpq, 0 means no timeout here and in the next two.
+        query_timeout_s: After this, an op's outcome is unknown and its connection is dropped.
+        tcp_user_timeout_s: For data that the peer does not acknowledge.
+        retry_min_s: The pause after all hosts have failed. It doubles, with jitter, up to retry_max_s.
+        late_max_s: A due op that is not sent within this time is recorded as not sent.
+        drain_s: How long open ops may take to finish after the stop.
+        pause_s: The pause between two ops of a client in a closed loop.
+        level: The isolation level of ops that are transactions, as a drill writes it.
+        reads_only: See ``Options``, also for params and epoch_ns.
+        argv: The command of a load that is a program. It runs in folder.
+        transport: The kind of the route: ``libpq``, or the protocol of a registered client.
+        client_config: The path of the client's TLS and SASL properties, or "" for plaintext.
+        pinned: Whether the clients stay with the DSN's one address, whichever node leads.
+        target: What is written to: a topic, a prefix of keys or a subscriber.
+        nodes: The nodes' names by address, for the recording.
     """
 
     name: str

@@ -17,10 +17,15 @@ LIBPQ = "libpq"
 
 
 class Reply(NamedTuple):
-    """How an op ended. outcome: see ``outcome.py`` for the rule: FAIL only where it certainly did not happen.
+    """How an op ended.
 
-    told: what a read saw: an integer is the op's value, text its payload as JSON, None leaves it as it is. node: who
-    answered, "" unknown. lsn: where it stands, 0 unknown. keep: whether the connection is good for another op.
+    Args:
+        outcome: OK if it was acknowledged, FAIL only if it certainly did not happen, and otherwise INFO (unknown).
+        told: What a read saw. An integer becomes the op's value, a string its JSON payload, and None leaves both.
+        node: The node that answered, or "" if that is unknown.
+        lsn: The op's position in the system's log, or 0 if that is unknown.
+        error: Why it was not acknowledged.
+        keep: Whether the connection can be used for another op.
     """
 
     outcome: Outcome
@@ -35,11 +40,11 @@ class ProtocolClient(Protocol):
     """One client: one op at a time."""
 
     async def connect(self) -> None:
-        """Find who serves, and connect. Raises OSError saying what was tried; the caller bounds its time."""
+        """Connect to the node that serves. Raises OSError, naming what was tried. The caller sets the timeout."""
         ...
 
     async def call(self, call: Invocation) -> Reply:
-        """Send one op and return how it ended. An OSError leaves it unknown, as does the caller's time-out."""
+        """Send one op, once, and return how it ended. After an OSError or a timeout its outcome is unknown."""
         ...
 
     def close(self) -> None:
@@ -63,7 +68,7 @@ class Routed(Protocol):
 
 
 Contents = Mapping[str, I64]
-"""What a load left behind, by name: under the workload's own all its values, sorted; see the workload for others."""
+"""What a final read found: all values, sorted, under the workload's name, and whatever else its checks need."""
 
 
 class ClientFactory(NamedTuple):
@@ -88,7 +93,7 @@ class ClientFactory(NamedTuple):
 def addresses_of(dsn: str) -> list[tuple[str, int]]:
     """Return the (host, port) pairs of ``host:port,host:port``; an IPv6 host stands in brackets.
 
-    Raises ValueError naming the part that is none.
+    Raises ValueError naming a part that is not an address.
     """
     addresses = []
     for part in dsn.split(","):

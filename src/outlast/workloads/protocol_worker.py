@@ -1,7 +1,7 @@
-"""A worker whose clients are no libpq: the same two loops as ``sql_worker.py`` in asyncio, over any ``ProtocolClient``.
+"""A worker that drives ``ProtocolClient``s in asyncio, at a fixed rate or as fast as they are answered.
 
-What is recorded, when, and as what is as there: an op due that no client could take in time is recorded as not sent, a
-time-out leaves an op unknown and ends its connection, and in a closed loop each vain attempt to connect is a failed op.
+An op that no client can take in time is recorded as not sent. A timeout leaves an op's outcome unknown and closes its
+connection. Without a rate, each failed attempt to connect is recorded as a failed op.
 """
 
 from __future__ import annotations
@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Final
 
 from outlast.clock import now_ns, seconds_until
-from outlast.errors import ConfigError
 from outlast.history.op import Outcome
 from outlast.history.recorder import Recorder
 from outlast.units import NS_PER_S
@@ -32,8 +31,6 @@ class ProtocolWorker:
     """Drives the clients of one config. Raises ConfigError or HistoryError when it cannot start."""
 
     def __init__(self, config: WorkerConfig) -> None:
-        if config.workload not in WORKLOADS:
-            raise ConfigError(f"no such workload: {config.workload}", key="workload")
         self._config = config
         self._clients: list[ProtocolClient] = [client_for(config, number) for number in range(config.clients)]
         self._recorder = Recorder(

@@ -91,10 +91,7 @@ def load_route(cluster: Cluster, workload: Routed) -> RouteView:
 def routed_configs(
     cluster: Cluster, workload: RoutedWorkload, spec: WorkloadSpec, base: WorkerConfig
 ) -> list[WorkerConfig]:
-    """Return the workers of a load; the first one's target is what the final read reads.
-
-    base: what all have in common. Pinned clients keep to their node, whoever leads.
-    """
+    """Return the workers of a routed workload. The final read uses the first one's target."""
     taken = load_route(cluster, workload)
     first = replace(
         base,

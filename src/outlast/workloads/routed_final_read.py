@@ -1,4 +1,4 @@
-"""The final read over the loads' own routes, in their own protocol, where a cluster has no PostgreSQL servers."""
+"""The final read of routed workloads in a lab."""
 
 from __future__ import annotations
 
@@ -29,9 +29,13 @@ POLL_S: Final = 0.05
 class RoutedFinalRead:
     """Reads everything back over the loads' own routes, and compares what the nodes hold.
 
-    configs: of the loads. host: where to read from. folder: for what is read, below the folder of runs. Each node is
-    compared once it has applied all that was committed when the reading had ended. excused: nodes with a fault
-    that is never healed, which are not compared.
+    Each node is compared once it has applied everything that was committed when the reading ended.
+
+    Args:
+        configs: The first worker's configuration of each workload.
+        host: The host to read from.
+        folder: The run's directory, for temporary files.
+        excused: Nodes with a fault that is never healed. They are not compared.
     """
 
     def __init__(
@@ -49,7 +53,7 @@ class RoutedFinalRead:
         self._folder = folder
 
     async def read(self) -> FinalRead:
-        """Read everything. Raises ClusterError when it cannot be read, or nobody leads."""
+        """Read everything. Raises ClusterError when it cannot be read, or no node leads."""
         cluster = self._cluster
         values: dict[str, I64] = {}
         for config in self._configs:
@@ -103,7 +107,7 @@ async def read_contents(
 ) -> list[NodeContent | None]:
     """Return what each node holds once it has applied position; None for one that does not get there in time.
 
-    A log goes on without clients, by retention and time-outs: nodes that differ at different positions are read again.
+    Retention and timeouts change a log even without clients, so nodes that differ in position are read again.
     """
     deadline = scaled_deadline_ns(CATCH_UP_TIMEOUT_S)
     while True:

@@ -1,4 +1,4 @@
-"""Gives a workload's clients the timeouts that a drill states, or refuses those that they cannot honour."""
+"""Gives a workload's clients the timeouts that a drill states."""
 
 from __future__ import annotations
 
@@ -6,29 +6,8 @@ from dataclasses import replace
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from outlast.config import WorkloadSpec
 from outlast.config.timeouts import KEEPALIVES, Timeouts
-from outlast.errors import ConfigError
-from outlast.plugins.attached.spec import LOCAL, AttachedSpec
-from outlast.workloads import WORKLOADS
 from outlast.workloads.config import WorkerConfig
-
-
-def check_timeouts(spec: WorkloadSpec) -> None:
-    """Raise ConfigError for a stated timeout that the workload's clients would not honour."""
-    WORKLOADS[spec.name].check_settings(spec)
-
-
-def check_relayed(spec: WorkloadSpec, attached: AttachedSpec) -> None:
-    """Raise ConfigError for a stated timeout of connections that a relay on another machine makes for the clients."""
-    if all(machine == LOCAL for machine in attached.client_machines):
-        return
-    for name in spec.timeouts:
-        if name != "query":
-            raise ConfigError(
-                "cannot be set: these clients connect through a relay on another machine, which has its own",
-                key=f"workload.{spec.name}.timeouts.{name}",
-            )
 
 
 def with_timeouts(config: WorkerConfig, timeouts: Timeouts) -> WorkerConfig:

@@ -29,7 +29,7 @@ from outlast.history.op import NONE, Outcome
 from outlast.history.recorder import Recorder
 from outlast.plugins.postgres.clients.line_protocol import OPEN_MAX, LineRecorder
 from outlast.workloads import WORKLOADS
-from outlast.workloads.base import OwnProgram, ProgramKit
+from outlast.workloads.base import OwnProgram
 from outlast.workloads.config import WorkerConfig
 
 STARTED: Final = "command-started"
@@ -82,7 +82,7 @@ class ProgramWorker:
         self._recorder = Recorder(
             Path(config.ops_folder) / config.name, clients=CLIENTS, first_process=config.first_process
         )
-        self._in_kit = isinstance(workload, ProgramKit)
+        self._in_kit = WORKLOADS[config.workload].is_kit
         function = self._recorder.function(config.name if self._in_kit else config.workload)
         self._attempts = LineRecorder(self._recorder, function)
         self._stopped = False

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 from outlast.plugins.postgres.workloads.base import SqlWorkload
 from outlast.plugins.postgres.workloads.cdc.workload import ConsumedWorkload
 from outlast.plugins.postgres.workloads.program import ProgramWorkload
-from outlast.workloads.base import OwnProgram, ProgramKit, Workload
+from outlast.workloads.base import OwnProgram, Workload
 from outlast.workloads.parameters import untyped
 from outlast.workloads.protocol_client import Routed
 from outlast.workloads.routed import RoutedWorkload
@@ -32,6 +32,16 @@ class Restricted(Protocol):
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError when it cannot run on such a cluster. Needs no lab."""
+        ...
+
+
+@runtime_checkable
+class ProgramKit(Protocol):
+    """An OwnProgram of several, built first and recorded by one process. Some may never write again after a fault."""
+
+    @property
+    def start_timeout_s(self) -> float:
+        """How long all of them may take to have a first write acknowledged, seconds."""
         ...
 
 
