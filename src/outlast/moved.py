@@ -23,6 +23,12 @@ def successors() -> dict[str, tuple[str, ...]]:
     return table
 
 
+def _holder(successor: str) -> object:
+    """Import a successor: a module, or ``module:attribute`` for an object that has the old module's names."""
+    module, _, attribute = successor.partition(":")
+    return getattr(import_module(module), attribute) if attribute else import_module(module)
+
+
 def moved_names(module: str) -> Callable[[str], Any]:
     """Return a ``__getattr__`` for a module whose names, or some of them, are in its successors now."""
 
@@ -30,7 +36,7 @@ def moved_names(module: str) -> Callable[[str], Any]:
         if f"{module}.{name}" in successors():
             return import_module(f"{module}.{name}")
         for successor in () if name.startswith("__") else successors().get(module, ()):
-            if hasattr(found := import_module(successor), name):
+            if hasattr(found := _holder(successor), name):
                 return getattr(found, name)
         raise AttributeError(f"module {module!r} has no attribute {name!r}")
 
@@ -56,8 +62,8 @@ class MovedModuleFinder:
 
     def exec_module(self, module: ModuleType) -> None:
         """Turn an empty module into the alias of its successors."""
-        new = [import_module(name) for name in successors()[module.__name__]]
-        if len(new) == 1 and not hasattr(module, "__path__"):
+        new = [_holder(name) for name in successors()[module.__name__]]
+        if len(new) == 1 and isinstance(new[0], ModuleType) and not hasattr(module, "__path__"):
             sys.modules[module.__name__] = new[0]
             return
         names = sorted({name for successor in new for name in dir(successor) if not name.startswith("_")})

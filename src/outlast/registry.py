@@ -49,7 +49,9 @@ class Plugin:
     importers: Listing = field(default_factory=dict)
     presets: Listing = field(default_factory=dict)
     drills: Listing = field(default_factory=dict)
+    drill_formats: Listing = field(default_factory=dict)
     suites: Listing = field(default_factory=dict)
+    scenarios: Listing = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         for kind in fields(self):

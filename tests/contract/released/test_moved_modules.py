@@ -25,7 +25,7 @@ def test_every_released_module_can_be_imported():
 
 def test_the_table_points_at_modules_that_exist():
     for name in {name for names in successors().values() for name in names}:
-        assert import_module(name).__spec__.origin.endswith(".py"), name
+        assert import_module(name.partition(":")[0]).__spec__.origin.endswith(".py"), name
 
 
 def test_a_module_that_moved_is_one_object_under_both_names():

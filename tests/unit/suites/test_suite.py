@@ -27,10 +27,10 @@ from outlast.experiments.suites.suite import (
     suite_names,
 )
 from outlast.history.store import load_run
-from outlast.plugins.attached.cluster import AttachedCluster
 from outlast.report.junit import junit
 from outlast.report.suite_report import SkippedReport
 from outlast.run.request import RunRequest
+from outlast.systems.safety import Reservable
 
 
 def test_every_folder_of_drills_is_a_suite_whose_drills_load() -> None:
@@ -38,7 +38,7 @@ def test_every_folder_of_drills_is_a_suite_whose_drills_load() -> None:
     for name in suite_names():
         suite = load_suite(name)
         assert suite.drills or suite.checks, name
-        assert suite.title, f"{name} has no TITLE: see experiments/suites/catalog/__init__.py"
+        assert suite.title, f"{name} has no title: see docs/suites.md"
         assert all(load_drill(drill).name == drill for drill in suite.drills)
         assert len({*suite.drills, *(check.name for check in suite.checks)}) == len(suite.drills) + len(
             suite.checks
@@ -86,7 +86,7 @@ async def test_a_suite_names_the_systems_that_its_members_ran_on() -> None:
 
 
 async def test_a_suite_is_invalid_when_a_machine_of_an_attached_cluster_cannot_be_entered() -> None:
-    cluster = Mock(AttachedCluster, machines=Mock(problems={"db1": "db1: Permission denied (publickey)"}))
+    cluster = Mock(Reservable, unreachable_machines=lambda: ["db1: Permission denied (publickey)"])
     with (
         patch.object(RunRequest, "cluster", Mock(return_value=nullcontext(cluster))),
         patch.object(SuiteLabs, "up", None),

@@ -9,8 +9,9 @@ import pytest
 from outlast.checkers.base import Verdict
 from outlast.config import load_cluster, load_drill
 from outlast.experiments.suites.suite import load_suite, suite_names
-from outlast.experiments.suites.toolkit import same_everywhere, within_limit
+from outlast.experiments.suites.toolkit import within_limit
 from outlast.plugins.postgres.suites.healthcare_checks import EXPECTED_ERRORS
+from outlast.plugins.postgres.suites.queries import same_everywhere
 
 PAGE = Path(__file__).parents[3] / "docs" / "suites.md"
 

@@ -39,6 +39,7 @@ from outlast.config import ClusterSpec, DrillSpec, load_cluster, split_overrides
 from outlast.config.document import Document
 from outlast.config.loader import NEEDS_PLACE, drill_document, load_drill_to_run
 from outlast.errors import ConfigError, UnavailableError, UnsuitableError
+from outlast.experiments.drill_formats import DRILL_FORMATS, format_of
 from outlast.experiments.single_drill import plan_requested
 from outlast.history.history import JSON
 from outlast.plugins.monitoring.services import with_monitoring
@@ -55,7 +56,6 @@ from outlast.run.prepare import PlannedDrill, prepare_drill
 from outlast.run.request import RunRequest
 
 ALERTS: Final = "alerts"
-PGAF: Final = ".pgaf"
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,8 +120,8 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
     as_it_is(options.lab, options.system is not None, for_cluster)
     if options.tap and (options.as_json or options.dry_run or ALERTS in names):
         raise ConfigError(f"does not go with --json, --dry-run or the drill {ALERTS}", key="--tap")
-    if any(name.endswith(PGAF) for name in names):
-        return _conclude(await _specifications(names, options), options)
+    if suffix := next(filter(None, map(format_of, names)), None):
+        return _conclude(await _foreign(names, suffix, options), options)
     if options.dry_run:
         return await _dry_run(names, options, overrides)
     if ALERTS in names:
@@ -182,22 +182,18 @@ def _located(error: ConfigError, drill: DrillSpec, document: Document) -> Config
     return kind(error.reason, file=place.file, line=place.line, key=key, hint=error.hint)
 
 
-async def _specifications(names: Sequence[str], options: DrillOptions) -> list[CodeCheckReport]:
-    from outlast.plugins.pg_auto_failover.pgaf.language import load_pgaf
-    from outlast.plugins.pg_auto_failover.pgaf.runner import PgafRun
-
-    if not all(name.endswith(PGAF) for name in names):
+async def _foreign(names: Sequence[str], suffix: str, options: DrillOptions) -> list[CodeCheckReport]:
+    if any(format_of(name) != suffix for name in names):
         raise ConfigError(
-            f"{PGAF} files do not go with other drills", hint="run them by a command of their own"
+            f"{suffix} files do not go with other drills", hint="run them by a command of their own"
         )
     programs = tuple(text for text in options.sets if text.startswith(("bin.", "version=")))
     if replace(options, tap=False, as_json=False, junit_file=None) != DrillOptions(
         options.seed, sets=programs
     ):
         hint = "it takes --bin, --set version=N, --tap, --json and --junit"
-        raise ConfigError(f"a {PGAF} file describes its own cluster", hint=hint)
-    spec = load_cluster("pg_auto_failover", programs)
-    runs = [PgafRun(load_pgaf(Path(name)), spec) for name in names]
+        raise ConfigError(f"a {suffix} file describes its own cluster", hint=hint)
+    runs = [DRILL_FORMATS[suffix](Path(name), programs) for name in names]
     reports = []
     for name, run in zip(names, runs, strict=True):
         with Reporter(f"drill {Path(name).stem}") as progress:

@@ -11,8 +11,8 @@ import click
 
 from outlast.cli.console import OUT, table
 from outlast.cli.options import json_option
-from outlast.cli.output import print_json, run_async
-from outlast.errors import HistoryError, UnavailableError
+from outlast.cli.output import print_json, run_async, warn
+from outlast.errors import ConfigError, HistoryError, PluginError, UnavailableError
 from outlast.history.campaigns import FILE as CAMPAIGN_FILE
 from outlast.history.campaigns import CampaignStore
 from outlast.history.envelope import RUN_VERSION, read_envelope
@@ -49,9 +49,14 @@ def _drills() -> list[dict[str, JSON]]:
 
 
 def _suites() -> list[dict[str, JSON]]:
-    from outlast.experiments.suites.suite import load_suite, suite_names
+    from outlast.experiments.suites.definition import load_suite, suite_names
 
-    suites = [load_suite(name) for name in suite_names()]
+    suites = []
+    for name in suite_names():
+        try:
+            suites.append(load_suite(name))
+        except (ConfigError, PluginError) as error:  # one plugin's mistake must not hide the other suites
+            warn(f"the suite {name} is skipped: {error.message}")
     return [
         {
             "name": suite.name,

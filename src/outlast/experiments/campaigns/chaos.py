@@ -7,8 +7,8 @@ Injections come in waves. Those of a wave overlap; between waves there is time t
 has taken down is no target of the second, which could not bite there. No wave begins so late that a failover could not
 end before the drill does, and after the last all is healed and the cluster must be whole.
 
-A scenario draws from those of its choices that the system can suffer, and loads what the system takes: SQL where there
-are servers, a log elsewhere. It contains what it is named for: its first wave is drawn from ``namesake``, and one that
+A scenario draws from those of its choices that the system can suffer, and runs the system's own workload.
+It contains what it is named for: its first wave is drawn from ``namesake``, and one that
 promises a failover holds its fault until somebody else leads, and has a check that somebody does.
 """
 
@@ -25,6 +25,7 @@ from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError, UnavailableError
 from outlast.faults.registry import fault
 from outlast.history.history import JSON
+from outlast.registry import Registry
 from outlast.run.stated_limits import judgeable
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.safety import adapted
@@ -91,125 +92,7 @@ class Scenario:
     checks: Mapping[str, bool | int | float] = field(default_factory=dict)
 
 
-_PRIMARY: Final = (
-    Choice("process_kill", "primary", 3, {"process": "server"}),
-    Choice("host_power_off", "primary", 2),
-    Choice("host_restart", "primary", 2),
-    Choice("host_frozen", "primary", 1),
-    Choice("backend_terminate", "primary", 2),
-)
-_PRIMARY_LOST: Final = (
-    Choice("host_power_off", "primary", 3, until_failover=True),
-    Choice("host_frozen", "primary", 1, until_failover=True),
-)
-"""After these somebody else must lead: nothing restarts the server while its host is away."""
-
-_MANAGER_LOST: Final = Choice("process_kill", "primary", 3, {"process": "manager"}, until_failover=True)
-"""Its lease in the DCS expires while its server lives on."""
-
-_NODES: Final = (
-    Choice("process_kill", RANDOM_NODE, 3, {"process": "server"}),
-    Choice("process_pause", RANDOM_NODE, 1, {"process": "server"}),
-    Choice("host_restart", RANDOM_NODE, 2),
-    Choice("host_frozen", RANDOM_NODE, 1),
-    Choice("cpu_starve", RANDOM_NODE, 2, {"share_percent": 20.0}),
-)
-_STANDBYS: Final = (
-    Choice("replay_pause", "one-standby", 1),
-    Choice("walreceiver_block", "one-standby", 1),
-)
-_NODE_LOST: Final = (
-    Choice("process_kill", RANDOM_NODE, 2, {"process": "server"}),
-    Choice("host_restart", RANDOM_NODE, 1),
-    Choice("host_power_off", RANDOM_NODE, 1),
-)
-_SUSTAINED: Final = (
-    Choice("process_kill", RANDOM_NODE, 3, {"process": "server"}),
-    Choice("host_restart", "one-standby", 2),
-    Choice("net_delay", RANDOM_NODE, 1, {"delay_ms": 20.0}),
-    Choice("cpu_starve", RANDOM_NODE, 1, {"share_percent": 50.0}),
-)
-_WIRES: Final = (
-    Choice("net_partition", "one-standby", 2),
-    Choice("net_partition", "primary", 2),
-    Choice("net_partition", RANDOM_NODE, 1, {"kind": "one-way-in"}),
-    Choice("net_partition", RANDOM_NODE, 1, {"kind": "one-way-out"}),
-    Choice("net_partition", RANDOM_NODE, 1, {"kind": "dcs-only"}),
-)
-_STORE: Final = (
-    Choice("dcs_kill", "dcs-leader", 3),
-    Choice("dcs_kill", "dcs-member", 2),
-    Choice("dcs_slow", "dcs-leader", 2),
-    Choice("dcs_pause", "dcs-majority", 1),
-    Choice("dcs_kill", "dcs-all", 1),
-)
-_STORE_LOST: Final = (
-    Choice("dcs_kill", "dcs-leader", 3),
-    Choice("dcs_kill", "dcs-member", 1),
-    Choice("dcs_pause", "dcs-majority", 1),
-)
-
-_MEMBERS: Final = (
-    Choice("process_kill", "primary", 3, {"process": "server"}),
-    Choice("process_kill", RANDOM_NODE, 3, {"process": "server"}),
-    Choice("process_stop", RANDOM_NODE, 1, {"process": "server"}),
-    Choice("process_pause", RANDOM_NODE, 2, {"process": "server"}),
-    Choice("host_power_off", RANDOM_NODE, 2),
-    Choice("host_power_off", "majority", 1),
-    Choice("host_frozen", RANDOM_NODE, 1),
-    Choice("net_partition", "primary", 3),
-    Choice("net_partition", RANDOM_NODE, 1, {"kind": "one-way-in"}),
-    Choice("net_partition", RANDOM_NODE, 1, {"kind": "one-way-out"}),
-    Choice("net_partition", RANDOM_NODE, 1, {"kind": "majority-ring"}),
-    Choice("net_delay", RANDOM_NODE, 1, {"delay_ms": 100.0}),
-    Choice("net_loss", RANDOM_NODE, 1, {"loss_percent": 20}),
-    Choice("cpu_starve", RANDOM_NODE, 1, {"share_percent": 20.0}),
-)
-
-SCENARIOS: Final[Mapping[str, Scenario]] = {
-    "all": Scenario(
-        "faults of every kind, some at the same time",
-        (*_PRIMARY, _MANAGER_LOST, *_NODES, *_STANDBYS, *_WIRES, *_STORE),
-        together=0.35,
-    ),
-    "random-node": Scenario(
-        "a node drawn from the cluster fails, again and again", _NODES, namesake=_NODE_LOST
-    ),
-    "primary-failure": Scenario(
-        "whoever is primary fails, and another takes over",
-        (*_PRIMARY[:3], *_PRIMARY_LOST),
-        namesake=_PRIMARY_LOST,
-        checks={"leader_changes": 1},
-    ),
-    "network-partition": Scenario("nodes are cut off, in both directions or one", _WIRES),
-    "network-delay": Scenario(
-        "packets of a node arrive 150 ms late",
-        (
-            Choice("net_delay", RANDOM_NODE, 2, {"delay_ms": 150.0}),
-            Choice("net_delay", "primary", 1, {"delay_ms": 150.0}),
-        ),
-    ),
-    "cascading": Scenario(
-        "hosts fail one after another", (Choice("cascading", "majority", 2), Choice("cascading", "all", 1))
-    ),
-    "etcd-failure": Scenario("members of the DCS die, hang or grow slow", _STORE, namesake=_STORE_LOST),
-    "members": Scenario(
-        "members of a Raft group fail in every way, some at the same time",
-        _MEMBERS,
-        together=0.35,
-        workload="log",
-        namesake=_NODE_LOST,
-    ),
-    "sustained-load": Scenario(
-        "much load through failures; its throughput and success between them are judged",
-        _SUSTAINED,
-        rate_per_s=1000.0,
-        clients=16,
-        checks={"throughput": 700, "success": 0.99},
-    ),
-    "health": Scenario("a light load and no fault: nothing is changed", rate_per_s=20.0),
-}
-
+SCENARIOS: Final[Registry[Scenario]] = Registry("scenarios", Scenario)
 
 ALIASES: Final[Mapping[str, str]] = {"run": "all"}
 """Other names of scenarios."""
@@ -299,7 +182,10 @@ def own_workload(cluster: ClusterSpec) -> str:
 
 def fits(choice: Choice, cluster: ClusterSpec) -> bool:
     """Whether the system has what a fault acts on; what only this machine lacks is refused later, with its reason."""
-    if choice.on.startswith(DCS) or choice.params.get("kind") == "dcs-only" or choice == _MANAGER_LOST:
+    needs_lease = (
+        choice.until_failover and choice.params.get("process") == "manager"
+    )  # only its expiry fails over
+    if choice.on.startswith(DCS) or choice.params.get("kind") == "dcs-only" or needs_lease:
         return bool(cluster.dcs)
     needs_servers = fault(choice.fault).needs_servers or choice.params.get("kind") == "replication-only"
     return not needs_servers or issubclass(system(cluster.system).cluster_type, HasServers)

@@ -10,9 +10,9 @@ from outlast.clusters import lookup
 from outlast.clusters.removal import take_down
 from outlast.config import ClusterSpec, to_document
 from outlast.errors import HostError, OutlastError
-from outlast.plugins.attached.cluster import AttachedCluster
 from outlast.run.request import RunRequest
 from outlast.systems.base import Cluster
+from outlast.systems.safety import Reservable
 
 
 class SuiteLabs:
@@ -43,9 +43,9 @@ class SuiteLabs:
         inner = AsyncExitStack()
         cluster = await inner.enter_async_context(self._request.cluster(spec, f"suite-{self._name}"[:37]))
         self._held = (wanted, cluster, inner)
-        if isinstance(cluster, AttachedCluster) and cluster.machines.problems:
+        if isinstance(cluster, Reservable) and (problems := cluster.unreachable_machines()):
             # Were its drills skipped, a suite with an expired SSH key would pass without a single fault.
-            raise HostError("; ".join(cluster.machines.problems.values()))
+            raise HostError("; ".join(problems))
         return cluster
 
     def retire(self) -> None:

@@ -1,21 +1,11 @@
-"""A suite: drills and checks that belong together, run one after another, with one verdict.
+"""Runs a suite: its checks, then its drills, then its cases, with one verdict.
 
-    drills/<suite>/*.yaml          its drills, one a file, in order of name
-    suites/catalog/<suite>.py          optional (see run/suites): its system, drills of other suites, checks in code,
-                                   cases, settings; what checks share is in experiments/suites/toolkit.py
+The suite goes on whatever a test does, and a test that did not pass has a store. A drill that finds a known weakness
+of the system passes, and reports what it found. A test that needs a missing capability, fault or privilege is skipped
+with that reason. The verdict is the worst of the tests that ran, and ``invalid`` if none ran.
 
-A new suite is a folder of drills; no line of Python need be written. A check in code is for what a drill's timeline
-cannot say, such as "no write was accepted without a majority, asked of each member": an async function that is given a
-healthy cluster (``Stage``), does what it must, and returns findings, made most easily with ``expect``. Whatever a
-member does, the suite goes on, and one that did not pass has a store.
-
-Checks come first, then drills, then cases. What a drill finds that is a known weakness of the system
-(experiments/suites/expected.py) is the outcome that was expected: the member passes, and says what was found.
-
-Drills and checks that want the same cluster share one lab, for as long as each leaves it whole and passes; any other
-begins on a fresh one. With a lab of the person's own all run there. What needs a capability, a fault or a privilege
-that is not to be had is skipped with that reason. The verdict is the worst of those that ran; when nothing ran it
-is ``invalid``.
+Tests that want the same cluster share one lab for as long as each passes and leaves it healthy. With ``--lab``, all
+run on that lab.
 """
 
 from __future__ import annotations
@@ -26,23 +16,22 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from outlast.checkers.base import Finding, Verdict, worst
 from outlast.checkers.too_busy import excused, figures
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters import lifecycle, lookup
+from outlast.clusters.system_registry import is_external
 from outlast.config import (
     ClusterSpec,
     DrillSpec,
-    drill_suites,
     load_cluster,
     split_overrides,
 )
-from outlast.config.cluster import ATTACHED
-from outlast.config.document import did_you_mean
 from outlast.config.loader import load_drill_to_run
 from outlast.errors import ConfigError, UnavailableError
+from outlast.experiments.suites.definition import Stage, Suite, SuiteCheck, expect, load_suite, suite_names
 from outlast.experiments.suites.expected import Case, Expected, expected_of, judged
 from outlast.experiments.suites.fast_forward import (
     asks_for_fast_forward,
@@ -52,13 +41,8 @@ from outlast.experiments.suites.fast_forward import (
 )
 from outlast.experiments.suites.labs import SuiteLabs
 from outlast.extras import MissingExtraError
-from outlast.history.history import JSON
 from outlast.history.lateness import Lateness
 from outlast.history.store import is_stored, load_run
-from outlast.plugins.attached.cluster import AttachedCluster
-from outlast.plugins.attached.session import prepare_load
-from outlast.plugins.monitoring.services import with_monitoring
-from outlast.registry import Registry
 from outlast.report.run_report import RunReport, run_report
 from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport, SuiteReport
 from outlast.routes.registry import with_route
@@ -70,100 +54,26 @@ from outlast.run.preflight import preflight
 from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.run.unjudged import Unjudged, code_report, error_finding
-from outlast.systems.base import CAPABILITIES, Cluster
+from outlast.systems.base import CAPABILITIES
+from outlast.systems.safety import ConfinesLoad
+from outlast.systems.service import SERVICES, with_kinds
 from outlast.systems.wait import wait_until_ready
 
-SUITES: Final[Registry[object]] = Registry("suites")
+__all__ = [
+    "Stage",
+    "Suite",
+    "SuiteCheck",
+    "expect",
+    "load_suite",
+    "run_suite",
+    "skipped_report",
+    "suite_names",
+]
+
 DEFAULT_SYSTEM: Final = "patroni"
 WHOLE_TIMEOUT_S: Final = 120.0
 _WEAKNESS_OF: Final = "it is a weakness of "
 _OWN_CLUSTER: Final = "it needs a cluster with settings of its own, not a lab that is up"
-
-
-@dataclass(frozen=True, slots=True)
-class Stage:
-    """What a check in code works with: a cluster that is whole, the suite's seed, a way to tell of progress."""
-
-    cluster: Cluster
-    seed: int
-    say: Callable[[str], None]
-
-
-@dataclass(frozen=True, slots=True)
-class SuiteCheck:
-    """A check that is code. needs: capabilities without which it is skipped, as in a drill.
-
-    run: does it and returns findings; a ClusterError that it raises is a failure, told in the error's words. What it
-    has broken it mends itself. confined: it touches only tables of its own, so it may run on an attached cluster.
-    settings: ``key=value``; with any it gets a cluster of its own, and need not mend it.
-    """
-
-    name: str
-    title: str
-    run: Callable[[Stage], Awaitable[Sequence[Finding]]]
-    needs: tuple[str, ...] = ()
-    confined: bool = False
-    settings: tuple[str, ...] = ()
-
-
-@dataclass(frozen=True, slots=True)
-class Suite:
-    """A suite as it was found. system: a preset, None for the default. drills: names. settings: ``key=value`` of its
-    clusters, which a person's outrank. watched: whether they have monitoring beside them. own_systems: each drill is
-    about the system that it names, and is skipped when a person asks for another.
-    """
-
-    name: str
-    title: str
-    system: str | None
-    drills: tuple[str, ...]
-    checks: tuple[SuiteCheck, ...]
-    cases: tuple[Case, ...] = ()
-    settings: tuple[str, ...] = ()
-    watched: bool = False
-    own_systems: bool = False
-
-    def only(self, names: Sequence[str]) -> Suite:
-        """Return it with just these members. Raises ConfigError for one that it lacks."""
-        known = [*self.drills, *(check.name for check in self.checks), *(case.name for case in self.cases)]
-        for name in names:
-            if name not in known:
-                raise ConfigError(f"the suite {self.name} has no {name!r}", hint=did_you_mean(name, known))
-        return replace(
-            self,
-            drills=tuple(name for name in self.drills if name in names),
-            checks=tuple(check for check in self.checks if check.name in names),
-            cases=tuple(case for case in self.cases if case.name in names),
-        )
-
-
-def expect(name: str, holds: bool, summary: str, value: JSON = None, limit: JSON = None) -> Finding:
-    """Return the finding on something that must hold."""
-    return Finding(name, Verdict.PASS if holds else Verdict.FAIL, summary, value=value, limit=limit)
-
-
-def suite_names() -> tuple[str, ...]:
-    """Return the names of all suites, sorted."""
-    return tuple(sorted({*drill_suites(), *SUITES}))
-
-
-def load_suite(name: str) -> Suite:
-    """Return a suite by name. Raises ConfigError naming those there are."""
-    if name not in suite_names():
-        raise ConfigError(f"there is no suite {name}", hint=did_you_mean(name, suite_names()))
-    module: Any = SUITES.get(name)
-    own = drill_suites().get(name, ())
-    return Suite(
-        name,
-        getattr(module, "TITLE", ""),
-        getattr(module, "SYSTEM", None),
-        (*own, *(drill for drill in getattr(module, "DRILLS", ()) if drill not in own)),
-        getattr(module, "CHECKS", ()),
-        getattr(module, "CASES", ()),
-        getattr(module, "SETTINGS", ()),
-        getattr(module, "WATCHED", False),
-        getattr(module, "OWN_SYSTEMS", False),
-    )
 
 
 async def run_suite(
@@ -178,7 +88,7 @@ async def run_suite(
     began, started = now_ns(), timestamp()
     of_drill = _on_own_system if suite.own_systems else _member
     members = [of_drill(name, suite, request) for name in suite.drills] + [
-        _of_case(case, request) for case in suite.cases
+        _of_case(case, suite, request) for case in suite.cases
     ]
     members = _with_fast_forward(members, suite, request)
     spec = members[0].spec if members and not suite.checks else _cluster(request, suite, None)
@@ -280,7 +190,7 @@ def _member(name: str, suite: Suite, request: RunRequest) -> _Member:
     spec, elsewhere = _cluster(request, suite, drill), ""
     if request.lab is None:
         spec, elsewhere = _routed(spec, drill)
-    elif spec.system == ATTACHED and "nodes" in drill.cluster.settings:
+    elif is_external(spec) and "nodes" in drill.cluster.settings:
         elsewhere = "it needs a cluster with nodes of its own choosing"
     planned = plan_drill(drill, None)
     sets = (*suite.settings, *request.cluster_overrides, *request.drill_overrides)
@@ -307,7 +217,8 @@ def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:
     """Return a drill that is about one system; where a person names just that system, it keeps its own preset."""
     plain = _member(name, suite, RunRequest(seed=request.seed))
     own = plain.spec.system
-    if (request.system or request.lab) and _cluster(request, suite, None).system not in (own, ATTACHED):
+    asked = _cluster(request, suite, None) if request.system or request.lab else plain.spec
+    if asked.system != own and not is_external(asked):
         return replace(plain, elsewhere=_WEAKNESS_OF + own)
     return _member(name, suite, replace(request, system=None) if request.system == own else request)
 
@@ -320,13 +231,13 @@ def _routed(spec: ClusterSpec, drill: DrillSpec) -> tuple[ClusterSpec, str]:
         return spec, error.message
 
 
-def _of_case(case: Case, request: RunRequest) -> _Member:
-    for_cluster, for_drill = split_overrides(case.sets)
+def _of_case(case: Case, suite: Suite, request: RunRequest) -> _Member:
+    for_cluster, for_drill = split_overrides((*suite.settings, *case.sets))
     drill = load_drill_to_run(case.drill, [*for_drill, *request.drill_overrides])
     spec = load_cluster(case.system, [*for_cluster, *request.cluster_overrides], needs=drill.cluster)
-    spec, elsewhere = _routed(spec, drill)
+    spec, elsewhere = _routed(_monitored(spec, suite), drill)
     planned = plan_drill(drill, None)
-    sets = (*case.sets, *request.cluster_overrides, *request.drill_overrides)
+    sets = (*suite.settings, *case.sets, *request.cluster_overrides, *request.drill_overrides)
     if request.lab is not None:
         elsewhere = _OWN_CLUSTER
     elif request.system not in (None, case.system, spec.system):
@@ -341,7 +252,14 @@ def _cluster(request: RunRequest, suite: Suite, drill: DrillSpec | None) -> Clus
     needs = drill.cluster if drill is not None else None
     source = request.system or suite.system or (needs.preset if needs else None) or DEFAULT_SYSTEM
     spec = load_cluster(source, [*suite.settings, *request.cluster_overrides], needs=needs)
-    return with_monitoring(spec) if suite.watched else spec
+    return _monitored(spec, suite)
+
+
+def _monitored(spec: ClusterSpec, suite: Suite) -> ClusterSpec:
+    """Return the cluster with the services that monitor it, if the suite asks for them."""
+    if not suite.watched:
+        return spec
+    return with_kinds(spec, [kind for kind, service in SERVICES.items() if service.monitors])
 
 
 async def _drill(member: _Member, labs: SuiteLabs, request: RunRequest) -> MemberReport:
@@ -401,10 +319,10 @@ async def _check(check: SuiteCheck, spec: ClusterSpec, labs: SuiteLabs, request:
                 if not isinstance(cluster, CAPABILITIES[need]):
                     raise UnavailableError(f"it needs {need}, which {cluster.spec.system} lacks")
             await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
-            if isinstance(cluster, AttachedCluster):
+            if isinstance(cluster, ConfinesLoad):
                 if not check.confined:
                     raise UnavailableError("it is not offered on attached clusters")
-                await prepare_load(cluster)
+                await cluster.prepare_load()
         begun, watch = now_ns(), OwnWatch()  # what a lab takes to come up is not the check's
         request.say(f"{check.name}: {check.title}")
         async with watch.running(), operator(cluster, request.say):

@@ -7,6 +7,7 @@ PLUGIN = Plugin(
     models={"etcd": ".model:MODEL"},
     formats=dict.fromkeys(("porcupine-etcd", "etcd-robustness"), ".histories:FORMATS"),
     presets="presets/*.yaml",
-    suites={"consensus": ".suite"},
     clients={"log/etcd": ".client:LOG_CLIENT", "kv/etcd": ".client:KV_CLIENT"},
+    drills="drills/*/*.yaml",
+    suites="suites/*.yaml",
 )

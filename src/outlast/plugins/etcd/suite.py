@@ -17,10 +17,6 @@ from outlast.experiments.suites.toolkit import injected
 from outlast.systems.base import HasConsensus, HasKeys, Role
 from outlast.systems.wait import wait_for, wait_until_ready
 
-TITLE: Final = "What a consensus store promises, asked of each of its members"
-SYSTEM: Final = "etcd"
-DRILLS: Final = ("kv-partition", "kv-leader-kill")
-
 ELECTION_S_MAX: Final = 30.0
 """What requirement C3 allows; etcd's own time-outs make it about 2 s."""
 

@@ -10,5 +10,6 @@ PLUGIN = Plugin(
         "autobase": ".importers.inventory:InventoryImporter",
     },
     presets="presets/*.yaml",
-    suites={"patroni": ".suite"},
+    drills="drills/*/*.yaml",
+    suites="suites/*.yaml",
 )

@@ -7,5 +7,6 @@ PLUGIN = Plugin(
     services={"monitor": ".system:MonitorService"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
-    suites={"pgaf": ".suite"},
+    drill_formats={".pgaf": ".pgaf.runner:load_run"},
+    suites="suites/*.yaml",
 )

@@ -7,10 +7,6 @@ from typing import Final
 from outlast.experiments.suites.suite import SuiteCheck
 from outlast.plugins.postgres.suites import healthcare_checks
 
-TITLE: Final = "A clinic's data through failovers, a load and a partition"
-SYSTEM: Final = "pg_auto_failover"
-SETTINGS: Final = ("dataset=healthcare",)
-
 CHECKS: Final = tuple(
     SuiteCheck(name, title, run, ("has-servers", "has-primary"))
     for name, title, run in (

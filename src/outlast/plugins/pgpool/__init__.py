@@ -10,5 +10,6 @@ PLUGIN = Plugin(
     services={"pgpool": ".system:PgpoolService"},
     importers={"pgpool": ".importer:PgpoolImporter"},
     presets="presets/*.yaml",
-    suites={"watchdog": ".suite"},
+    drills="drills/*/*.yaml",
+    suites="suites/*.yaml",
 )

@@ -6,4 +6,5 @@ PLUGIN = Plugin(
     systems={"repmgr": ".system:SYSTEM"},
     services={"witness": ".system:WitnessService"},
     presets="presets/*.yaml",
+    drills="drills/*/*.yaml",
 )

@@ -19,6 +19,7 @@ from outlast.plugins.patroni.features import PatroniFeature, require
 from outlast.plugins.patroni.servers import MEMBER_FILE
 from outlast.plugins.patroni.settings import merge, timing
 from outlast.plugins.postgres.servers.views import IS_STANDBY
+from outlast.plugins.postgres.suites import queries
 from outlast.systems.wait import wait_for
 
 A, B, C = NODES = ("pg-node-1", "pg-node-2", "pg-node-3")
@@ -52,7 +53,7 @@ class PatroniScript:
 
     async def sql(self, node: str, query: str) -> list[object]:
         """Return the first column of what a node answers to the superuser."""
-        return [row[0] for row in await toolkit.ask_above(self.stage, node, query)]
+        return [row[0] for row in await queries.ask_above(self.stage, node, query)]
 
     async def answers(self, claim: str, node: str, query: str, *values: object) -> None:
         """Wait until a query gives these values."""
@@ -61,11 +62,11 @@ class PatroniScript:
     async def leads(self, node: str | None, *, for_s: float = 0.0) -> None:
         """Wait until only this node takes writes, or none does; then it must stay so for some time."""
         claim, wanted = f"{node or 'no node'} takes writes", [node] if node else []
-        await self.sees(claim, lambda: toolkit.writable_nodes(self.stage), wanted)
+        await self.sees(claim, lambda: queries.writable_nodes(self.stage), wanted)
         deadline = scaled_deadline_ns(for_s)
         while now_ns() < deadline:
             await asyncio.sleep(LOOK_EVERY_S)
-            if (seen := await toolkit.writable_nodes(self.stage)) != wanted:
+            if (seen := await queries.writable_nodes(self.stage)) != wanted:
                 raise ClusterError(
                     f"expected that {claim} for {for_s:g} s; writable: {', '.join(seen) or 'none'}"
                 )
@@ -105,7 +106,7 @@ class PatroniScript:
 
     async def write(self, node: str, statement: str) -> None:
         """Commit a statement as the application."""
-        await toolkit.write(self.stage, node, (statement, ()))
+        await queries.write(self.stage, node, (statement, ()))
 
     async def logs(self, node: str, words: str, log: str = "patroni") -> None:
         """Wait until some words are in one of a node's logs."""

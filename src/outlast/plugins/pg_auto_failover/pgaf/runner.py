@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from ipaddress import ip_network
@@ -17,13 +17,13 @@ from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.too_busy import too_busy
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters.lifecycle import empty_lab
-from outlast.config import ClusterSpec
+from outlast.config import ClusterSpec, load_cluster
 from outlast.errors import OutlastError
 from outlast.hosts.runtimes import LabPlan
 from outlast.plugins.pg_auto_failover import keeper
 from outlast.plugins.pg_auto_failover.pgaf.image import PgafImage
 from outlast.plugins.pg_auto_failover.pgaf.interpreter import Interpreter
-from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile
+from outlast.plugins.pg_auto_failover.pgaf.language import PgafFile, load_pgaf
 from outlast.plugins.pg_auto_failover.pgaf.service import PgafService
 from outlast.report.suite_report import CodeCheckReport
 from outlast.run.node_logs import FOLDER, end_of
@@ -97,3 +97,9 @@ def _store_logs(services: Mapping[str, PgafService], folder: Path) -> None:
     folder.mkdir(mode=0o700)
     for name, service in services.items():
         (folder / f"{name}-{keeper.PROCESS}.log").write_bytes(end_of(service.log))
+
+
+def load_run(path: Path, programs: Sequence[str]) -> PgafRun:
+    """Read a specification for ``outlast drill``. programs: the settings ``bin`` and ``version``."""
+    spec = load_cluster("pg_auto_failover", programs)
+    return PgafRun(load_pgaf(path), spec)

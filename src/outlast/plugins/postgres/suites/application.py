@@ -20,11 +20,11 @@ from outlast.clock import now_ns, seconds_between
 from outlast.errors import HostError, UnavailableError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.experiments.suites.toolkit import FAILOVER_S_MAX, ask, injected, make_table, within_limit
+from outlast.experiments.suites.toolkit import injected, within_limit
 from outlast.plugins.postgres.servers.dsn import multi_host_dsn
+from outlast.plugins.postgres.suites import queries
+from outlast.plugins.postgres.suites.queries import FAILOVER_S_MAX, ask, make_table
 from outlast.systems.base import Cluster, HasServers
-
-TITLE: Final = "What an application sees of a failover: errors, dropped connections, response times"
 
 CLIENTS: Final = 8
 THINK_S: Final = 0.02
@@ -57,7 +57,7 @@ async def _open_transactions(stage: Stage) -> Sequence[Finding]:
         old = await toolkit.primary(stage)
         broken_ns = now_ns()
         async with injected(stage, "process_stop", (old,), process="manager"):
-            new, _ = await toolkit.new_primary(
+            new, _ = await queries.new_primary(
                 stage, old, broken_ns, stage.cluster.model.outage_s + FAILOVER_S_MAX
             )
             again_ns = now_ns()
@@ -117,7 +117,7 @@ async def _client(dsn: str, number: int, seen: _Seen, over: asyncio.Event) -> No
             await asyncio.sleep(0.1)
             continue
         unwaited: list[str] = []
-        toolkit.hear_local_commits(connection, unwaited)
+        queries.hear_local_commits(connection, unwaited)
         with contextlib.suppress(psycopg.Error, OSError):
             async with connection:
                 while not over.is_set():

@@ -15,17 +15,14 @@ from outlast.clock import now_ns
 from outlast.errors import ClusterError, UnavailableError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.experiments.suites.toolkit import FAILOVER_S_MAX, injected, within_limit
+from outlast.experiments.suites.toolkit import injected, within_limit
 from outlast.plugins.monitoring.prometheus import PORT as PROMETHEUS_PORT
-from outlast.plugins.postgres.suites import healthcare_checks
+from outlast.plugins.postgres.suites import healthcare_checks, queries
+from outlast.plugins.postgres.suites.queries import FAILOVER_S_MAX
 from outlast.systems import http
 from outlast.systems.base import Role
 from outlast.systems.service import SERVICES
 from outlast.systems.wait import wait_for
-
-TITLE: Final = "Bootstrap, failover, rejoin, monitoring: what to see before a cluster is trusted"
-SETTINGS: Final = ("dataset=healthcare",)
-WATCHED: Final = True
 
 SCRAPE_TIMEOUT_S: Final = 30.0
 REJOIN_S_MAX: Final = 60.0
@@ -44,18 +41,18 @@ async def _failover_and_rejoin(stage: Stage) -> Sequence[Finding]:
     old = await toolkit.primary(stage)
     began = now_ns()
     async with injected(stage, "process_stop", (old,), process="manager"):
-        new, took_s = await toolkit.new_primary(
+        new, took_s = await queries.new_primary(
             stage, old, began, stage.cluster.model.outage_s + FAILOVER_S_MAX
         )
         followed = await _until_primary(stage, new)
     rejoin_s = await toolkit.whole(stage)
     back = (await stage.cluster.view()).node(old)
     return [
-        toolkit.failover_finding(stage, took_s, f"{new} took a write after {old} was stopped"),
+        queries.failover_finding(stage, took_s, f"{new} took a write after {old} was stopped"),
         expect("monitoring_followed", not followed, followed or f"Prometheus shows that {new} takes writes"),
         within_limit("rejoin_s", rejoin_s, REJOIN_S_MAX, f"{old} is back as {back.role} after", unit=" s"),
         expect("rejoined_as_standby", back.role is not Role.PRIMARY, f"{old} is {back.role}", str(back.role)),
-        await toolkit.replicas_equal(stage),
+        await queries.replicas_equal(stage),
     ]
 
 

@@ -11,9 +11,6 @@ from outlast.plugins.postgres.workloads.drivers.kit import KIT, Driver
 from outlast.plugins.postgres.workloads.drivers.load import build_for
 from outlast.plugins.postgres.workloads.drivers.workload import DriversWorkload
 
-TITLE: Final = "Programs in Java, Go, JavaScript, Python and C survive a failover, given the right settings"
-SETTINGS: Final = ("profile=fast",)
-
 
 async def _builds(driver: Driver, stage: Stage) -> list[Finding]:
     DriversWorkload().check_cluster(stage.cluster.spec, {})

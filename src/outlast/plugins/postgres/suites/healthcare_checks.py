@@ -15,9 +15,11 @@ from outlast.clock import now_ns, seconds_between
 from outlast.errors import ClusterError, UnavailableError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, expect
-from outlast.experiments.suites.toolkit import FAILOVER_S_MAX, ask, injected, within_limit
+from outlast.experiments.suites.toolkit import injected, within_limit
 from outlast.plugins.postgres.datasets.load import DATASETS
 from outlast.plugins.postgres.servers.views import IS_STANDBY
+from outlast.plugins.postgres.suites import queries
+from outlast.plugins.postgres.suites.queries import FAILOVER_S_MAX, ask
 from outlast.systems.base import HasLeaderRecord, HasLogs, Role, Switchable
 from outlast.systems.wait import wait_for
 
@@ -60,14 +62,14 @@ async def health(stage: Stage) -> Sequence[Finding]:
     primaries = [node for node, yes in recovering.items() if not yes]
     shown = ", ".join(f"{node} {'t' if yes else 'f'}" for node, yes in recovering.items())
     (counts,) = await ask(stage, await toolkit.primary(stage), _COUNTS)
-    _, seen = await toolkit.on_every_node(stage, _COUNTS, counts, 10.0)
+    _, seen = await queries.on_every_node(stage, _COUNTS, counts, 10.0)
     summary = f"the counts {', '.join(map(str, counts))}"
     return [
         expect("one_primary", len(primaries) == 1, f"pg_is_in_recovery: {shown}", len(primaries), 1),
         within_limit(
             "replicas", len(nodes) - len(primaries), len(nodes) - 1, "nodes in recovery", at_least=True
         ),
-        toolkit.same_everywhere("counts", seen, counts, len(nodes), summary),
+        queries.same_everywhere("counts", seen, counts, len(nodes), summary),
     ]
 
 
@@ -80,13 +82,13 @@ async def automatic_failover(stage: Stage) -> Sequence[Finding]:
         "jsonb_build_object('n', n) FROM generate_series(1, %s) AS n"
     )
     clean = ("DELETE FROM audit_log WHERE action = 'outlast_failover_test'", ())
-    await toolkit.write(stage, old, clean, (many, (AUDIT_ROWS,)))
+    await queries.write(stage, old, clean, (many, (AUDIT_ROWS,)))
     (patients,) = await ask(stage, old, _PATIENTS)
     (rows,) = await ask(stage, old, _AUDIT)
     marks = _log_sizes(stage)
     began = now_ns()
     async with injected(stage, "host_power_off", (old,)):
-        new, took_s = await toolkit.new_primary(
+        new, took_s = await queries.new_primary(
             stage, old, began, stage.cluster.model.outage_s + FAILOVER_S_MAX
         )
         (after,) = await ask(stage, new, _PATIENTS)
@@ -97,7 +99,7 @@ async def automatic_failover(stage: Stage) -> Sequence[Finding]:
     back = (await stage.cluster.view()).node(old)
     strange = _errors_since(stage, marks)
     return [
-        toolkit.failover_finding(stage, took_s, f"{new} took a write after {old} lost its power"),
+        queries.failover_finding(stage, took_s, f"{new} took a write after {old} lost its power"),
         within_limit(
             "audit_rows", kept[0], AUDIT_ROWS, f"rows of the log on {new}, {rows[0]} before", at_least=True
         ),
@@ -123,7 +125,7 @@ async def automatic_failover(stage: Stage) -> Sequence[Finding]:
             len(strange),
             0,
         ),
-        await toolkit.replicas_equal(stage),
+        await queries.replicas_equal(stage),
     ]
 
 
@@ -135,18 +137,18 @@ async def controlled_failover(stage: Stage) -> Sequence[Finding]:
         raise UnavailableError(f"{cluster.spec.system} cannot move its primary on demand")
     old = await toolkit.primary(stage)
     line = """INSERT INTO audit_log (actor, action, context) VALUES (%s, %s, '{"test": true}')"""
-    await toolkit.write(
+    await queries.write(
         stage, old, ("DELETE FROM audit_log WHERE action = %s", (ACTION,)), (line, (ACTOR, ACTION))
     )
     (patients,) = await ask(stage, old, _PATIENTS)
     began = now_ns()
     new = await cluster.switchover(None)
     command_s = round(seconds_between(began, now_ns()), 3)
-    _, again_s = await toolkit.new_primary(stage, old, began, cluster.model.outage_s + FAILOVER_S_MAX)
+    _, again_s = await queries.new_primary(stage, old, began, cluster.model.outage_s + FAILOVER_S_MAX)
     await toolkit.whole(stage)
     there = "SELECT actor, action, context::text FROM audit_log WHERE action = 'controlled_failover_test'"
     wanted = (ACTOR, ACTION, '{"test": true}')
-    _, seen = await toolkit.on_every_node(stage, there, wanted, 10.0)
+    _, seen = await queries.on_every_node(stage, there, wanted, 10.0)
     (after,) = await ask(stage, new, _PATIENTS)
     return [
         within_limit("switchover_s", command_s, FAILOVER_S_MAX, f"{old} → {new}", unit=" s"),
@@ -157,13 +159,13 @@ async def controlled_failover(stage: Stage) -> Sequence[Finding]:
             "a client has written again after",
             unit=" s",
         ),
-        toolkit.same_everywhere(
+        queries.same_everywhere(
             "audit_row", seen, wanted, len(cluster.spec.nodes), "the log's line of test_user"
         ),
         expect(
             "patients", after == patients, f"{after[0]} patients, {patients[0]} before", after[0], patients[0]
         ),
-        await toolkit.replicas_equal(stage),
+        await queries.replicas_equal(stage),
     ]
 
 
@@ -181,17 +183,17 @@ async def load(stage: Stage) -> Sequence[Finding]:
     total = "SELECT count(*) FROM appointments"
     (before,) = await ask(stage, leads, total)
     began = now_ns()
-    await toolkit.write(stage, leads, *((insert, (LOADED,)) for _ in range(APPOINTMENTS)))
+    await queries.write(stage, leads, *((insert, (LOADED,)) for _ in range(APPOINTMENTS)))
     insert_s = round(seconds_between(began, now_ns()), 3)
-    lag_s, seen = await toolkit.on_every_node(stage, counted, (APPOINTMENTS,), LAG_S_MAX + 5)
-    await toolkit.write(stage, leads, ("DELETE FROM appointments WHERE appointment_type = %s", (LOADED,)))
-    _, cleaned = await toolkit.on_every_node(stage, total, before, 10.0)
+    lag_s, seen = await queries.on_every_node(stage, counted, (APPOINTMENTS,), LAG_S_MAX + 5)
+    await queries.write(stage, leads, ("DELETE FROM appointments WHERE appointment_type = %s", (LOADED,)))
+    _, cleaned = await queries.on_every_node(stage, total, before, 10.0)
     nodes = len(stage.cluster.spec.nodes)
     summary = f"{APPOINTMENTS} appointments, made in {insert_s} s, are"
     return [
-        toolkit.same_everywhere("appointments", seen, (APPOINTMENTS,), nodes, summary),
+        queries.same_everywhere("appointments", seen, (APPOINTMENTS,), nodes, summary),
         within_limit("lag_s", lag_s, LAG_S_MAX, "every node has them after", unit=" s"),
-        toolkit.same_everywhere("cleaned", cleaned, before, nodes, f"{before[0]} appointments as before are"),
+        queries.same_everywhere("cleaned", cleaned, before, nodes, f"{before[0]} appointments as before are"),
     ]
 
 
@@ -216,9 +218,9 @@ async def partition(stage: Stage) -> Sequence[Finding]:
 
         await wait_for(noticed, limit + FAILOVER_S_MAX, f"somebody to notice that {old} is cut off")
         detected_s = round(seconds_between(began, now_ns()), 3)
-        new, took_s = await toolkit.new_primary(stage, old, began, limit + FAILOVER_S_MAX)
+        new, took_s = await queries.new_primary(stage, old, began, limit + FAILOVER_S_MAX)
         try:
-            await toolkit.write(stage, old, ("INSERT INTO outlast_beat VALUES (now())", ()))
+            await queries.write(stage, old, ("INSERT INTO outlast_beat VALUES (now())", ()))
             both = True
         except ClusterError as error:
             stage.say(f"{old} takes no write, as it must be: {error.message}")
@@ -231,7 +233,7 @@ async def partition(stage: Stage) -> Sequence[Finding]:
             f"{old} was cut off, and another was named to lead, after",
             unit=" s",
         ),
-        toolkit.failover_finding(stage, took_s, f"{new} took a write"),
+        queries.failover_finding(stage, took_s, f"{new} took a write"),
         expect(
             "no_split_brain",
             not both,
@@ -240,7 +242,7 @@ async def partition(stage: Stage) -> Sequence[Finding]:
             False,
         ),
         within_limit("recovery_s", recovery_s, REJOIN_S_MAX, "whole again after the heal", unit=" s"),
-        await toolkit.replicas_equal(stage),
+        await queries.replicas_equal(stage),
     ]
 
 

@@ -15,10 +15,10 @@ from outlast.clock import now_ns, seconds_between
 from outlast.errors import ClusterError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.experiments.suites.toolkit import FAILOVER_S_MAX, ask, injected, make_table, within_limit
+from outlast.experiments.suites.toolkit import injected, within_limit
+from outlast.plugins.postgres.suites import queries
+from outlast.plugins.postgres.suites.queries import FAILOVER_S_MAX, ask, make_table
 from outlast.systems.base import Role
-
-TITLE: Final = "Applications go on through real failures: load, vectors, parallel writers, spread reads"
 
 FAILOVERS: Final = 3
 ROWS: Final = 100
@@ -35,22 +35,22 @@ _HASHED: Final = f"SELECT count(*), md5(coalesce(string_agg(id || body, ',' ORDE
 async def _end_to_end(stage: Stage) -> Sequence[Finding]:
     await make_table(stage, TABLE, "id int PRIMARY KEY, body text")
     old = await toolkit.primary(stage)
-    await toolkit.write(
+    await queries.write(
         stage, old, (f"INSERT INTO {TABLE} SELECT n, 'row ' || n FROM generate_series(1, %s) AS n", (ROWS,))
     )
     (before,) = await ask(stage, old, _HASHED)
     began = now_ns()
     async with injected(stage, "process_stop", (old,), process="manager"):
-        new, took_s = await toolkit.new_primary(
+        new, took_s = await queries.new_primary(
             stage, old, began, stage.cluster.model.outage_s + FAILOVER_S_MAX
         )
         (after,) = await ask(stage, new, _HASHED)
-        await toolkit.write(stage, new, (f"INSERT INTO {TABLE} VALUES (%s, 'after')", (ROWS + 1,)))
+        await queries.write(stage, new, (f"INSERT INTO {TABLE} VALUES (%s, 'after')", (ROWS + 1,)))
     recovery_s = await toolkit.whole(stage)
     (last,) = await ask(stage, new, _HASHED)
-    _, seen = await toolkit.on_every_node(stage, _HASHED, last, 10.0)
+    _, seen = await queries.on_every_node(stage, _HASHED, last, 10.0)
     return [
-        toolkit.failover_finding(
+        queries.failover_finding(
             stage, took_s, f"{new} took a write after {old}'s manager and server were stopped"
         ),
         expect(
@@ -61,7 +61,7 @@ async def _end_to_end(stage: Stage) -> Sequence[Finding]:
         within_limit(
             "recovery_s", recovery_s, FAILOVER_S_MAX, "whole again after the node was started", unit=" s"
         ),
-        toolkit.same_everywhere("on_all", seen, last, len(stage.cluster.spec.nodes), f"{ROWS + 1} rows"),
+        queries.same_everywhere("on_all", seen, last, len(stage.cluster.spec.nodes), f"{ROWS + 1} rows"),
     ]
 
 
@@ -74,7 +74,7 @@ async def _parallel(stage: Stage) -> Sequence[Finding]:
         for n in range(WRITES_EACH):
             row = (number * WRITES_EACH + n, f"writer {number}")
             with contextlib.suppress(ClusterError):
-                await toolkit.write(stage, leads, (f"INSERT INTO {TABLE} VALUES (%s, %s)", row))
+                await queries.write(stage, leads, (f"INSERT INTO {TABLE} VALUES (%s, %s)", row))
                 acked += 1
         return acked
 
@@ -87,7 +87,7 @@ async def _parallel(stage: Stage) -> Sequence[Finding]:
     return [
         within_limit("success", round(acked / tried, 4), PARALLEL_SHARE_MIN, summary, at_least=True),
         within_limit("kept", kept[0], acked, "of the acknowledged writes are there", at_least=True),
-        await toolkit.replicas_equal(stage),
+        await queries.replicas_equal(stage),
     ]
 
 
@@ -99,21 +99,21 @@ async def _several_failovers(stage: Stage) -> Sequence[Finding]:
     for number in range(FAILOVERS):
         old = leaders[-1]
         many = f"INSERT INTO {TABLE} SELECT n, 'round {number}' FROM generate_series(%s::int, %s::int) AS n"
-        await toolkit.write(stage, old, (many, (written + 1, written + ROWS)))
+        await queries.write(stage, old, (many, (written + 1, written + ROWS)))
         written += ROWS
         began = now_ns()
         async with injected(stage, "process_stop", (old,), process="manager"):
-            new, seconds = await toolkit.new_primary(
+            new, seconds = await queries.new_primary(
                 stage, old, began, stage.cluster.model.outage_s + FAILOVER_S_MAX
             )
         took.append(seconds)
         leaders.append(new)
         await toolkit.whole(stage)
     (kept,) = await ask(stage, leaders[-1], f"SELECT count(*), count(DISTINCT id) FROM {TABLE}")
-    writable = await toolkit.writable_nodes(stage)
+    writable = await queries.writable_nodes(stage)
     summary = f"{' → '.join(leaders)}; the longest of {FAILOVERS} failovers took"
     return [
-        toolkit.failover_finding(stage, max(took), summary),
+        queries.failover_finding(stage, max(took), summary),
         within_limit("rows", kept[0], written, f"rows after {FAILOVERS} failovers", at_least=True),
         expect(
             "one_primary",
@@ -122,17 +122,17 @@ async def _several_failovers(stage: Stage) -> Sequence[Finding]:
             len(writable),
             1,
         ),
-        await toolkit.replicas_equal(stage),
+        await queries.replicas_equal(stage),
     ]
 
 
 async def _reads_scale(stage: Stage) -> Sequence[Finding]:
     await make_table(stage, TABLE, "id int PRIMARY KEY, body text")
     leads = await toolkit.primary(stage)
-    await toolkit.write(
+    await queries.write(
         stage, leads, (f"INSERT INTO {TABLE} SELECT n, 'x' FROM generate_series(1, %s) AS n", (ROWS,))
     )
-    await toolkit.on_every_node(stage, f"SELECT count(*) FROM {TABLE}", (ROWS,), 10.0)
+    await queries.on_every_node(stage, f"SELECT count(*) FROM {TABLE}", (ROWS,), 10.0)
     view = await stage.cluster.view()
     nodes = [node.name for node in view.nodes if node.role in (Role.PRIMARY, Role.STANDBY, Role.READ_ONLY)]
     gone = next(node for node in nodes if node != leads)

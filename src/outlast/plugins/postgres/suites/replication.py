@@ -15,10 +15,10 @@ from outlast.clock import now_ns, seconds_between
 from outlast.errors import UnavailableError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
-from outlast.experiments.suites.toolkit import ask, ask_above, injected, make_table, within_limit
+from outlast.experiments.suites.toolkit import injected, within_limit
+from outlast.plugins.postgres.suites import queries
+from outlast.plugins.postgres.suites.queries import ask, ask_above, make_table
 from outlast.systems.base import Role
-
-TITLE: Final = "Every standby streams through a slot, shows the same bytes soon, and catches up after a delay"
 
 ROW_BYTES: Final = 5000
 ROW_S_MAX: Final = 2.0
@@ -60,12 +60,12 @@ async def _same_bytes(stage: Stage) -> Sequence[Finding]:
     # Never the same twice: a standby that is behind must not pass with the row of an earlier run.
     body = "".join(hashlib.sha256(f"{now_ns()}/{n}".encode()).hexdigest() for n in range(80))[:ROW_BYTES]
     expected = hashlib.sha256(body.encode()).hexdigest()
-    await toolkit.write(stage, leads, (f"INSERT INTO {TABLE} VALUES (1, %s)", (body,)))
+    await queries.write(stage, leads, (f"INSERT INTO {TABLE} VALUES (1, %s)", (body,)))
     hashed = f"SELECT encode(sha256(body::bytea), 'hex') FROM {TABLE} WHERE id = 1"
-    took_s, seen = await toolkit.on_every_node(stage, hashed, (expected,), ROW_S_MAX + 3)
+    took_s, seen = await queries.on_every_node(stage, hashed, (expected,), ROW_S_MAX + 3)
     summary = f"sha256 of a row of {ROW_BYTES} bytes is what was written"
     return [
-        toolkit.same_everywhere("sha256", seen, (expected,), len(stage.cluster.spec.nodes), summary),
+        queries.same_everywhere("sha256", seen, (expected,), len(stage.cluster.spec.nodes), summary),
         within_limit("seconds", took_s, ROW_S_MAX, "the row is on every node after", unit=" s"),
     ]
 
@@ -121,12 +121,12 @@ async def _bulk(stage: Stage) -> Sequence[Finding]:
     await make_table(stage, TABLE, "id int PRIMARY KEY, body text")
     leads = await toolkit.primary(stage)
     rows = [(f"INSERT INTO {TABLE} VALUES (%s, %s)", (n, f"row {n}")) for n in range(BULK)]
-    await toolkit.write(stage, leads, *rows)
-    took_s, seen = await toolkit.on_every_node(
+    await queries.write(stage, leads, *rows)
+    took_s, seen = await queries.on_every_node(
         stage, f"SELECT count(*) FROM {TABLE}", (BULK,), BULK_S_MAX + 3
     )
     return [
-        toolkit.same_everywhere(
+        queries.same_everywhere(
             "rows", seen, (BULK,), len(stage.cluster.spec.nodes), f"{BULK} of {BULK} rows"
         ),
         within_limit("seconds", took_s, BULK_S_MAX, "all rows are on every node after", unit=" s"),
@@ -139,11 +139,11 @@ async def _catch_up(stage: Stage) -> Sequence[Finding]:
     many = f"INSERT INTO {TABLE} SELECT n, repeat('x', 200) FROM generate_series(1, {BACKLOG}) AS n"
     counted = f"SELECT count(*) FROM {TABLE}"
     async with injected(stage, "walreceiver_block", (behind,)):
-        await toolkit.write(stage, leads, (many, ()))
+        await queries.write(stage, leads, (many, ()))
         await asyncio.sleep(BEHIND_S)
         (seen_behind,) = await ask(stage, behind, counted)
     healed = now_ns()
-    _, seen = await toolkit.on_every_node(stage, counted, (BACKLOG,), CATCH_UP_S_MAX + 5)
+    _, seen = await queries.on_every_node(stage, counted, (BACKLOG,), CATCH_UP_S_MAX + 5)
     took_s = round(seconds_between(healed, now_ns()), 3)
     return [
         expect(
@@ -158,7 +158,7 @@ async def _catch_up(stage: Stage) -> Sequence[Finding]:
             f"{behind} has caught up with {BACKLOG} rows after",
             unit=" s",
         ),
-        toolkit.same_everywhere("rows", seen, (BACKLOG,), len(stage.cluster.spec.nodes), f"{BACKLOG} rows"),
+        queries.same_everywhere("rows", seen, (BACKLOG,), len(stage.cluster.spec.nodes), f"{BACKLOG} rows"),
     ]
 
 
@@ -173,9 +173,9 @@ async def _late_packets(stage: Stage) -> Sequence[Finding]:
     leads, behind = await toolkit.primary(stage), (await toolkit.standbys(stage))[-1]
     async with injected(stage, "net_delay", (behind,), delay_ms=150, peers="nodes"):
         rows = [(f"INSERT INTO {TABLE} VALUES (%s, 'late')", (n,)) for n in range(10)]
-        await toolkit.write(stage, leads, *rows)
+        await queries.write(stage, leads, *rows)
     healed = now_ns()
-    _, seen = await toolkit.on_every_node(stage, f"SELECT count(*) FROM {TABLE}", (10,), CATCH_UP_S_MAX + 5)
+    _, seen = await queries.on_every_node(stage, f"SELECT count(*) FROM {TABLE}", (10,), CATCH_UP_S_MAX + 5)
     took_s = round(seconds_between(healed, now_ns()), 3)
     return [
         within_limit(
@@ -185,8 +185,8 @@ async def _late_packets(stage: Stage) -> Sequence[Finding]:
             f"{behind}, its packets 150 ms late, has all rows after",
             unit=" s",
         ),
-        toolkit.same_everywhere("rows", seen, (10,), len(stage.cluster.spec.nodes), "ten rows"),
-        await toolkit.replicas_equal(stage),
+        queries.same_everywhere("rows", seen, (10,), len(stage.cluster.spec.nodes), "ten rows"),
+        await queries.replicas_equal(stage),
     ]
 
 

@@ -12,19 +12,17 @@ import psycopg
 from outlast.checkers.base import Finding
 from outlast.errors import ClusterError
 from outlast.experiments.suites import toolkit
-from outlast.experiments.suites.expected import Case, Expected
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
 from outlast.hosts.base import Program
 from outlast.pace import scaled
 from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.server import NODE_SETTING
+from outlast.plugins.postgres.suites import queries
 from outlast.routes.registry import route
 from outlast.systems.base import HasServers, Role
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.wait import wait_for
-
-TITLE: Final = "A cluster survives the loss of a site, and of the link between two sites"
 
 DELAYS_MS: Final = (10, 25, 50)
 """One way: across a region, a continent, an ocean."""
@@ -39,7 +37,7 @@ async def _commit_s(stage: Stage, synchronous_commit: str) -> float:
     cluster = stage.cluster
     assert isinstance(cluster, HasServers)
     try:
-        async with await cluster.connect(_A, timeout_s=scaled(toolkit.STATEMENT_TIMEOUT_S)) as connection:
+        async with await cluster.connect(_A, timeout_s=scaled(queries.STATEMENT_TIMEOUT_S)) as connection:
             await connection.execute(
                 "SELECT set_config('synchronous_commit', %s, false)", (synchronous_commit,)
             )
@@ -71,7 +69,7 @@ async def _read_at(stage: Stage, kind: str) -> str:
     host, psql = stage.cluster.lab.hosts[_A], postgres_of(stage.cluster.spec).program("psql")
     argv = [psql, "-XAtc", f"SHOW {NODE_SETTING}", route(stage.cluster, kind, Role.STANDBY).dsn]
     client = Program("psql", argv, "log/psql.log", {"PGPASSFILE": str(host.folder / PASSFILE)}, POSTGRES_UID)
-    done = await host.run(client, timeout_s=toolkit.STATEMENT_TIMEOUT_S)
+    done = await host.run(client, timeout_s=queries.STATEMENT_TIMEOUT_S)
     return (done.stdout + done.stderr).strip()
 
 
@@ -82,7 +80,7 @@ async def _reads_go_to(stage: Stage, name: str, node: str) -> Finding:
                 return f"by {kind}: {', '.join(sorted(others))}"
         return ""
 
-    await wait_for(unmet, toolkit.FAILOVER_S_MAX, f"all reads to go to {node}")
+    await wait_for(unmet, queries.FAILOVER_S_MAX, f"all reads to go to {node}")
     return expect(name, True, f"by libpq and by HAProxy all reads go to {node}")
 
 
@@ -123,55 +121,5 @@ CHECKS: Final = (
             "links={}",
             "prefer_zone=c",
         ),
-    ),
-)
-
-_MONITORED: Final = (
-    "dataset=null",
-    "ports={}",
-    "nodes=2",
-    "services=[]",
-    f"zones={{a: [{_A}], b: [{_B}], witness: [monitor]}}",
-)
-
-CASES: Final = (
-    Case("zone-lost", "One of three zones loses power", "site-lost", "three-zones"),
-    Case(
-        "site-lost-without-witness",
-        "The lost site held two of the three etcd members",
-        "site-lost",
-        "two-sites-and-witness",
-        (
-            "zones={a: [pg-node-1, etcd-node-1, etcd-node-3], b: [pg-node-2, etcd-node-2]}",
-            "links={a-b: {delay: 5ms}}",
-        ),
-        Expected(("outage", "leader_changes"), "the surviving site has no etcd quorum", must=True),
-    ),
-    Case(
-        "site-link-lost-strict",
-        "The link to the only standby is lost under sync=strict",
-        "site-link-lost",
-        "two-sites-and-witness",
-        ("sync=strict",),
-        Expected(("outage",), "commits wait for the standby for as long as the link is down", must=True),
-    ),
-    Case(
-        "site-link-lost-monitor",
-        "The same link is lost under pg_auto_failover, whose monitor still sees both nodes",
-        "site-link-lost",
-        "pg_auto_failover",
-        _MONITORED,
-        Expected(
-            ("outage",),
-            "the monitor finds both nodes healthy, so commits wait until the link is back",
-            must=True,
-        ),
-    ),
-    Case(
-        "site-link-lost-monitor-control",
-        "The same with sync=off: writes go on, and no standby is promoted",
-        "site-link-lost",
-        "pg_auto_failover",
-        (*_MONITORED, "sync=off"),
     ),
 )

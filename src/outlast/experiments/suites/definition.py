@@ -1,0 +1,165 @@
+"""What a suite is, and how one is read from its plugin.
+
+A plugin lists its suite files as ``suites="suites/*.yaml"``. The drills in a directory with the suite's name belong to
+it, whichever plugin has them, and such a directory is a suite even without a file. docs/suites.md lists the keys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from importlib import import_module
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.checkers.base import Finding, Verdict
+from outlast.config import drill_suites
+from outlast.config.document import Document, did_you_mean, read_document
+from outlast.config.validate import validate
+from outlast.errors import ConfigError
+from outlast.experiments.suites.expected import Case, Expected
+from outlast.experiments.suites.suite_file import SuiteFile
+from outlast.history.history import JSON
+from outlast.registry import Registry
+from outlast.systems.base import CAPABILITIES, Cluster
+
+SUITES: Final[Registry[object]] = Registry("suites")
+"""The path of each suite's file, or a module that has the file's keys in capitals: ``TITLE``, ``CHECKS``, …"""
+
+
+@dataclass(frozen=True, slots=True)
+class Stage:
+    """What a check in code is given: a healthy cluster, the suite's seed, and a function that reports progress."""
+
+    cluster: Cluster
+    seed: int
+    say: Callable[[str], None]
+
+
+@dataclass(frozen=True, slots=True)
+class SuiteCheck:
+    """A test in code, for what a drill's timeline cannot express.
+
+    Attributes:
+        run: Returns the findings, and repairs what it broke. A ClusterError that it raises is a failure.
+        needs: Capabilities without which it is skipped, as in a drill.
+        confined: It touches only its own tables, so it may run on an attached cluster.
+        settings: ``key=value`` texts. With any, it gets a cluster of its own and need not repair it.
+    """
+
+    name: str
+    title: str
+    run: Callable[[Stage], Awaitable[Sequence[Finding]]]
+    needs: tuple[str, ...] = ()
+    confined: bool = False
+    settings: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Suite:
+    """Drills, checks and cases that belong together.
+
+    Attributes:
+        system: A preset, or None for each drill's own.
+        settings: ``key=value`` texts for its clusters. The user's settings override them.
+        watched: Its clusters have monitoring.
+        own_systems: Each drill is about the system that it names, and is skipped when the user asks for another.
+    """
+
+    name: str
+    title: str
+    system: str | None
+    drills: tuple[str, ...]
+    checks: tuple[SuiteCheck, ...]
+    cases: tuple[Case, ...] = ()
+    settings: tuple[str, ...] = ()
+    watched: bool = False
+    own_systems: bool = False
+
+    def only(self, names: Sequence[str]) -> Suite:
+        """Return the suite with just these tests. Raises ConfigError for one that it lacks."""
+        known = [*self.drills, *(check.name for check in self.checks), *(case.name for case in self.cases)]
+        for name in names:
+            if name not in known:
+                raise ConfigError(f"the suite {self.name} has no {name!r}", hint=did_you_mean(name, known))
+        return replace(
+            self,
+            drills=tuple(name for name in self.drills if name in names),
+            checks=tuple(check for check in self.checks if check.name in names),
+            cases=tuple(case for case in self.cases if case.name in names),
+        )
+
+
+def expect(name: str, holds: bool, summary: str, value: JSON = None, limit: JSON = None) -> Finding:
+    """Return a finding that passes if a condition holds, and fails otherwise."""
+    return Finding(name, Verdict.PASS if holds else Verdict.FAIL, summary, value=value, limit=limit)
+
+
+def suite_names() -> tuple[str, ...]:
+    """Return the names of all suites, sorted."""
+    return tuple(sorted({*drill_suites(), *SUITES}))
+
+
+def load_suite(name: str) -> Suite:
+    """Return a suite by name. Raises ConfigError for an unknown name, and for a mistake in the suite's file."""
+    if name not in suite_names():
+        raise ConfigError(f"there is no suite {name}", hint=did_you_mean(name, suite_names()))
+    own = drill_suites().get(name, ())
+    suite = declared_suite(name)
+    return replace(suite, drills=(*own, *(drill for drill in suite.drills if drill not in own)))
+
+
+def declared_suite(name: str) -> Suite:
+    """Return what a suite's file or module declares, without the drills of its directory."""
+    source: Any = SUITES.get(name)
+    if isinstance(source, Path):
+        owner = SUITES.plugin_of(name)
+        return _read(name, source, owner.package if owner else None)
+    defaults = Suite(name, "", None, (), ())
+    keys = [key for key in Suite.__dataclass_fields__ if key != "name" and hasattr(source, key.upper())]
+    return replace(defaults, **{key: getattr(source, key.upper()) for key in keys})
+
+
+def _read(name: str, path: Path, package: str | None) -> Suite:
+    document = read_document(path)
+    file = validate(SuiteFile, document)
+    checks = list(_checks(file, document, package))
+    names = {*drill_suites().get(name, ()), *file.drills}
+    for test, key in (
+        *((check.name, ("checks", index)) for index, check in checks),
+        *((case.name, ("cases", index, "name")) for index, case in enumerate(file.cases)),
+    ):
+        if test in names:
+            raise document.error(f"the suite has another test called {test}", key, hint="rename one of them")
+        names.add(test)
+    cases = tuple(
+        Case(
+            *(case.name, case.title, case.drill, str(case.system or file.system), case.settings),
+            case.expected and Expected(**vars(case.expected)),
+        )
+        for case in file.cases
+    )
+    return Suite(
+        *(name, file.title, file.system, tuple(dict.fromkeys(file.drills))),
+        *(tuple(check for _, check in checks), cases, file.settings, file.watched, file.own_systems),
+    )
+
+
+def _checks(file: SuiteFile, document: Document, package: str | None) -> Iterator[tuple[int, SuiteCheck]]:
+    """Import the checks that a file refers to. Yields each with the index of its reference."""
+    for index, reference in enumerate(file.checks):
+        module, _, attribute = reference.partition(":")
+        key = ("checks", index)
+        try:
+            found = getattr(import_module(module, package), attribute)
+        except (Exception, SystemExit) as error:  # another package's code can raise anything
+            raise document.error(f"cannot be imported: {type(error).__name__}: {error}", key) from error
+        for check in found if isinstance(found, tuple | list) else (found,):
+            if not isinstance(check, SuiteCheck):
+                raise document.error(
+                    f"must be a SuiteCheck or a tuple of them, got {type(check).__name__}", key
+                )
+            if unknown := [need for need in check.needs if need not in CAPABILITIES]:
+                message = f"{check.name} needs {unknown[0]}, which is not a capability"
+                raise document.error(message, key, hint=did_you_mean(unknown[0], CAPABILITIES))
+            yield index, check

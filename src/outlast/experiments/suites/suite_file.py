@@ -1,0 +1,97 @@
+"""The keys of a suite's YAML file, and their validation."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from typing import Annotated
+
+from pydantic import AfterValidator
+from pydantic.dataclasses import dataclass
+
+from outlast.config.document import did_you_mean
+from outlast.config.fields import STRICT, Line, Name, Switch, problem
+from outlast.config.loader import DRILLS, PRESETS
+from outlast.config.overrides import split_overrides
+from outlast.errors import ConfigError
+
+
+def _one_of(known: Mapping[str, object], kind: str) -> Callable[[str], str]:
+    def check(name: str) -> str:
+        if name not in known:
+            raise problem(f"there is no {kind} {name}", hint=did_you_mean(name, sorted(known)))
+        return name
+
+    return check
+
+
+def _setting(text: str) -> str:
+    try:
+        split_overrides([text])
+    except ConfigError as error:
+        raise problem(f"{error.key or text} {error.reason}", hint=error.hint) from error
+    return text
+
+
+def _cluster_setting(text: str) -> str:
+    if split_overrides([_setting(text)])[1]:
+        raise problem(f"{text} is not a setting of a cluster", hint="set it in a drill or a case")
+    return text
+
+
+def _reference(text: str) -> str:
+    if not re.fullmatch(r"[\w.]+:\w+", text):
+        raise problem(f"must be module:attribute, got {text!r}", hint="for example .checks:CHECKS")
+    return text
+
+
+_Drill = Annotated[Name, AfterValidator(_one_of(DRILLS, "drill"))]
+_Preset = Annotated[Name, AfterValidator(_one_of(PRESETS, "preset"))]
+
+
+@dataclass(frozen=True, kw_only=True, config=STRICT)
+class ExpectedEntry:
+    """The keys of a case's ``expected``. See ``Expected``."""
+
+    why: Line
+    checks: tuple[Line, ...] = ()
+    must: Switch = False
+    anomalies: tuple[Line, ...] = ()
+    told: Line = ""
+
+    def __post_init__(self) -> None:
+        if not self.checks and not self.told:
+            raise problem(
+                "needs the checks that are expected to fail", hint="for example checks: [lost_writes]"
+            )
+
+
+@dataclass(frozen=True, kw_only=True, config=STRICT)
+class CaseEntry:
+    """The keys of a case. See ``Case``."""
+
+    name: Name
+    title: Line
+    drill: _Drill
+    system: _Preset | None = None
+    settings: tuple[Annotated[Line, AfterValidator(_setting)], ...] = ()
+    expected: ExpectedEntry | None = None
+
+
+@dataclass(frozen=True, kw_only=True, config=STRICT)
+class SuiteFile:
+    """The keys of a suite. See ``Suite``."""
+
+    title: Line = ""
+    system: _Preset | None = None
+    settings: tuple[Annotated[Line, AfterValidator(_cluster_setting)], ...] = ()
+    watched: Switch = False
+    own_systems: Switch = False
+    drills: tuple[_Drill, ...] = ()
+    checks: tuple[Annotated[Line, AfterValidator(_reference)], ...] = ()
+    cases: tuple[CaseEntry, ...] = ()
+
+    def __post_init__(self) -> None:
+        for index, case in enumerate(self.cases):
+            if case.system is None and self.system is None:
+                raise problem("is required unless the suite has one", "cases", index, "system")

@@ -1,0 +1,124 @@
+"""The scenarios of ``outlast chaos``. On each system, a scenario draws only the faults that apply there."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.experiments.campaigns.chaos import RANDOM_NODE, Choice, Scenario
+
+_PRIMARY: Final = (
+    Choice("process_kill", "primary", 3, {"process": "server"}),
+    Choice("host_power_off", "primary", 2),
+    Choice("host_restart", "primary", 2),
+    Choice("host_frozen", "primary", 1),
+    Choice("backend_terminate", "primary", 2),
+)
+_PRIMARY_LOST: Final = (
+    Choice("host_power_off", "primary", 3, until_failover=True),
+    Choice("host_frozen", "primary", 1, until_failover=True),
+)
+"""After these somebody else must lead: nothing restarts the server while its host is away."""
+
+_MANAGER_LOST: Final = Choice("process_kill", "primary", 3, {"process": "manager"}, until_failover=True)
+"""Its lease in the DCS expires while its server lives on."""
+
+_NODES: Final = (
+    Choice("process_kill", RANDOM_NODE, 3, {"process": "server"}),
+    Choice("process_pause", RANDOM_NODE, 1, {"process": "server"}),
+    Choice("host_restart", RANDOM_NODE, 2),
+    Choice("host_frozen", RANDOM_NODE, 1),
+    Choice("cpu_starve", RANDOM_NODE, 2, {"share_percent": 20.0}),
+)
+_STANDBYS: Final = (
+    Choice("replay_pause", "one-standby", 1),
+    Choice("walreceiver_block", "one-standby", 1),
+)
+_NODE_LOST: Final = (
+    Choice("process_kill", RANDOM_NODE, 2, {"process": "server"}),
+    Choice("host_restart", RANDOM_NODE, 1),
+    Choice("host_power_off", RANDOM_NODE, 1),
+)
+_SUSTAINED: Final = (
+    Choice("process_kill", RANDOM_NODE, 3, {"process": "server"}),
+    Choice("host_restart", "one-standby", 2),
+    Choice("net_delay", RANDOM_NODE, 1, {"delay_ms": 20.0}),
+    Choice("cpu_starve", RANDOM_NODE, 1, {"share_percent": 50.0}),
+)
+_WIRES: Final = (
+    Choice("net_partition", "one-standby", 2),
+    Choice("net_partition", "primary", 2),
+    Choice("net_partition", RANDOM_NODE, 1, {"kind": "one-way-in"}),
+    Choice("net_partition", RANDOM_NODE, 1, {"kind": "one-way-out"}),
+    Choice("net_partition", RANDOM_NODE, 1, {"kind": "dcs-only"}),
+)
+_STORE: Final = (
+    Choice("dcs_kill", "dcs-leader", 3),
+    Choice("dcs_kill", "dcs-member", 2),
+    Choice("dcs_slow", "dcs-leader", 2),
+    Choice("dcs_pause", "dcs-majority", 1),
+    Choice("dcs_kill", "dcs-all", 1),
+)
+_STORE_LOST: Final = (
+    Choice("dcs_kill", "dcs-leader", 3),
+    Choice("dcs_kill", "dcs-member", 1),
+    Choice("dcs_pause", "dcs-majority", 1),
+)
+
+_MEMBERS: Final = (
+    Choice("process_kill", "primary", 3, {"process": "server"}),
+    Choice("process_kill", RANDOM_NODE, 3, {"process": "server"}),
+    Choice("process_stop", RANDOM_NODE, 1, {"process": "server"}),
+    Choice("process_pause", RANDOM_NODE, 2, {"process": "server"}),
+    Choice("host_power_off", RANDOM_NODE, 2),
+    Choice("host_power_off", "majority", 1),
+    Choice("host_frozen", RANDOM_NODE, 1),
+    Choice("net_partition", "primary", 3),
+    Choice("net_partition", RANDOM_NODE, 1, {"kind": "one-way-in"}),
+    Choice("net_partition", RANDOM_NODE, 1, {"kind": "one-way-out"}),
+    Choice("net_partition", RANDOM_NODE, 1, {"kind": "majority-ring"}),
+    Choice("net_delay", RANDOM_NODE, 1, {"delay_ms": 100.0}),
+    Choice("net_loss", RANDOM_NODE, 1, {"loss_percent": 20}),
+    Choice("cpu_starve", RANDOM_NODE, 1, {"share_percent": 20.0}),
+)
+
+ALL: Final = Scenario(
+    "faults of every kind, some at the same time",
+    (*_PRIMARY, _MANAGER_LOST, *_NODES, *_STANDBYS, *_WIRES, *_STORE),
+    together=0.35,
+)
+ANY_NODE: Final = Scenario(
+    "a node drawn from the cluster fails, again and again", _NODES, namesake=_NODE_LOST
+)
+PRIMARY_FAILURE: Final = Scenario(
+    "whoever is primary fails, and another takes over",
+    (*_PRIMARY[:3], *_PRIMARY_LOST),
+    namesake=_PRIMARY_LOST,
+    checks={"leader_changes": 1},
+)
+NETWORK_PARTITION: Final = Scenario("nodes are cut off, in both directions or one", _WIRES)
+NETWORK_DELAY: Final = Scenario(
+    "packets of a node arrive 150 ms late",
+    (
+        Choice("net_delay", RANDOM_NODE, 2, {"delay_ms": 150.0}),
+        Choice("net_delay", "primary", 1, {"delay_ms": 150.0}),
+    ),
+)
+CASCADING: Final = Scenario(
+    "hosts fail one after another", (Choice("cascading", "majority", 2), Choice("cascading", "all", 1))
+)
+ETCD_FAILURE: Final = Scenario("members of the DCS die, hang or grow slow", _STORE, namesake=_STORE_LOST)
+MEMBERS: Final = Scenario(
+    "members of a Raft group fail in every way, some at the same time",
+    _MEMBERS,
+    together=0.35,
+    workload="log",
+    namesake=_NODE_LOST,
+)
+SUSTAINED_LOAD: Final = Scenario(
+    "much load through failures; its throughput and success between them are judged",
+    _SUSTAINED,
+    rate_per_s=1000.0,
+    clients=16,
+    checks={"throughput": 700, "success": 0.99},
+)
+HEALTH: Final = Scenario("a light load and no fault: nothing is changed", rate_per_s=20.0)

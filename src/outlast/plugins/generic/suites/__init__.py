@@ -1,1 +1,0 @@
-"""Suites that span several systems."""

@@ -1,0 +1,79 @@
+# Its drills, and the ways in which a change stream goes wrong without an error. See docs/cdc.md.
+title: A consumer of logical replication gets every change when the primary moves
+cases:
+  - name: cdc-slot-not-kept
+    title: Without a permanent slot, the consumer misses rows after a failover
+    drill: cdc-failover
+    system: patroni
+    settings:
+      - patroni.slots={}
+    expected:
+      checks: [change_stream]
+      anomalies: [missed, phantom]
+      why: a new slot begins at the end of the WAL
+      must: true
+  - name: cdc-without-offsets
+    title: A consumer that relies on its slot gets rows twice after a failover
+    drill: cdc-failover
+    system: patroni
+    settings: [workload.cdc.offsets=0]
+    expected:
+      checks: [change_stream]
+      anomalies: [duplicated, phantom]
+      why: the standby's copy of a slot lags behind the primary's
+      must: true
+  - name: cdc-ahead-of-standby
+    title: The consumer gets rows that no standby has, and the failover discards them
+    drill: cdc-failover
+    system: patroni
+    settings:
+      - "timeline=[{at: 4s, fault: net_partition, on: primary, heal: 4s, params: {kind: replication-only}}, {at: 6s, fault: host_power_off, on: primary, heal: after_failover}]"
+      - checks.outage_s=30
+    expected:
+      checks: [change_stream]
+      anomalies: [phantom, missed]
+      why: logical decoding does not wait for synchronous standbys
+      must: true
+  - name: cdc-subscriber-slot-not-kept
+    title: Without a permanent slot, a subscriber misses rows when the primary restarts or moves
+    drill: cdc-subscriber
+    system: patroni
+    settings:
+      - patroni.slots={}
+    expected:
+      checks: [change_stream]
+      anomalies: [missed]
+      why: a new slot begins at the end of the WAL
+      must: true
+  - name: cdc-failover-slot-not-synced
+    title: A failover slot that no standby has copied is lost with the primary
+    drill: cdc-failover-slot
+    system: patroni
+    settings: [postgresql.parameters.sync_replication_slots=false]
+    expected:
+      checks: [change_stream]
+      anomalies: [missed]
+      why: a new slot begins at the end of the WAL
+      must: true
+  - name: cdc-failover-slot-not-held-back
+    title: Without synchronized_standby_slots, a subscriber keeps rows that the failover discards
+    drill: cdc-failover-slot
+    system: patroni
+    settings:
+      - postgresql.parameters.synchronized_standby_slots=""
+    expected:
+      checks: [change_stream]
+      anomalies: [phantom, missed]
+      why: logical decoding does not wait for synchronous standbys
+      must: true
+  - name: cdc-origin-ahead
+    title: A subscriber whose origin is ahead of the new primary skips that one's first commits
+    drill: cdc-failover-slot
+    system: patroni
+    settings:
+      - postgresql.parameters.synchronized_standby_slots=""
+      - sync=off
+    expected:
+      checks: [change_stream, lost_writes]
+      why: the origin is a position on the old timeline, which the new one uses again for other commits
+      must: true

@@ -1,0 +1,1 @@
+title: The consensus store loses its leader, then its majority

@@ -1,0 +1,9 @@
+title: Patroni keeps the promises of its manual
+settings: [profile=fast]
+checks:
+  - .suite.synchronous:CHECKS
+  - .suite.leadership:CHECKS
+  - .suite.watchdog:CHECKS
+  - .suite.slots:CHECKS
+  - .suite.copies:CHECKS
+  - .suite.citus:CHECKS

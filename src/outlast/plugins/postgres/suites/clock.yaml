@@ -1,0 +1,1 @@
+title: Wall clocks that jump decide nothing

@@ -1,0 +1,3 @@
+title: "Applications go on through real failures: load, vectors, parallel writers, spread reads"
+checks:
+  - .suites.integration:CHECKS

@@ -1,0 +1,1 @@
+title: The manager of the primary, and the monitor, die alone

@@ -1,0 +1,1 @@
+title: Each way to lose a node, a planned move, and who is promoted

@@ -1,0 +1,120 @@
+# Each drill passes, and fails with one setting changed. See docs/pitfalls.md.
+title: Common incidents are survived with the right setting, and found without it
+cases:
+  - name: archive-hangs-control
+    title: archive-hangs with postgresql.parameters.archive_command=sleep 3600
+    drill: archive-hangs
+    system: patroni
+    settings: [postgresql.parameters.archive_command=sleep 3600]
+    expected:
+      checks: [recovery, replicas_equal]
+      why: the old primary waits for its archiver and never shuts down
+      must: true
+  - name: damaged-page-read-control
+    title: damaged-page-read with checksums=off
+    drill: damaged-page-read
+    system: patroni
+    settings: [checksums=off]
+    expected:
+      checks: [set_full, replicas_equal]
+      why: the damaged row is returned as if it were good
+      must: true
+  - name: dcs-slow-control
+    title: dcs-slow with patroni.failsafe_mode=false
+    drill: dcs-slow
+    system: patroni
+    settings: [patroni.failsafe_mode=false]
+    expected:
+      checks: [outage]
+      why: a primary that cannot renew its lease demotes itself
+      must: true
+  - name: dns-down-control
+    title: dns-down with hostnames=dns
+    drill: dns-down
+    system: patroni
+    settings: [hostnames=dns]
+    expected:
+      checks: [outage]
+      why: no standby can look the primary up, so commits wait
+      must: true
+  - name: last-node-waits-control
+    title: last-node-waits with timeline.0.heal=end
+    drill: last-node-waits
+    system: pg_auto_failover
+    settings: [timeline.0.heal=end]
+    expected:
+      checks: [outage, leader_changes]
+      why: the last node stays in report_lsn
+      must: true
+  - name: postmaster-oom-control
+    title: postmaster-oom with postgresql.parameters.synchronous_commit=off
+    drill: postmaster-oom
+    system: patroni
+    settings: [postgresql.parameters.synchronous_commit=off]
+    expected:
+      checks: [lost_writes]
+      why: commits that were only in the WAL buffers are gone, although the host stayed up
+      must: true
+  - name: primary-and-candidate-lost-control
+    title: primary-and-candidate-lost with patroni.synchronous_node_count=1
+    drill: primary-and-candidate-lost
+    system: patroni
+    settings: [patroni.synchronous_node_count=1]
+    expected:
+      checks: [outage, leader_changes]
+      why: the survivor may lack commits, so it is not promoted
+      must: true
+  - name: reader-blocks-commits-control
+    title: reader-blocks-commits with postgresql.parameters.max_standby_streaming_delay=30s
+    drill: reader-blocks-commits
+    system: patroni
+    settings: [postgresql.parameters.max_standby_streaming_delay=30s]
+    expected:
+      checks: [outage]
+      why: commits wait for replay, and replay waits for the reader
+      must: true
+  - name: reader-blocks-promotion-control
+    title: reader-blocks-promotion with postgresql.parameters.max_standby_streaming_delay=-1
+    drill: reader-blocks-promotion
+    system: patroni
+    settings: [postgresql.parameters.max_standby_streaming_delay=-1]
+    expected:
+      checks: [outage, leader_changes]
+      why: promotion waits for replay, and replay waits for the reader
+      must: true
+  - name: rewind-wal-gone-control
+    title: rewind-wal-gone with patroni.postgresql.remove_data_directory_on_rewind_failure=false
+    drill: rewind-wal-gone
+    system: patroni
+    settings: [patroni.postgresql.remove_data_directory_on_rewind_failure=false]
+    expected:
+      checks: [recovery, replicas_equal]
+      why: pg_rewind fails, and the old primary stays on its own timeline
+      must: true
+  - name: standby-needs-old-wal-control
+    title: standby-needs-old-wal with postgresql.parameters.max_slot_wal_keep_size=16MB
+    drill: standby-needs-old-wal
+    system: patroni
+    settings: [postgresql.parameters.max_slot_wal_keep_size=16MB]
+    expected:
+      checks: [recovery, replicas_equal]
+      why: the slot is invalidated, and the standby asks for WAL that is gone
+      must: true
+  - name: sync-standby-flaps-control
+    title: sync-standby-flaps with sync=on
+    drill: sync-standby-flaps
+    system: patroni
+    settings: [sync=on]
+    expected:
+      checks: [outage]
+      why: commits wait for the one synchronous standby each time
+      must: true
+  - name: wal-disk-fills-control
+    title: wal-disk-fills with postgresql.parameters.max_slot_wal_keep_size=-1
+    drill: wal-disk-fills
+    system: patroni
+    settings: [postgresql.parameters.max_slot_wal_keep_size=-1]
+    expected:
+      checks: [outage, recovery, replicas_equal]
+      why: the slot retains WAL until the primary panics; after a failover, pg_rewind may fail on the full disk
+      must: true

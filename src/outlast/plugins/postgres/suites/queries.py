@@ -1,0 +1,226 @@
+"""SQL that checks in code share: reads and writes on one node, waits for a new primary, comparisons of replicas.
+
+Connections bypass the lab's network, so a check reaches a node even when its neighbours cannot. Drills test what
+clients on that network get.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Sequence
+from typing import Any, Final
+
+import psycopg
+
+from outlast.checkers.base import Finding
+from outlast.clock import now_ns, seconds_between
+from outlast.clusters.system_registry import system
+from outlast.errors import ClusterError, HostError
+from outlast.experiments.suites.suite import Stage, expect
+from outlast.experiments.suites.toolkit import primary, standbys, within_limit
+from outlast.pace import scaled
+from outlast.plugins.postgres.servers import contents
+from outlast.plugins.postgres.servers.views import IS_PRIMARY, Connection
+from outlast.systems.base import HasServers
+from outlast.systems.safety import ConfinesLoad
+from outlast.systems.wait import wait_for
+
+STATEMENT_TIMEOUT_S: Final = 15.0
+LOOK_TIMEOUT_S: Final = 1.0
+POLL_S: Final = 0.05
+FAILOVER_S_MAX: Final = 30.0
+"""What requirement B8 and requirement C1 allow a failover."""
+Row = tuple[Any, ...]
+
+
+async def ask(stage: Stage, node: str, query: str, *params: object, timeout_s: float = 5.0) -> list[Row]:
+    """Return the rows a node answers to the application's role. Raises ClusterError in the server's words."""
+    try:
+        connection = await _connect(stage, node, timeout_s)
+        async with connection:
+            return await (await connection.execute(query.encode(), params)).fetchall()
+    except (psycopg.Error, OSError, HostError) as error:
+        raise ClusterError(f"{node} does not answer: {str(error).strip()}") from error
+
+
+async def ask_above(stage: Stage, node: str, query: str, *params: object) -> list[Row]:
+    """Return the rows a node answers to the superuser. Raises ClusterError in the server's words."""
+    cluster = stage.cluster
+    assert isinstance(cluster, HasServers)
+    try:
+        connection = await cluster.connect(node, database=cluster.spec.database, timeout_s=scaled(5.0))
+        async with connection:
+            return await (await connection.execute(query.encode(), params)).fetchall()
+    except (psycopg.Error, OSError, HostError) as error:
+        raise ClusterError(f"{node} does not answer: {str(error).strip()}") from error
+
+
+async def write(stage: Stage, node: str, *statements: tuple[str, Sequence[object]]) -> None:
+    """Run statements one by one on a node as an application does: each waits for the standbys as the cluster is set.
+
+    Raises ClusterError in the server's words, also where a time-out ended the wait for a standby: the server warns that
+    the transaction is committed locally only, and reports success.
+    """
+    unwaited: list[str] = []
+    try:
+        connection = await _connect(stage, node, STATEMENT_TIMEOUT_S)
+        hear_local_commits(connection, unwaited)
+        async with connection:
+            await connection.execute("SET synchronous_commit = on")
+            for text, params in statements:
+                await connection.execute(text.encode(), params)
+    except (psycopg.Error, OSError, HostError) as error:
+        raise ClusterError(f"{node} does not take a write: {str(error).strip()}") from error
+    if unwaited:
+        raise ClusterError(f"{node} has a write that no standby may have: {unwaited[0]}")
+
+
+def hear_local_commits(connection: Connection, told: list[str]) -> None:
+    """Have told filled with what the server says of commits whose wait for a standby was cancelled."""
+
+    def hear(notice: psycopg.errors.Diagnostic) -> None:
+        if "committed locally" in (notice.message_detail or ""):
+            told.append(notice.message_primary or "")
+
+    connection.add_notice_handler(hear)
+
+
+async def make_table(stage: Stage, table: str, columns: str) -> None:
+    """Make a table anew on the primary."""
+    await write(
+        stage,
+        await primary(stage),
+        (f"DROP TABLE IF EXISTS {table}", ()),
+        (f"CREATE TABLE {table} ({columns})", ()),
+    )
+
+
+async def writable_nodes(stage: Stage) -> list[str]:
+    """Return the nodes whose servers say that they are not in recovery."""
+
+    async def writable(node: str) -> bool:
+        try:
+            rows = await ask(stage, node, IS_PRIMARY, timeout_s=LOOK_TIMEOUT_S)
+        except ClusterError:
+            return False
+        return bool(rows[0][0])
+
+    nodes = [node.name for node in stage.cluster.spec.nodes]
+    answers = await asyncio.gather(*(writable(node) for node in nodes))
+    return [node for node, yes in zip(nodes, answers, strict=True) if yes]
+
+
+async def new_primary(stage: Stage, old: str, since_ns: int, timeout_s: float) -> tuple[str, float]:
+    """Wait until another node than old has taken a write; returns it and the seconds since since_ns.
+
+    The write is a transaction that waits for its standbys, so the time is that of a client that tries on.
+    Raises ClusterError.
+    """
+    others = [node.name for node in stage.cluster.spec.nodes if node.name != old]
+    taker = ""
+
+    async def missing() -> str:
+        nonlocal taker
+        for node in others:
+            try:
+                (row,) = await ask(stage, node, IS_PRIMARY, timeout_s=LOOK_TIMEOUT_S)
+                if row[0]:
+                    await write(
+                        stage,
+                        node,
+                        ("CREATE TABLE IF NOT EXISTS outlast_beat (at timestamptz)", ()),
+                        ("INSERT INTO outlast_beat VALUES (now())", ()),
+                    )
+                    taker = node
+                    return ""
+            except ClusterError as error:
+                last = error.message
+            else:
+                last = f"{node} is a standby"
+        return last
+
+    await wait_for(missing, timeout_s, f"another node than {old} to take writes")
+    return taker, round(seconds_between(since_ns, now_ns()), 3)
+
+
+def failover_finding(stage: Stage, took_s: float, summary: str) -> Finding:
+    """Return the finding on how long a failover took.
+
+    Half a minute is the limit, except where a manager's time-outs as it ships add up to more: the sum is it then.
+    """
+    spec, model = stage.cluster.spec, stage.cluster.model
+    slow = system(spec.system).fails_over_slowly and model.outage_s > FAILOVER_S_MAX
+    limit = model.outage_s if slow else FAILOVER_S_MAX
+    return within_limit(
+        "failover_s", took_s, limit, summary + (f" (its model: {model.reason})" if slow else ""), unit=" s"
+    )
+
+
+async def on_every_node(
+    stage: Stage, query: str, expected: Row, timeout_s: float
+) -> tuple[float, dict[str, Row]]:
+    """Wait until every node answers query with the row expected; returns the seconds and what each says then.
+
+    Not reached in time is no error: what was last seen is returned.
+    """
+    began, bound_s = now_ns(), scaled(timeout_s)
+    nodes = [node.name for node in stage.cluster.spec.nodes]
+    seen: dict[str, Row] = {}
+
+    async def ask_node(node: str) -> None:
+        while True:
+            with contextlib.suppress(ClusterError):
+                rows = await ask(stage, node, query)
+                seen[node] = rows[0] if rows else ()
+            if seen.get(node) == expected or seconds_between(began, now_ns()) > bound_s:
+                return
+            await asyncio.sleep(POLL_S)
+
+    await asyncio.gather(*(ask_node(node) for node in nodes))
+    for node in nodes:
+        seen.setdefault(node, ())  # no answer at all
+    return round(seconds_between(began, now_ns()), 3), seen
+
+
+def same_everywhere(name: str, seen: dict[str, Row], expected: Row, nodes: int, summary: str) -> Finding:
+    """Return the finding that every one of so many nodes shows what is expected."""
+    wrong = {node: row for node, row in seen.items() if row != expected}
+    told = f"{summary} on {len(seen) - len(wrong)} of {nodes} nodes" + (f"; {wrong}" if wrong else "")
+    return expect(name, not wrong and len(seen) == nodes, told, len(seen) - len(wrong), nodes)
+
+
+async def replicas_equal(stage: Stage, timeout_s: float = 30.0) -> Finding:
+    """Return the finding that every table has the same content on every node, at the primary's position."""
+    cluster = stage.cluster
+    assert isinstance(cluster, HasServers)
+
+    async def connect(node: str, database: str) -> Connection:
+        assert isinstance(cluster, HasServers)
+        return await cluster.connect(node, database=database, timeout_s=timeout_s)
+
+    only = (cluster.spec.database, cluster.load_schema) if isinstance(cluster, ConfinesLoad) else None
+    try:
+        differences = await contents.compare(
+            connect, await primary(stage), await standbys(stage), timeout_s, only
+        )
+    except (psycopg.Error, OSError, TimeoutError) as error:
+        raise ClusterError(f"the nodes could not be compared: {str(error).strip()}") from error
+    summary = "; ".join(
+        f"{difference.node} differs in {', '.join(difference.tables)}" for difference in differences
+    )
+    return expect(
+        "replicas_equal",
+        not differences,
+        summary or "every table is equal on every node",
+        not differences,
+        True,
+    )
+
+
+async def _connect(stage: Stage, node: str, timeout_s: float) -> Connection:
+    cluster = stage.cluster
+    assert isinstance(cluster, HasServers)
+    return await cluster.connect(
+        node, database=cluster.spec.database, user=cluster.spec.user, timeout_s=scaled(timeout_s)
+    )

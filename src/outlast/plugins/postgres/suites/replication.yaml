@@ -1,0 +1,3 @@
+title: Every standby streams through a slot, shows the same bytes soon, and catches up after a delay
+checks:
+  - .suites.replication:CHECKS

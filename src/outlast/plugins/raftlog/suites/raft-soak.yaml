@@ -1,0 +1,1 @@
+title: A replicated log, and a failure every 20 seconds
