@@ -19,11 +19,11 @@ from outlast.clusters import lifecycle
 from outlast.config import load_cluster
 from outlast.errors import HarnessError
 from outlast.history.op import Outcome
-from outlast.history.soak_rows import BATCH_ROWS, INSERT
 from outlast.hosts.state import new_run_folder
 from outlast.plugins.postgres.soak.diary import Diary
 from outlast.plugins.postgres.soak.director import Director
 from outlast.plugins.postgres.soak.plan import SoakTimes
+from outlast.plugins.postgres.workloads.soak_rows import BATCH_ROWS, INSERT
 
 PACE = 20.0
 BATCHES = 10_000

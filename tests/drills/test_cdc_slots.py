@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from outlast.checkers.base import Verdict, run_checker
-from outlast.checkers.durability.change_stream import ChangeStream
 from outlast.clusters import lifecycle
 from outlast.config import load_cluster
 from outlast.plugins.postgres.faults.sql_fault import rows
+from outlast.plugins.postgres.workloads.cdc.checker import ChangeStream
 
 pytestmark = pytest.mark.lab
 

@@ -10,7 +10,6 @@ import numpy as np
 import pytest
 
 from outlast.checkers.base import Finding, Verdict, run_checker
-from outlast.checkers.durability.change_stream import ChangeStream
 from outlast.errors import HistoryError
 from outlast.history.changes import (
     CHANGES_FILE,
@@ -25,6 +24,7 @@ from outlast.history.changes import (
 from outlast.history.history import FinalRead, History
 from outlast.history.sketch import sketch
 from outlast.history.store import RunDocument, load_run, save_run
+from outlast.plugins.postgres.workloads.cdc.checker import ChangeStream
 
 SERIAL = "0 does cdc 1\n0 does cdc 2\n0 does cdc 3"
 FIRST = StreamStarted("old", 1, 50, 50, 50, True)

@@ -10,11 +10,11 @@ import numpy as np
 import pytest
 
 from outlast.checkers.base import Verdict
-from outlast.checkers.durability.drivers import ExactlyOnce, Reconnect
 from outlast.history.history import FinalRead, History
 from outlast.history.op import Outcome
 from outlast.history.reading import read_ops
 from outlast.history.recorder import Recorder
+from outlast.plugins.postgres.workloads.drivers.checker import ExactlyOnce, Reconnect
 
 Attempt = tuple[int, float, Outcome | None, str]
 """Order, second, outcome (None: it never ends), error."""

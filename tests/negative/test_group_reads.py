@@ -10,10 +10,10 @@ import pytest
 from in_process_log import load_one_node
 
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.logs.group_reads import GroupReads
 from outlast.clock import deadline_ns, now_ns
 from outlast.history.history import History
 from outlast.history.sketch import sketch
+from outlast.plugins.kafka.group_reads import GroupReads
 from outlast.units import NS_PER_S
 from raftlog.groups.events import Heartbeat, Reply
 from raftlog.groups.rebalance import Rebalance

@@ -12,12 +12,12 @@ import pytest
 from in_process_log import load_one_node
 
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.logs.log_transactions import LogTransactions
 from outlast.clock import deadline_ns
 from outlast.history.history import FinalRead, History
-from outlast.history.log_copies import copy_of
 from outlast.history.sketch import sketch
 from outlast.plugins.generic.workloads.log import contents_of
+from outlast.plugins.kafka.log_copies import copy_of
+from outlast.plugins.kafka.transaction_checker import LogTransactions
 from raftlog.store.transaction_index import TransactionIndex
 from raftlog.store.transactions import TransactionalId, Transactions
 

@@ -158,6 +158,7 @@ class WorkloadTraits:
     Attributes:
         checkers: The checks that it lists.
         functions: Those of its operations, which tell them from another workload's.
+        read_function: That of its reads; "" if it has none.
         write_function: That of the writes which the final read finds.
         is_read_back: Whether the final read lists the values that it wrote.
         names_timelines: Whether each acknowledgement names the timeline that it came from.
@@ -170,7 +171,7 @@ class WorkloadTraits:
     checkers: tuple[str, ...] = ()
     functions: tuple[str, ...] = ()
     write_function: str = ""
-    has_reads: bool = False
+    read_function: str = ""
     has_writes: bool = False
     is_read_back: bool = False
     names_timelines: bool = False
@@ -245,7 +246,10 @@ class Terms:
 
         if self.traits.checker_on_requests:
             return self.traits.checker_on_requests(self, checker, add_up)
-        return OnRequests(checker, Requests(self.functions, Access(access), read_back=not self.deletes_rows))
+        requests = Requests(
+            self.functions, Access(access), not self.deletes_rows, read_function=self.traits.read_function
+        )
+        return OnRequests(checker, requests)
 
     @property
     def functions(self) -> tuple[str, ...]:

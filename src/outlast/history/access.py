@@ -2,22 +2,43 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 
+from outlast.errors import PluginError
 from outlast.history.op import Mask, Ops
+from outlast.registry import Registry
 
-_READ_FUNCTIONS: Final = ("read", "read-load", "take")
+_READ_FUNCTIONS: Final = ("read", "take")
 _READ_SUFFIX: Final = "-read"
 _BOOKKEEPING: Final = ("command-started", "command-ended")
 """Recorded about a user's program. They are not sent to the database."""
 _READ_ONLY_SQLSTATE: Final = "25006"
+_WORKLOADS: Final = Registry[object]("workloads")
 
 
-def reads(ops: Ops) -> Mask:
-    """Return the mask of operations that only read. A ``txn`` does when none of its steps writes. O(n)."""
-    mask = with_function(ops, *(f for f in ops.f_names if f in _READ_FUNCTIONS or f.endswith(_READ_SUFFIX)))
+def workload_member(workload: str, member: str) -> Any:
+    """Return an optional member of the workload with this name; None if it has none, or is no longer installed.
+
+    A stored history does not say how its workload names rows or which of its operations read.
+    """
+    try:
+        return getattr(_WORKLOADS.get(workload), member, None)
+    except PluginError:
+        return None
+
+
+def _only_reads(f: str) -> bool:
+    return f in _READ_FUNCTIONS or f.endswith(_READ_SUFFIX) or workload_member(f, "read_function") == f
+
+
+def reads(ops: Ops, also: str = "") -> Mask:
+    """Return the mask of operations that only read. A ``txn`` does when none of its steps writes. O(n).
+
+    also: a workload's own function for reads.
+    """
+    mask = with_function(ops, *(f for f in ops.f_names if f != "txn" and (f == also or _only_reads(f))))
     if ops.payload is not None:
         for index in np.flatnonzero(ops.f_is("txn")).tolist():
             steps = ops.payload[index] or ""
@@ -25,9 +46,9 @@ def reads(ops: Ops) -> Mask:
     return mask
 
 
-def writes(ops: Ops) -> Mask:
+def writes(ops: Ops, read_function: str = "") -> Mask:
     """Return the mask of operations that write. O(n)."""
-    return ~reads(ops) & ~with_function(ops, *_BOOKKEEPING)
+    return ~reads(ops, read_function) & ~with_function(ops, *_BOOKKEEPING)
 
 
 def with_function(ops: Ops, *functions: str) -> Mask:

@@ -5,12 +5,11 @@ from __future__ import annotations
 import json
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from outlast.errors import HistoryError
+from outlast.moved import moved_names
 
-CDC: Final = "cdc"
-"""The workload, and the function of its writes."""
 CHANGES_FILE: Final = "changes.jsonl"
 
 
@@ -81,3 +80,7 @@ def read_changes(folder: Path) -> tuple[StreamEvent, ...]:
         return ()
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise HistoryError(f"cannot be read as a change stream: {error}", file=str(path)) from error
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

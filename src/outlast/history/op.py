@@ -19,6 +19,9 @@ import numpy.typing as npt
 NEVER: Final = np.iinfo(np.int64).max
 """complete_ns and complete_pos of an op that never completed: it stays open to the end of time."""
 
+NOT_OURS: Final = -1
+"""Stands, in a final read, for a row that holds nothing which the workload writes. It is never shown."""
+
 NONE: Final = np.iinfo(np.int64).min
 """key or value of an op that has none."""
 

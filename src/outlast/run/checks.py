@@ -13,7 +13,7 @@ from outlast.config import DrillSpec
 from outlast.errors import ConfigError
 from outlast.extras import MissingExtraError, missing
 from outlast.workloads import WORKLOADS, traits
-from outlast.workloads.base import OwnProgram, Workload
+from outlast.workloads.base import OwnProgram, Workload, as_workload
 
 if TYPE_CHECKING:
     from outlast.checkers.base import Checker
@@ -39,9 +39,9 @@ def _traits(workload: Workload) -> WorkloadTraits:
         checkers=workload.checkers,
         functions=traits.functions(workload),
         write_function=traits.write_function(workload),
-        has_reads=bool(traits.read_function(workload)),
+        read_function=traits.read_function(workload),
         has_writes=traits.has_writes(workload),
-        is_read_back=bool(getattr(workload, "values_sql", "")),
+        is_read_back=getattr(as_workload(workload), "is_read_back", False),
         names_timelines=traits.names_timelines(workload),
         is_program=isinstance(workload, OwnProgram),
         lost_writes_checker=getattr(workload, "lost_writes_checker", None),

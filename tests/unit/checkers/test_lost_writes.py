@@ -12,7 +12,7 @@ from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.durability.lost_writes import LostWrites
 from outlast.history.history import NodeObservation
 from outlast.history.op import Outcome
-from outlast.history.soak_rows import INSERT
+from outlast.plugins.postgres.workloads.soak_rows import INSERT
 
 
 def test_an_unknown_op_may_be_there_or_not() -> None:

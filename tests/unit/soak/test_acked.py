@@ -10,8 +10,8 @@ import pytest
 
 from outlast.history.op import NONE, Outcome
 from outlast.history.recorder import Recorder
-from outlast.history.soak_rows import INSERT, UPDATE
 from outlast.plugins.postgres.soak.acked import Acked, Mark
+from outlast.plugins.postgres.workloads.soak_rows import INSERT, UPDATE
 
 FAR_NS = 10**15
 BIG = 2**62

@@ -17,7 +17,6 @@ from outlast.checkers.availability.errors_outside import ErrorsOutside
 from outlast.checkers.availability.promotions import Promotions, UnplannedPromotions
 from outlast.checkers.availability.replay_lag import ReplayLag
 from outlast.checkers.base import Finding, Verdict
-from outlast.checkers.durability.rows_as_acked import RowsAsAcked
 from outlast.checkers.too_busy import excused
 from outlast.config import load_cluster
 from outlast.config.cluster import NodeSpec
@@ -25,7 +24,6 @@ from outlast.history.formats.events import EventPairer
 from outlast.history.history import FaultRecord, FinalRead, History, NodeContent, NodeObservation
 from outlast.history.lateness import Lateness
 from outlast.history.op import NONE, Ops, Outcome
-from outlast.history.soak_rows import INSERT, ROWS, UPDATE
 from outlast.plugins.postgres.soak.cost import cost_figures
 from outlast.plugins.postgres.soak.figures import (
     INTERRUPTED,
@@ -39,8 +37,10 @@ from outlast.plugins.postgres.soak.figures import (
 )
 from outlast.plugins.postgres.soak.plan import SoakTimes
 from outlast.plugins.postgres.soak.rotation import Rotation
+from outlast.plugins.postgres.soak.rows_as_acked import RowsAsAcked
 from outlast.plugins.postgres.soak.summary import figure_lines, role_words
 from outlast.plugins.postgres.soak.validation import Counts, Validation, not_healthy
+from outlast.plugins.postgres.workloads.soak_rows import INSERT, ROWS, UPDATE
 from outlast.systems.base import Cluster, ClusterView, NodeView, Role
 from outlast.testing.simulated_cluster import SimulatedCluster
 

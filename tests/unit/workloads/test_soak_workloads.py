@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import islice
 from random import Random
 
-from outlast.history.soak_rows import INSERT, UPDATE, row_name
+from outlast.plugins.postgres.workloads.soak_rows import INSERT, UPDATE, row_name
 from outlast.workloads import WORKLOADS, Invocation, Options
 from outlast.workloads.base import OnReadOnly, Paced
 

@@ -107,7 +107,7 @@ CHECKS: Final = (
         finding="outage",
         slowed=Slowed.TIMERS,
     ),
-    _errors("read_errors", "reads", 0, 14, lambda workload: workload.has_reads),
+    _errors("read_errors", "reads", 0, 14, lambda workload: bool(workload.read_function)),
     _errors("write_errors", "writes", None, 15, lambda workload: workload.has_writes),
     CheckDefinition(
         "availability",

@@ -13,11 +13,10 @@ from typing import Final
 import numpy as np
 
 from outlast.checkers.base import Checker, Finding
-from outlast.checkers.durability.writes import final_values, found_in, missing_writes
-from outlast.history.access import reads, with_function, writes
+from outlast.checkers.durability.writes import missing_writes
+from outlast.history.access import reads, with_function, workload_member, writes
 from outlast.history.history import History
 from outlast.history.op import ABANDONED, ABORTED, NO_ROW, Mask, Outcome
-from outlast.history.orders import DRIVERS, PREFIX
 
 REQUESTS: Final = "requests"
 """The workload's name to give to a checker inside ``OnRequests``."""
@@ -41,21 +40,23 @@ class Requests:
         read_back: whether a write counts only if it survived. False where rows are deleted on purpose.
         need_timeline: leave out acknowledged operations that name no timeline, such as a compare-and-set that
             changed no row.
+        read_function: the workload's own function for reads.
     """
 
     functions: tuple[str, ...] = ()
     access: Access = Access.ALL
     read_back: bool = True
     need_timeline: bool = False
+    read_function: str = ""
 
     def select(self, history: History) -> Mask:
         """Return their mask. Transactions that the workload itself chose to roll back are left out. O(n)."""
         ops = history.ops
         mask = np.zeros(len(ops), dtype=np.bool_)
         if self.access is not Access.WRITES:
-            mask |= reads(ops)
+            mask |= reads(ops, self.read_function)
         if self.access is not Access.READS:
-            mask |= writes(ops)
+            mask |= writes(ops, self.read_function)
         if self.functions:
             mask &= with_function(ops, *self.functions)
         if self.need_timeline:
@@ -99,7 +100,8 @@ def known_lost(history: History) -> Mask:
     """Return the writes that are known not to have survived. O(n log n).
 
     A write with a unique value is looked for in the final read. Any other is lost when its WAL position lies beyond the
-    point where the surviving timeline branched off; a loss without a change of timeline is not seen.
+    point where the surviving timeline branched off; a loss without a change of timeline is not seen. A workload whose
+    final read holds something other than its values offers ``lost_ops``.
     """
     ops, final = history.ops, history.final
     lost = np.zeros(len(ops), dtype=np.bool_)
@@ -111,7 +113,7 @@ def known_lost(history: History) -> Mask:
         by_position &= ~ops.f_is(workload)
     for timeline, branched_at in final.timeline_starts:
         lost |= by_position & (ops.timeline < timeline) & (ops.lsn >= branched_at)
-    if (rows := final_values(history, DRIVERS)) is not None:
-        orders = with_function(ops, *(f for f in ops.f_names if f.startswith(PREFIX)))
-        lost |= orders & ~found_in(rows // 2, ops.value)
+    for workload in final.values:
+        if own := workload_member(workload, "lost_ops"):
+            lost |= own(history)
     return lost

@@ -28,7 +28,9 @@ def _split_brain(terms: Terms) -> Checker:
     limit = terms.number("two_writers_s")
     if terms.traits.has_unique_writes:
         return split_brain.SplitBrain(terms.workload, limit)
-    writes = requests.Requests(terms.functions, requests.Access.WRITES, need_timeline=True)
+    writes = requests.Requests(
+        terms.functions, requests.Access.WRITES, need_timeline=True, read_function=terms.traits.read_function
+    )
     return requests.OnRequests(split_brain.SplitBrain(requests.REQUESTS, limit), writes)
 
 

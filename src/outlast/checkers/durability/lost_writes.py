@@ -22,9 +22,9 @@ from outlast.checkers.durability.writes import (
     writes_of,
 )
 from outlast.checkers.values import list_of
+from outlast.history.access import workload_member
 from outlast.history.history import JSON, History
-from outlast.history.op import I64, Mask, Outcome
-from outlast.history.soak_rows import INSERT, NOT_OURS, row_name
+from outlast.history.op import I64, NOT_OURS, Mask, Outcome
 from outlast.units import format_lsn
 
 
@@ -168,9 +168,12 @@ def _evidence(history: History, indices: I64, cause: LostCause | None, what: str
 
 
 def _row(history: History, index: int, details: dict[str, JSON]) -> str:
-    """Return what a write's row is called in its table, and note its id in details where that is not its value."""
+    """Return what a write's row is called in its table, and note its id in details where that is not its value.
+
+    A workload that names its rows offers ``row_name``, and begins the payload of a write with the id of the row.
+    """
     ops = history.ops
-    if ops.f_names[int(ops.f[index])] != INSERT:
+    if (row_name := workload_member(ops.f_names[int(ops.f[index])], "row_name")) is None:
         return str(details["value"])
     told = list_of(ops, index)
     name = row_name(int(ops.value[index]))
@@ -187,6 +190,6 @@ def _value_evidence(workload: str, values: I64, what: str) -> list[Evidence]:
         if value == NOT_OURS:
             evidence.append(Evidence(f"a row that holds no value of {workload} {what}", (), {"value": None}))
         else:
-            name = row_name(value) if workload == INSERT else str(value)
+            name = (workload_member(workload, "row_name") or str)(value)
             evidence.append(Evidence(f"{name} {what}", (), {"value": value}))
     return evidence

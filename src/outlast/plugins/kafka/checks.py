@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING, Final
 from outlast.checkers.definition import CheckDefinition, OnDemand
 
 if TYPE_CHECKING:
-    from outlast.checkers.logs import group_reads, log_transactions
+    from outlast.plugins.kafka import group_reads
+    from outlast.plugins.kafka import transaction_checker as log_transactions
 else:
-    group_reads, log_transactions = OnDemand.each("outlast.checkers.logs", "group_reads log_transactions")
+    group_reads, log_transactions = OnDemand.each(__package__, "group_reads transaction_checker")
 
 CHECKS: Final = (
     CheckDefinition("group_reads", lambda _: group_reads.GroupReads()),

@@ -17,13 +17,13 @@ from typing import Any, Final, TypeVar
 
 import numpy as np
 
-from outlast.history.log_copies import copy_of
 from outlast.history.op import ABANDONED, ABORTED, Outcome
 from outlast.plugins.generic.workloads.log import contents_of
 from outlast.plugins.kafka import transaction_wire as txn_wire
 from outlast.plugins.kafka import wire
 from outlast.plugins.kafka.client import Broker, consume, find_leader
 from outlast.plugins.kafka.group_client import find_coordinator
+from outlast.plugins.kafka.log_copies import copy_of
 from outlast.plugins.kafka.log_transactions import ABANDON, COMMIT, partitions_of
 from outlast.plugins.kafka.transaction_wire import ProducerSession
 from outlast.workloads.base import Invocation

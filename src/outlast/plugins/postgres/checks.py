@@ -7,16 +7,18 @@ from typing import TYPE_CHECKING, Final
 from outlast.checkers.definition import CheckDefinition, LimitDefinition, LimitKind, OnDemand, Slowed
 
 if TYPE_CHECKING:
-    from outlast.checkers.durability import change_stream, drivers, rows_as_acked
     from outlast.checkers.transactions import bank
+    from outlast.plugins.postgres.soak import rows_as_acked
     from outlast.plugins.postgres.workloads import bank as accounts
-    from outlast.plugins.postgres.workloads.drivers import workload as kit
+    from outlast.plugins.postgres.workloads.cdc import checker as change_stream
+    from outlast.plugins.postgres.workloads.drivers import checker as drivers
+    from outlast.plugins.postgres.workloads.drivers import settings as kit
 else:
     change_stream, drivers, rows_as_acked = OnDemand.each(
-        "outlast.checkers.durability", "change_stream drivers rows_as_acked"
+        __package__, "workloads.cdc.checker workloads.drivers.checker soak.rows_as_acked"
     )
     bank = OnDemand("outlast.checkers.transactions.bank")
-    accounts, kit = OnDemand.each(__package__, "workloads.bank workloads.drivers.workload")
+    accounts, kit = OnDemand.each(__package__, "workloads.bank workloads.drivers.settings")
 
 CHECKS: Final = (
     CheckDefinition("bank", lambda _: bank.Bank(accounts.TOTAL), title="Is the total unchanged?"),

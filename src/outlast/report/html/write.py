@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from outlast.checkers.offline import Checked
 from outlast.errors import ConfigError
 from outlast.files import write_atomic
+from outlast.moved import moved_names
 from outlast.report.campaign_report import CampaignReport
 from outlast.report.html.campaign import campaign_page
 from outlast.report.html.compare import StoredRun, compare_page
 from outlast.report.html.history_page import history_page
 from outlast.report.html.matrix import matrix_page
 from outlast.report.html.page import run_page
-from outlast.report.html.scorecard import scorecard_page
 from outlast.report.matrix_report import MatrixReport
-from outlast.report.suite_report import SuiteReport
 
 
 def page_of(runs: Sequence[StoredRun]) -> str:
@@ -31,27 +31,22 @@ def page_of(runs: Sequence[StoredRun]) -> str:
 def write_page(path: Path, runs: Sequence[StoredRun]) -> None:
     """Write the page of one run, or of several beside each other. Raises ConfigError naming the file that cannot
     be written."""
-    _write(path, page_of(runs))
+    write_html(path, page_of(runs))
 
 
 def write_history_page(path: Path, name: str, checked: Checked) -> None:
     """Write the page of a judged history. name: of its file. Raises as write_page does."""
-    _write(path, history_page(name, checked))
+    write_html(path, history_page(name, checked))
 
 
 def write_matrix_page(path: Path, matrix: MatrixReport, runs: Sequence[StoredRun]) -> None:
     """Write the page of a matrix. runs: those of its runs whose stores are still there. Raises as write_page does."""
-    _write(path, matrix_page(matrix, runs))
+    write_html(path, matrix_page(matrix, runs))
 
 
 def write_campaign_page(path: Path, campaign: CampaignReport, *, live: bool = False) -> None:
     """Write the page of a campaign; a live one reloads itself. Raises as write_page does."""
-    _write(path, campaign_page(campaign, live=live))
-
-
-def write_scorecard_page(path: Path, suite: SuiteReport, snippets: Mapping[str, Mapping[str, str]]) -> None:
-    """Write the driver scorecard; see scorecard_page. Raises as write_page does."""
-    _write(path, scorecard_page(suite, snippets))
+    write_html(path, campaign_page(campaign, live=live))
 
 
 def check_page_file(path: Path) -> None:
@@ -63,9 +58,14 @@ def check_page_file(path: Path) -> None:
         raise ConfigError(f"its folder {why}", file=str(path), key="--html")
 
 
-def _write(path: Path, text: str) -> None:
+def write_html(path: Path, text: str) -> None:
+    """Write a page that is ready. Raises as write_page does."""
     check_page_file(path)
     try:
         write_atomic(path, text)
     except OSError as error:
         raise ConfigError(f"cannot be written: {error.strerror}", file=str(path), key="--html") from error
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

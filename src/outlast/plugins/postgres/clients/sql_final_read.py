@@ -15,10 +15,10 @@ from outlast.clock import now_ns
 from outlast.errors import ClusterError
 from outlast.history.history import NO_TABLE, FinalRead, NodeContent
 from outlast.history.op import I64
-from outlast.history.soak_rows import ROWS
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres.servers.settings import text
 from outlast.plugins.postgres.servers.views import Connection, server_view, timeline_starts
+from outlast.plugins.postgres.workloads.soak_rows import ROWS
 from outlast.plugins.postgres.workloads.sql import Audited, SendsSql
 from outlast.systems.base import Cluster, HasServers
 from outlast.systems.wait import wait_for

@@ -15,12 +15,12 @@ from typing import Final
 
 import numpy as np
 
-from outlast.checkers.durability.rows_as_acked import RowsAsAcked
 from outlast.checkers.values import acked, list_of
 from outlast.history.history import FinalRead, History, NodeContent
 from outlast.history.op import I64, NEVER, Ops, Outcome
 from outlast.history.reading import read_new
-from outlast.history.soak_rows import INSERT, ROW_FIELDS, ROWS, UPDATE, row_name
+from outlast.plugins.postgres.soak.rows_as_acked import RowsAsAcked
+from outlast.plugins.postgres.workloads.soak_rows import INSERT, ROW_FIELDS, ROWS, UPDATE, row_name
 
 NAMED_MAX: Final = 20
 _HASHES: Final = 2**64

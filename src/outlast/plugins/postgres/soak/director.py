@@ -14,7 +14,6 @@ from outlast.clusters.observation import Observer
 from outlast.config import WorkloadSpec
 from outlast.errors import ClusterError, OutlastError
 from outlast.history.history import JSON, FaultRecord, History
-from outlast.history.soak_rows import INSERT
 from outlast.history.store import RECORDINGS
 from outlast.pace import scaled
 from outlast.plugins.postgres.soak import figures
@@ -25,6 +24,7 @@ from outlast.plugins.postgres.soak.plan import ANY_STANDBY, NAME, SoakTimes, pro
 from outlast.plugins.postgres.soak.rotation import Rotation
 from outlast.plugins.postgres.soak.summary import close
 from outlast.plugins.postgres.soak.validation import Validation, Validator, not_healthy
+from outlast.plugins.postgres.workloads.soak_rows import INSERT
 from outlast.run.cluster_subject import ClusterSubject
 from outlast.run.conclude import More, RunRecord, RunResult
 from outlast.run.loop import RunDriver

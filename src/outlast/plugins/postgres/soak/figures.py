@@ -16,11 +16,11 @@ from outlast.checkers.durability.writes import seconds_in
 from outlast.checkers.values import acked
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.op import Outcome
-from outlast.history.soak_rows import INSERT
 from outlast.plugins.postgres.soak.cost import CostFigures
 from outlast.plugins.postgres.soak.plan import SoakTimes
 from outlast.plugins.postgres.soak.validation import Validation
 from outlast.plugins.postgres.workloads import read_load
+from outlast.plugins.postgres.workloads.soak_rows import INSERT
 from outlast.units import NS_PER_S
 
 EVIDENCE_MAX: Final = 20

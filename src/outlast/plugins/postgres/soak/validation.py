@@ -24,10 +24,10 @@ import psycopg
 
 from outlast.clock import now_ns, seconds_between
 from outlast.errors import HistoryError
-from outlast.history.soak_rows import row_name
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres.servers.views import Connection, server_view
 from outlast.plugins.postgres.soak.acked import Acked, Mark
+from outlast.plugins.postgres.workloads.soak_rows import row_name
 from outlast.plugins.postgres.workloads.soak_writer import (
     FIXED_HASH,
     NUMBER_SQL,

@@ -39,6 +39,11 @@ class SqlWorkload(Workload):
     """The final read: a query of one bigint column, sorted, without nulls. Empty if there is none."""
     names_timelines: ClassVar[bool] = True
 
+    @property
+    def is_read_back(self) -> bool:
+        """Whether the final read lists the values that it wrote, so that ``acked_lost`` can be judged."""
+        return bool(self.values_sql)
+
     def timeout_refusal(self, name: str, seconds: float | None) -> str:
         """Return why its clients cannot honour a stated timeout, or "" if they can."""
         return ""

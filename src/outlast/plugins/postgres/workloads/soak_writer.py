@@ -16,9 +16,15 @@ from dataclasses import dataclass
 from random import Random
 from typing import ClassVar, Final
 
-from outlast.history.op import NONE
-from outlast.history.soak_rows import BATCH_ROWS, INSERT, NOT_OURS, UPDATE, UPDATE_ROWS, row_name
+from outlast.history.op import NONE, NOT_OURS
 from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.soak_rows import (
+    BATCH_ROWS,
+    INSERT,
+    UPDATE,
+    UPDATE_ROWS,
+    row_name,
+)
 from outlast.plugins.postgres.workloads.sql import SERVED_BY, TxnStep
 from outlast.workloads.base import PROCESS_SHIFT, Answers, Invocation, Options, Txn
 
@@ -94,6 +100,8 @@ class SoakWriterWorkload(SqlWorkload):
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "outage", "split_brain", "rows_as_acked")
     other_functions: ClassVar[tuple[str, ...]] = (UPDATE,)
     rate_per_s: ClassVar[float] = _CYCLE_OPS / (BATCHES_PER_UPDATE * BATCH_S)
+
+    row_name = staticmethod(row_name)
 
     def due_s(self, number: int) -> float:
         """Return when an op is due: a batch at once, an update with the fifth batch."""

@@ -8,9 +8,9 @@ from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from outlast.errors import UnavailableError
-from outlast.history.changes import CDC
 from outlast.plugins.postgres.workloads.append import AppendWorkload
 from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.postgres.workloads.cdc import CDC
 from outlast.plugins.postgres.workloads.cdc.names import PUBLICATION
 from outlast.plugins.postgres.workloads.cdc.names import SLOT as SLOT
 from outlast.plugins.postgres.workloads.sql import SERVED_BY

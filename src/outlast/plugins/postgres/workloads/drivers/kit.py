@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.extras import pip_install_command
-from outlast.history.orders import HARDENED
+from outlast.plugins.postgres.workloads.drivers.orders import HARDENED
 
 PROGRAMS: Final = Path(__file__).with_name("programs")
 

@@ -13,11 +13,11 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.config import WorkloadSpec
 from outlast.errors import UnavailableError
-from outlast.history.orders import OWN, PREFIX
 from outlast.hosts.base import Host, Program
 from outlast.pace import scaled
 from outlast.plugins.postgres.clients.program_files import stage_program
 from outlast.plugins.postgres.workloads.drivers.kit import SETUPS, Driver
+from outlast.plugins.postgres.workloads.drivers.orders import OWN, PREFIX
 from outlast.plugins.postgres.workloads.drivers.settings import chosen_setups, own_program
 from outlast.plugins.postgres.workloads.drivers.toolchains import Toolchain, build
 from outlast.systems.base import Cluster

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.errors import ConfigError
-from outlast.history.orders import DRIVERS, OWN
 from outlast.plugins.postgres.workloads.drivers.kit import KIT, SETUPS
+from outlast.plugins.postgres.workloads.drivers.orders import DRIVERS, OWN
 from outlast.workloads.parameters import Parameter
 
 ONLY: Final = Parameter("only", "list", None, "the drivers or set-ups to run; all by default")

@@ -12,8 +12,8 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar
 
 from outlast.errors import ConfigError, UnavailableError
-from outlast.history.orders import DRIVERS
 from outlast.plugins.postgres.workloads.base import refuse_tls
+from outlast.plugins.postgres.workloads.drivers.orders import DRIVERS
 from outlast.plugins.postgres.workloads.drivers.settings import (
     ARGV,
     ONLY,
@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from outlast.checkers.base import Checker
     from outlast.checkers.definition import Terms
     from outlast.config import ClusterSpec, WorkloadSpec
+    from outlast.history.history import History
+    from outlast.history.op import Mask
     from outlast.systems.base import Cluster
     from outlast.systems.defaults import RenderedSettings
     from outlast.workloads.config import WorkerConfig
@@ -75,13 +77,21 @@ class DriversWorkload(ProgramWorkload):
 
     def lost_writes_checker(self, terms: Terms) -> Checker:
         """Return the checker of ``acked_lost``, which counts orders and not rows."""
-        from outlast.checkers.durability.drivers import LostOrders  # here: workers do without it
+        from outlast.plugins.postgres.workloads.drivers.checker import (
+            LostOrders,  # here: workers do without it
+        )
 
         return LostOrders(terms.count("acked_lost"), named_setups(terms.params))
 
+    def lost_ops(self, history: History) -> Mask:
+        """Return the mask of attempts whose order the final read lacks."""
+        from outlast.plugins.postgres.workloads.drivers.checker import missing_orders
+
+        return missing_orders(history)
+
     def checker_on_requests(self, terms: Terms, checker: Checker, add_up: bool) -> Checker:
         """Return a checker that judges each set-up alone."""
-        from outlast.checkers.durability.drivers import EachSetup
+        from outlast.plugins.postgres.workloads.drivers.checker import EachSetup
 
         return EachSetup(checker, named_setups(terms.params), add_up)
 

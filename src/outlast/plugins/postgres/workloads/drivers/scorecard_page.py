@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from pathlib import Path
 
+from outlast.plugins.postgres.workloads.drivers.scorecard import scorecard
 from outlast.report.html.page import clock_words, render
-from outlast.report.scorecard import scorecard
+from outlast.report.html.write import write_html
 from outlast.report.suite_report import CodeCheckReport, SkippedReport, SuiteReport
 
 
@@ -25,3 +27,8 @@ def scorecard_page(suite: SuiteReport, snippets: Mapping[str, Mapping[str, str]]
         ran=[member for member in suite.members if not isinstance(member, SkippedReport)],
         began=clock_words(suite.started),
     )
+
+
+def write_scorecard_page(path: Path, suite: SuiteReport, snippets: Mapping[str, Mapping[str, str]]) -> None:
+    """Write that page. Raises ConfigError naming the file that cannot be written."""
+    write_html(path, scorecard_page(suite, snippets))

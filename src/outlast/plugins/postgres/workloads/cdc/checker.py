@@ -19,9 +19,10 @@ from outlast.checkers.durability.writes import (
     nothing_acknowledged,
     writes_of,
 )
-from outlast.history.changes import CDC, RowDelivered, StreamBroke, StreamDrained, StreamStarted
+from outlast.history.changes import RowDelivered, StreamBroke, StreamDrained, StreamStarted
 from outlast.history.history import History
 from outlast.history.op import I64
+from outlast.plugins.postgres.workloads.cdc import CDC
 from outlast.units import format_lsn
 
 _UNUSABLE_SLOT: Final = "55000"

@@ -11,8 +11,15 @@ from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import EVIDENCE_MAX, no_final_read, nothing_acknowledged
 from outlast.checkers.values import acked, attempted, list_of
 from outlast.history.history import History
-from outlast.history.op import I64, Outcome
-from outlast.history.soak_rows import INSERT, NOT_OURS, ROW_FIELDS, ROWS, UPDATE, UPDATE_ROWS, row_name
+from outlast.history.op import I64, NOT_OURS, Outcome
+from outlast.plugins.postgres.workloads.soak_rows import (
+    INSERT,
+    ROW_FIELDS,
+    ROWS,
+    UPDATE,
+    UPDATE_ROWS,
+    row_name,
+)
 
 _NOT_UPDATED: Final = 0
 

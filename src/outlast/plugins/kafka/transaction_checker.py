@@ -22,8 +22,8 @@ from outlast.checkers.durability.writes import no_final_read, nothing_acknowledg
 from outlast.checkers.logs.log_order import partitions_in, sent_too_late
 from outlast.checkers.values import value_of
 from outlast.history.history import History
-from outlast.history.log_copies import original_of
 from outlast.history.op import Ops, Outcome
+from outlast.plugins.kafka.log_copies import original_of
 
 _WORKLOAD: Final = "log-transactions"
 _SHOWN_EACH: Final = 4

@@ -10,8 +10,8 @@ from rich.console import Console
 from rich.table import Table
 
 from outlast.checkers.base import Verdict
-from outlast.checkers.durability.drivers import Reconnect, Score
 from outlast.history.history import JSON
+from outlast.plugins.postgres.workloads.drivers.checker import Reconnect, Score
 from outlast.report.literal import literal_text
 from outlast.report.run_report import RunReport
 from outlast.report.suite_report import MemberReport

@@ -23,9 +23,10 @@ from outlast.checkers.durability.writes import (
     no_final_read,
     nothing_acknowledged,
 )
+from outlast.history.access import with_function
 from outlast.history.history import History
-from outlast.history.op import F64, I64, Outcome
-from outlast.history.orders import DRIVERS, PREFIX, must_survive
+from outlast.history.op import F64, I64, Mask, Outcome
+from outlast.plugins.postgres.workloads.drivers.orders import DRIVERS, PREFIX, must_survive
 from outlast.units import NS_PER_S
 
 READ_ONLY: Final = "25006"
@@ -208,6 +209,15 @@ class LostOrders:
             {"lost": lost} if lost else {},
             tuple(Evidence(f"{score.setup} lost {score.lost} orders") for score in held if score.lost),
         )
+
+
+def missing_orders(history: History) -> Mask:
+    """Return the mask of attempts whose order the final read lacks. The history must have one."""
+    ops, rows = history.ops, final_values(history, DRIVERS)
+    assert rows is not None
+    return with_function(ops, *(f for f in ops.f_names if f.startswith(PREFIX))) & ~found_in(
+        rows // 2, ops.value
+    )
 
 
 @dataclass(frozen=True, slots=True)
