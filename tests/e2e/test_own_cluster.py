@@ -10,6 +10,7 @@ from program import outlast, outlast_in_process
 from verdicts import assert_sound
 from waiting import until
 
+from outlast.hosts.state import runs_folder
 from raftlog.testing.local_cluster import LocalCluster
 
 MESSAGES = 50
@@ -72,6 +73,21 @@ def test_what_cannot_be_loaded_is_said_in_a_line(words: tuple[str, ...], code: i
     done = outlast_in_process("load", *words)
     assert (done.code, "Traceback" in done.err) == (code, False), done.err
     assert said in done.err
+
+
+def test_a_load_without_an_acknowledgement_is_stored(
+    cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster.leader()
+    monkeypatch.setattr("outlast.run.external_load.FIRST_ACK_TIMEOUT_S", 0)
+    monkeypatch.setattr("outlast.run.external_load.live_counts", lambda _folder: ())
+    before = set(runs_folder().iterdir())
+    done = outlast_in_process("load", "log", "--bootstrap", cluster.bootstrap)
+    assert (done.code, "nothing was acknowledged" in done.err) == (1, True), done.err
+    (store,) = set(runs_folder().iterdir()) - before
+    report = outlast_in_process("report", str(store), "--json").json
+    assert report["verdict"] == "fail"
+    assert "experiment" in [check["name"] for check in report["checks"]]
 
 
 def test_a_server_of_another_protocol_is_no_kafka(cluster: LocalCluster) -> None:

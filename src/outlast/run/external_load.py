@@ -1,5 +1,6 @@
-"""A load on a cluster that is not ours: any that speaks the Kafka protocol, or etcd's. Nothing is broken; what clients
-saw is recorded as in a lab, read back at the end, judged and stored.
+"""A load on the user's own cluster, reached only through a client protocol that a plugin offers.
+
+No fault is injected. What the clients saw is recorded as in a lab, read back at the end, judged and stored.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from outlast.checkers.base import Finding
 from outlast.clock import now_ns, timestamp
 from outlast.config import DrillSpec, WorkloadSpec, to_document
 from outlast.errors import ClusterError, ConfigError
@@ -22,9 +24,12 @@ from outlast.history.reading import live_counts, read_ops
 from outlast.history.store import RECORDINGS, RunDocument
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.run.checks import Terms, make_checkers
-from outlast.run.conclude import RunResult, RunStart, judge_and_store
+from outlast.run.conclude import More, RunRecord, RunResult, RunStart, judge_and_store
+from outlast.run.loop import RunDriver, Subject, run_loop
 from outlast.run.request import RunRequest
 from outlast.run.stated_limits import judgeable
+from outlast.run.unjudged import error_finding, recorded_ops
+from outlast.systems.base import Progress
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import with_defaults
 from outlast.workloads.config import WORKER_ENV, WorkerConfig
@@ -41,8 +46,14 @@ POLL_S: Final = 0.05
 
 @dataclass(frozen=True, slots=True)
 class ExternalEndpoint:
-    """Where to. addresses: ``host:port,host:port``. protocol: one of PROTOCOLS. target: a topic or a prefix of keys,
-    "" for one of the run's own. client_config: the path of a Kafka client's TLS and SASL properties."""
+    """Where the load goes.
+
+    Attributes:
+        addresses: ``host:port,host:port``.
+        protocol: One of PROTOCOLS.
+        target: A topic or a prefix of keys; "" for a new one.
+        client_config: The path of a file with the client's TLS and SASL settings.
+    """
 
     addresses: str
     protocol: str
@@ -67,15 +78,7 @@ async def load_external(
             f"{config.target} holds messages already", hint="name one that is new, or none", key="--topic"
         )
     start = RunStart(request.new_folder(f"load-{load.name}"), began_ns, started)
-    folder = start.folder
-    config = replace(config, ops_folder=str(folder / RECORDINGS))
-    request.say(f"load for {duration_s:g} s")
-    start_ns = await _drive(config, folder, duration_s)
-    end_ns = now_ns()
-    request.say("reading everything back")
-    final = await ExternalFinalRead(config).read()
-    request.say("judging the history")
-    history = History(await asyncio.to_thread(read_ops, folder / RECORDINGS), (), (), final, start_ns, end_ns)
+    config = replace(config, ops_folder=str(start.folder / RECORDINGS))
     drill = DrillSpec(
         name=f"load-{load.name}",
         title=f"Load: {load.name} on {endpoint.addresses}, and no fault",
@@ -83,8 +86,87 @@ async def load_external(
         duration_s=duration_s,
         checks=judgeable({"acked_lost": 0, "outage_s": duration_s, "replicas_equal": False}, load.name),
     )
-    checkers = make_checkers(Terms(drill, duration_s, 0, {}))
-    return await judge_and_store(history, _document(endpoint, config, drill, request, start), checkers, start)
+    subject = _EndpointSubject(
+        config, drill, _document(endpoint, config, drill, request, start), start, request.say
+    )
+    return await run_loop(subject, _SteadyLoad(config, start.folder, duration_s, request.say), request.say)
+
+
+class _EndpointSubject(Subject):
+    """A cluster that cannot be observed, only read back through its clients' protocol."""
+
+    def __init__(
+        self, config: WorkerConfig, drill: DrillSpec, document: RunDocument, start: RunStart, say: Progress
+    ) -> None:
+        self.folder = start.folder
+        self._config = config
+        self._drill = drill
+        self._document = document
+        self._start = start
+        self._say = say
+
+    async def judge(self, record: RunRecord, more: More | None) -> RunResult:
+        end_ns = now_ns()  # the operations that were open at the end have completed since
+        self._say("reading everything back")
+        final = await ExternalFinalRead(self._config).read()
+        self._say("judging the history")
+        ops = await asyncio.to_thread(read_ops, self.folder / RECORDINGS)
+        history = History(ops, (), (), final, record.start_ns, end_ns)
+        checkers = make_checkers(Terms(self._drill, self._drill.duration_s, 0, {}))
+        return await judge_and_store(history, self._document, checkers, self._start, more)
+
+    async def store_error(self, record: RunRecord, error: Exception) -> Finding:
+        finding = error_finding(error)
+        ops = await asyncio.to_thread(recorded_ops, self.folder / RECORDINGS)
+        history = History(
+            ops, (), (), None, record.start_ns or self._start.began_ns, record.end_ns, complete=False
+        )
+        await judge_and_store(history, self._document, (), self._start, lambda _history: ([finding], {}))
+        return finding
+
+
+class _SteadyLoad(RunDriver):
+    """Runs one worker on this machine, for duration_s from its first acknowledgement."""
+
+    def __init__(self, config: WorkerConfig, folder: Path, duration_s: float, say: Progress) -> None:
+        self._config = config
+        self._folder = folder
+        self._duration_s = duration_s
+        self._say = say
+        self._worker: asyncio.subprocess.Process | None = None
+
+    async def start_load(self) -> int:
+        self._say(f"load for {self._duration_s:g} s")
+        recordings, path, log = (self._folder / name for name in (RECORDINGS, "worker.json", "worker.log"))
+        recordings.mkdir(parents=True, exist_ok=True)
+        self._config.write(path)
+        with log.open("wb") as out:
+            argv = (sys.executable, "-m", "outlast.workloads.worker", str(path))
+            self._worker = await asyncio.create_subprocess_exec(
+                *argv, stdout=out, stderr=out, env={**WORKER_ENV, **os.environ}
+            )
+        deadline = scaled_deadline_ns(FIRST_ACK_TIMEOUT_S)
+        while not any(counts.ok for counts in live_counts(recordings)):
+            if now_ns() > deadline or self._worker.returncode is not None:
+                message = f"nothing was acknowledged in {scaled(FIRST_ACK_TIMEOUT_S):g} s; {last_lines(log)}"
+                raise ClusterError(message.rstrip("; "))
+            await asyncio.sleep(POLL_S)
+        return now_ns()
+
+    async def drive(self) -> None:
+        await asyncio.sleep(self._duration_s)
+
+    async def stop_load(self) -> None:
+        worker = self._worker
+        if worker is None or worker.returncode is not None:
+            return
+        worker.send_signal(signal.SIGTERM)
+        try:
+            async with asyncio.timeout(self._config.drain_s + scaled(STOP_MARGIN_S)):
+                await worker.wait()
+        except TimeoutError:
+            worker.kill()
+            await worker.wait()
 
 
 def _document(
@@ -163,37 +245,3 @@ async def _reach(config: WorkerConfig) -> None:
             client.close()
             return
     raise ClusterError(f"{config.dsn} cannot be reached: {trouble}")
-
-
-async def _drive(config: WorkerConfig, folder: Path, duration_s: float) -> int:
-    """Run the worker for duration_s from its first acknowledgement; returns when that was, monotonic ns."""
-    (folder / RECORDINGS).mkdir(parents=True, exist_ok=True)
-    path, log = folder / "worker.json", folder / "worker.log"
-    config.write(path)
-    with log.open("wb") as out:
-        argv = (sys.executable, "-m", "outlast.workloads.worker", str(path))
-        process = await asyncio.create_subprocess_exec(
-            *argv, stdout=out, stderr=out, env={**WORKER_ENV, **os.environ}
-        )
-    try:
-        deadline = scaled_deadline_ns(FIRST_ACK_TIMEOUT_S)
-        while not any(counts.ok for counts in live_counts(folder / RECORDINGS)):
-            if now_ns() > deadline or process.returncode is not None:
-                raise ClusterError(
-                    f"nothing was acknowledged in {scaled(FIRST_ACK_TIMEOUT_S):g} s; {last_lines(log)}".rstrip(
-                        "; "
-                    )
-                )
-            await asyncio.sleep(POLL_S)
-        start_ns = now_ns()
-        await asyncio.sleep(duration_s)
-        return start_ns
-    finally:
-        if process.returncode is None:
-            process.send_signal(signal.SIGTERM)
-            try:
-                async with asyncio.timeout(config.drain_s + scaled(STOP_MARGIN_S)):
-                    await process.wait()
-            except TimeoutError:
-                process.kill()
-                await process.wait()

@@ -130,7 +130,7 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
         await asyncio.to_thread(store_logs, what.cluster, folder)
         said = await asyncio.to_thread(logged_lines, what.cluster, what.start_ns, what.faults)
     history = History(
-        await asyncio.to_thread(_recorded, folder / RECORDINGS),
+        await asyncio.to_thread(recorded_ops, folder / RECORDINGS),
         what.faults,
         what.observations,
         None,
@@ -147,7 +147,7 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
     return document
 
 
-def _recorded(folder: Path) -> Ops:
+def recorded_ops(folder: Path) -> Ops:
     """Return what was recorded; nothing where there is none, or none that can be read."""
     try:
         return read_ops(folder) if folder.is_dir() and recordings(folder) else sketch("")
