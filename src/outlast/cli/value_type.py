@@ -1,7 +1,9 @@
-"""The base class of our option types, for every supported version of click."""
+"""The base classes of our option types, for every supported version of click."""
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
+from functools import cached_property
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 import click
@@ -10,7 +12,22 @@ T = TypeVar("T")
 
 if TYPE_CHECKING:
     ValueType = click.ParamType
+    _Choice = click.Choice[str]
 else:
+    _Choice = click.Choice
 
     class ValueType(click.ParamType, Generic[T]):
         """A ``click.ParamType`` that converts to T. click's own class takes a type argument only from 8.4 on."""
+
+
+class RegisteredChoice(_Choice):
+    """A choice among names that plugins offer. They are read only when the option is given, shown or completed."""
+
+    def __init__(self, names: Callable[[], Iterable[str]]) -> None:
+        self._names = names
+        self.case_sensitive = True
+
+    @cached_property
+    def choices(self) -> tuple[str, ...]:  # type: ignore[override]
+        """The names."""
+        return tuple(dict.fromkeys(self._names()))

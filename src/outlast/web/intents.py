@@ -9,18 +9,19 @@ from dataclasses import dataclass
 from outlast.clusters import lookup
 from outlast.config import (
     drill_names,
-    load_cluster,
     preset_names,
     split_overrides,
 )
 from outlast.config.loader import load_drill_to_run
 from outlast.errors import ConfigError, OutlastError, UnavailableError
+from outlast.experiments.single_drill import requested_cluster
 from outlast.faults import journal
 from outlast.faults.aim import check_injection
 from outlast.faults.base import Fault, with_defaults
 from outlast.faults.registry import fault, faults
 from outlast.faults.targets import check_link_target, resolve
 from outlast.history.history import JSON
+from outlast.run.request import RunRequest
 from outlast.systems.base import Cluster, HasPrimary, Switchable
 from outlast.systems.safety import adapted
 
@@ -128,7 +129,7 @@ def drill_intent(
     if lab is not None:
         where = f"on {lookup.attach(lab, 'load').lab.name}, which is up; it stays up"
     else:
-        spec = load_cluster(drill.cluster.preset or system or "patroni", for_cluster, needs=drill.cluster)
+        spec = requested_cluster(drill, RunRequest(0, system=system, overrides=for_cluster))
         where = f"on a new lab of its own: {spec.system} with {len(spec.nodes)} nodes, sync {spec.sync}; removed after"
     steps = [
         f"at {step.at_s:g} s{f' and every {step.every_s:g} s' if step.every_s else ''} "

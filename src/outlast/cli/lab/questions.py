@@ -28,11 +28,11 @@ from outlast.config.writing import written
 from outlast.errors import ConfigError, OutlastError
 from outlast.plugins.monitoring.services import with_monitoring
 from outlast.plugins.postgres.backups.backup import with_archive
-from outlast.plugins.postgres.datasets.load import check_dataset
 from outlast.report.literal import literal_text
-from outlast.routes.registry import with_route
+from outlast.routes.registry import ROUTES, with_route
+from outlast.systems.base import HasServers, Role
+from outlast.systems.service import SERVICES
 
-SERVERS: Final = ("patroni", "pg_auto_failover", "repmgr", "pgpool", "streaming")
 SUFFIXES: Final = (".yaml", ".yml")
 
 
@@ -63,7 +63,7 @@ def ask(what: str, overrides: Sequence[str], name: str | None, extras: Sequence[
         ("profile", "Timing: default (the manager's own) or fast (its fastest)"),
     ):
         asked.setting(key, question)
-    if asked.spec().system in SERVERS:
+    if _has_servers(asked.spec()):
         asked.setting("dataset", "Data to start with: null, healthcare, shop or ha-test")
         asked.setting("backup", "Archive with pgBackRest, for backups: off or on")
         asked.route()
@@ -95,8 +95,8 @@ class _Asked:
         spec = load_cluster(self._source, [*self._answers, *more, *self._given])
         spec = with_route(spec, route or self._route)
         spec = with_monitoring(spec) if self._monitored else spec
-        check_dataset(spec)
         kind = system(spec.system)
+        kind.check(spec)
         if reason := kind.unavailable_reason(with_archive(spec, lab_folder("asked"))):
             raise ConfigError(f"{spec.system} cannot run here: {reason}")
         return spec
@@ -135,9 +135,9 @@ class _Asked:
                 self._answers.append(f"nodes={wanted}")
                 self._drop_ports()
                 count, readers = wanted, 0
-            if spec.system in SERVERS and count > 1:
+            if _has_servers(spec) and count > 1:
                 self._readers(count, readers)
-        if spec.system == "patroni":
+        if spec.dcs:
             self.setting("dcs", "Members of etcd: 1, 3 or 5", now=str(len(self.spec().dcs)))
 
     def _readers(self, count: int, now: int) -> None:
@@ -170,19 +170,21 @@ class _Asked:
                 self._drop_ports()
 
     def route(self) -> None:
-        """Ask what clients come through."""
-        if self.spec().system == "pgpool" or "services" in self._keys:
+        """Ask which proxy clients connect through, unless the cluster has one already."""
+        proxies = [name for name, route in ROUTES.items() if route.services]
+        there = [service.kind for service in self.spec().services]
+        if "services" in self._keys or any(
+            kind in proxies or (kind in SERVICES and SERVICES[kind].role is Role.BALANCER) for kind in there
+        ):
             return
+        choices = f"{', '.join(['none', *proxies[:-1]])} or {proxies[-1]}"
 
         def check(answer: str) -> None:
-            if answer not in ("none", "haproxy", "pgbouncer"):
-                raise ConfigError(f"is none, haproxy or pgbouncer, not {answer}")
+            if answer not in ("none", *proxies):
+                raise ConfigError(f"is {choices}, not {answer}")
             self.spec(route=None if answer == "none" else answer)
 
-        there = [service.kind for service in self.spec().services if service.kind in ("haproxy", "pgbouncer")]
-        if there:
-            return  # the source has one already
-        answer = _valid("Before the nodes: none, haproxy or pgbouncer", "none", check)
+        answer = _valid(f"Before the nodes: {choices}", "none", check)
         self._route = None if answer == "none" else answer
 
     def monitoring(self, *, wanted: bool) -> None:
@@ -212,6 +214,10 @@ class _Asked:
 
     def _check(self, override: str) -> None:
         self.spec(override)
+
+
+def _has_servers(spec: ClusterSpec) -> bool:
+    return issubclass(system(spec.system).cluster_type, HasServers)
 
 
 def _valid(question: str, default: str, check: Callable[[str], None], accept: str | None = None) -> str:

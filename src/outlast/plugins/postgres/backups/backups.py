@@ -296,6 +296,8 @@ def _choose(there: tuple[Backup, ...], target: RecoveryTarget) -> list[Backup]:
 
 
 def _check(cluster: Cluster) -> None:
+    if not isinstance(cluster, HasServers):
+        raise UnavailableError(f"{cluster.spec.system} has no PostgreSQL servers, which backups need")
     if not cluster.spec.backup:
         raise UnavailableError(
             f"the lab {cluster.lab.name} keeps no archive", hint="outlast up … --set backup=on"
