@@ -33,6 +33,7 @@ from outlast.systems.base import Progress
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import with_defaults
 from outlast.workloads.config import WORKER_ENV, WorkerConfig
+from outlast.workloads.protocol_client import close_client
 from outlast.workloads.protocol_registry import client_for, factory_of, spoken
 from outlast.workloads.read_back import ExternalFinalRead
 
@@ -242,6 +243,6 @@ async def _reach(config: WorkerConfig) -> None:
             trouble = str(error) or "no answer"
             await asyncio.sleep(4 * POLL_S)
         else:
-            client.close()
+            await close_client(client)
             return
     raise ClusterError(f"{config.dsn} cannot be reached: {trouble}")

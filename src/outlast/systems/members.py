@@ -219,9 +219,11 @@ class MemberSystem(System[MemberClusterT]):
 
     Attributes:
         preload: Python modules that the members' programs import, to be loaded once for all hosts.
+        users: Each gets a password that is generated for the lab.
     """
 
     preload: tuple[str, ...] = ()
+    users: tuple[str, ...] = ()
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Return the port of each node's server."""
@@ -236,7 +238,7 @@ class MemberSystem(System[MemberClusterT]):
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> MemberClusterT:
         """Start all members on a fresh lab, and return once the cluster takes writes."""
-        credentials.generate(lab.folder, ())
+        credentials.generate(lab.folder, self.users)
         cluster = self.attach(lab, spec)
         progress("starting the members")
         if self.preload:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, fields, replace
 from pathlib import Path
@@ -89,6 +90,15 @@ class WorkerConfig:
     def processes(self) -> int:
         """How many process numbers it takes, from first_process on."""
         return self.clients + 1
+
+    def password(self, user: str) -> str:
+        """Return the password of one of the lab's users, from ``passfile``. Raises ConfigError if it has none."""
+        lines = Path(self.passfile).read_text(encoding="utf-8").splitlines() if self.passfile else []
+        for line in lines:
+            parts = [re.sub(r"\\(.)", r"\1", part) for part in re.findall(r"(?:\\.|[^:\\])+", line)]
+            if parts[3:-1] == [user]:
+                return str(parts[4])
+        raise ConfigError(f"the cluster has no password for the user {user}")
 
     def write(self, path: Path) -> None:
         """Write the config as JSON. Raises OSError."""

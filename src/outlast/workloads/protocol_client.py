@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from typing import NamedTuple, Protocol, runtime_checkable
 
 from outlast.history.op import I64, Outcome
@@ -47,9 +48,18 @@ class ProtocolClient(Protocol):
         """Send one op, once, and return how it ended. After an OSError or a timeout its outcome is unknown."""
         ...
 
-    def close(self) -> None:
-        """Drop the connections; connect may follow."""
+    def close(self) -> Awaitable[None] | None:
+        """Drop the connections; ``connect`` may follow. It may be ``async``."""
         ...
+
+
+async def close_client(client: ProtocolClient) -> None:
+    """Close a client. One that closes asynchronously is given a second, because its peer may be gone."""
+    if (closing := client.close()) is not None:
+        import asyncio  # here: workers without an event loop import this module too
+
+        with suppress(OSError):
+            await asyncio.wait_for(closing, 1.0)
 
 
 @runtime_checkable

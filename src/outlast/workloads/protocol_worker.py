@@ -20,7 +20,7 @@ from outlast.units import NS_PER_S
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import Invocation, Options
 from outlast.workloads.config import WorkerConfig
-from outlast.workloads.protocol_client import ProtocolClient, Reply
+from outlast.workloads.protocol_client import ProtocolClient, Reply, close_client
 from outlast.workloads.protocol_registry import client_for
 
 STOP_POLL_S: Final = 0.05
@@ -97,7 +97,7 @@ class ProtocolWorker:
                 async with asyncio.timeout(config.connect_timeout_s):
                     await client.connect()
             except (OSError, TimeoutError) as error:
-                client.close()
+                await close_client(client)
                 self._last_error = str(error) or f"no connection within {config.connect_timeout_s:g} s"
                 if config.rate_per_s is None:
                     self._record_not_sent(number, now_ns())
@@ -116,7 +116,7 @@ class ProtocolWorker:
                         await asyncio.sleep(pause_s)
             finally:
                 self._ready -= 1
-                client.close()
+                await close_client(client)
             await asyncio.sleep(config.retry_min_s * self._rng.uniform(0.5, 1.0))
 
     async def _my_turn(self) -> bool:

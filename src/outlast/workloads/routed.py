@@ -52,6 +52,9 @@ class RoutedWorkload(Workload):
         self, context: LoadContext, spec: WorkloadSpec, base: WorkerConfig
     ) -> list[WorkerConfig]:
         """Return one worker that follows the leader and, if the drill asks for pinned clients, one for each node."""
+        from outlast.systems.credentials import PASSFILE
+
+        base = replace(base, passfile=str(context.host.folder / PASSFILE))
         return routed_configs(context.cluster, self, spec, base)
 
     def worker(self, config: WorkerConfig) -> Worker:
