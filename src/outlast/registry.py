@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, fields
 from functools import cache
 from importlib import import_module
 from pathlib import Path
-from typing import Final, Generic, NamedTuple, TypeVar, cast
+from typing import Any, Final, Generic, NamedTuple, TypeVar, cast
 
 from outlast.errors import PluginError
 
@@ -37,6 +37,9 @@ class Plugin:
     """What one package adds to Outlast. Each field is a ``Listing``."""
 
     systems: Listing = field(default_factory=dict)
+    traits: Listing = field(default_factory=dict)
+    sections: Listing = field(default_factory=dict)
+    cluster_formats: Listing = field(default_factory=dict)
     faults: Listing = field(default_factory=dict)
     workloads: Listing = field(default_factory=dict)
     clients: Listing = field(default_factory=dict)
@@ -72,6 +75,10 @@ class _Entry(NamedTuple):
     reference: object
 
 
+_LOADED: Final[dict[str, dict[str, Any]]] = {}
+"""By kind, the parts that were imported or assigned. All registries of one kind share them."""
+
+
 class Registry(MutableMapping[str, PartT], Generic[PartT]):
     """All parts of one kind by name, in the order of their plugins.
 
@@ -86,7 +93,7 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
     def __init__(self, kind: str, base: type = object) -> None:
         self.kind = kind
         self._base = base
-        self._loaded: dict[str, PartT] = {}
+        self._loaded: dict[str, PartT] = _LOADED.setdefault(kind, {})
 
     def __getitem__(self, name: str) -> PartT:
         if name not in self._loaded:
@@ -106,7 +113,9 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
         return isinstance(name, str) and (name in self._loaded or self._entry(name) is not None)
 
     def __iter__(self) -> Iterator[str]:
-        return iter(dict.fromkeys((*_all_entries(self.kind), *self._loaded)))
+        built_in = _built_in_entries(self.kind)
+        yield from built_in  # before entry points are read: a search may end here
+        yield from [name for name in {**_all_entries(self.kind), **self._loaded} if name not in built_in]
 
     def __len__(self) -> int:
         return sum(1 for _ in self)
@@ -129,6 +138,10 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
         """Return the parts of the built-in plugins, without reading entry points."""
         return [self[name] for name in _built_in_entries(self.kind)]
 
+    def built_in_names(self) -> tuple[str, ...]:
+        """Return the names that built-in plugins list. Imports no part and reads no entry points."""
+        return tuple(_built_in_entries(self.kind))
+
     def plugin_of(self, name: str) -> LoadedPlugin | None:
         """Return the plugin that lists a name, or None."""
         entry = self._entry(name)
@@ -136,6 +149,11 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
 
     def _entry(self, name: str) -> _Entry | None:
         return _built_in_entries(self.kind).get(name) or _all_entries(self.kind).get(name)
+
+
+def default_system() -> str:
+    """Return the system, and the preset, that is used when none is named."""
+    return cast("str", import_module(ENTRY_POINT_GROUP).DEFAULT_SYSTEM)
 
 
 @cache

@@ -7,7 +7,7 @@ from itertools import islice
 from pathlib import Path
 from random import Random
 from types import SimpleNamespace
-from typing import Any, cast, get_args
+from typing import Any, cast
 
 import pytest
 from released_extensions import released_extension
@@ -16,7 +16,7 @@ from outlast.checkers.base import Verdict
 from outlast.checkers.linearizable import models
 from outlast.cli.options import route_option
 from outlast.config import load_cluster, load_drill
-from outlast.config.drill import RouteName
+from outlast.config.choices import route_names
 from outlast.experiments.suites.suite import Stage
 from outlast.routes.registry import ROUTES
 from outlast.run.checks import Terms, make_checkers
@@ -51,7 +51,7 @@ def test_a_routes_name_is_known_to_drills_and_to_the_command_line() -> None:
     route_option(probe)
     (choice,) = (one.type for one in probe.params)
     assert isinstance(choice, click.Choice)
-    assert set(choice.choices) == set(get_args(RouteName)) >= set(ROUTES)
+    assert set(choice.choices) == set(route_names()) >= set(ROUTES)
 
 
 def test_the_workload_of_the_page_yields_ops_that_a_seed_repeats() -> None:

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Final
+from pkgutil import resolve_name
 
 from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec
-from outlast.plugins.postgres.backups.backup_options import refused_backup
+from outlast.config.sections import SECTIONS
 from outlast.routes.registry import refused as refused_routes
-
-_MANAGER_SECTIONS: Final = ("patroni", "pg_auto_failover", "repmgr", "pgpool")
-"""Sections of a cluster file that only the system of the same name reads."""
 
 
 def spec_refusal(spec: ClusterSpec) -> str | None:
@@ -19,16 +16,25 @@ def spec_refusal(spec: ClusterSpec) -> str | None:
         ignored_section(spec)
         or system(spec.system).illegal(spec)
         or refused_routes(spec)
-        or refused_backup(spec)
+        or _refused_section(spec)
     )
 
 
 def ignored_section(spec: ClusterSpec) -> str | None:
     """Return which setting belongs to a manager that the cluster does not run, or None."""
-    for section in _MANAGER_SECTIONS:
-        if section != spec.system and (settings := getattr(spec, section)):
+    for key, value in spec.sections.items():
+        section, owner = SECTIONS[key], SECTIONS.plugin_of(key)
+        systems = owner.plugin.systems if owner and not section.is_shared else ()
+        if systems and spec.system not in systems and value != section.default():
+            changed = section.changed(value)
+            setting = f"{key}.{next(iter(changed))}" if isinstance(changed, dict) and changed else key
             return (
-                f"{section}.{next(iter(settings))} would have no effect, because this cluster runs {spec.system}; "
-                f"remove the section {section}, or use that system"
+                f"{setting} would have no effect, because this cluster runs {spec.system}; "
+                f"remove the section {key}, or use that system"
             )
     return None
+
+
+def _refused_section(spec: ClusterSpec) -> str | None:
+    reasons = (resolve_name(refusal)(spec) for key in spec.sections if (refusal := SECTIONS[key].refusal))
+    return next(filter(None, reasons), None)

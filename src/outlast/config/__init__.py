@@ -13,14 +13,9 @@ a cluster, and neither YAML nor drills. __init__.pyi says the same to type check
 from importlib import import_module
 from typing import Final
 
+from outlast.moved import moved_names
+
 _OFFERED: Final = {
-    "balancer": (
-        "BackendSpec",
-        "BalancerCluster",
-        "BalancerSpec",
-        "PoolConfig",
-        "ReplicaSpec",
-    ),
     "cluster": (
         "ClusterSpec",
         "NodeSpec",
@@ -36,15 +31,10 @@ _OFFERED: Final = {
         "WorkloadSpec",
         "check_targets",
     ),
-    "envfile": (
-        "EnvSettings",
-        "load_env_file",
-    ),
     "loader": (
         "drill_names",
         "drill_suites",
         "load_any",
-        "load_balancers",
         "load_cluster",
         "load_clusters",
         "load_drill",
@@ -58,11 +48,24 @@ _OFFERED: Final = {
         "stored_cluster",
     ),
 }
+_MOVED: Final = [
+    "BackendSpec",
+    "BalancerCluster",
+    "BalancerSpec",
+    "EnvSettings",
+    "PoolConfig",
+    "ReplicaSpec",
+    "load_balancers",
+    "load_env_file",
+]
+"""Names that earlier releases offered here. ``moved.txt`` says where they are."""
 _MODULE_OF: Final = {name: module for module, names in _OFFERED.items() for name in names}
-__all__ = sorted(_MODULE_OF)  # noqa: PLE0605 - __init__.pyi spells it out
+__all__ = sorted((*_MODULE_OF, *_MOVED))  # noqa: PLE0605 - __init__.pyi spells it out
 
 
 def __getattr__(name: str) -> object:
+    if name in _MOVED:
+        return moved_names(__name__)(name)
     if name not in _MODULE_OF:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     value = getattr(import_module(f"{__name__}.{_MODULE_OF[name]}"), name)

@@ -41,9 +41,6 @@ from outlast.config.loader import (
     load_any as load_any,
 )
 from outlast.config.loader import (
-    load_balancers as load_balancers,
-)
-from outlast.config.loader import (
     load_cluster as load_cluster,
 )
 from outlast.config.loader import (
@@ -90,4 +87,7 @@ from outlast.plugins.pgpool.balancer_file import (
 )
 from outlast.plugins.pgpool.balancer_file import (
     ReplicaSpec as ReplicaSpec,
+)
+from outlast.plugins.pgpool.balancer_file import (
+    load_balancers as load_balancers,
 )

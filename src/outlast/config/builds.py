@@ -4,18 +4,23 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Iterator
 from typing import Annotated
 
 from pydantic import AfterValidator, PlainValidator
 
 from outlast.config.fields import Line
+from outlast.config.traits import offered
 
-BUILDABLE = ("postgres", "patroni", "pg_autoctl", "pgpool", "repmgr", "etcd")
+
+def buildable() -> Iterator[str]:
+    """Yield the programs that ``bin`` may name. Names may repeat."""
+    return offered(None, lambda traits: traits.builds)
 
 
 def _buildable(value: object) -> str:
-    if value not in BUILDABLE:
-        raise ValueError(f"must be one of {', '.join(BUILDABLE)}")
+    if value not in buildable():
+        raise ValueError(f"must be one of {', '.join(dict.fromkeys(buildable()))}")
     return str(value)
 
 

@@ -1,17 +1,17 @@
-"""What a cluster is: the frozen description that a system deploys.
+"""``ClusterSpec``: the frozen description of a cluster, which a system deploys.
 
-ClusterSpec is what a person writes, validated, and then completed: every member has a name, a role and an
-address. One that exists is sound: names, addresses and published ports are its own, there is one primary, and
-the DCS can have a majority.
+A spec is what the user wrote, validated and completed: every member has a name, a role and an address. Names,
+addresses and published ports are unique, there is one primary, and the DCS can have a majority. What depends on the
+system comes from its traits (``traits.py``), and the keys of plugins are sections (``sections.py``).
 """
 
 from __future__ import annotations
 
 import dataclasses
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Annotated, Any, Literal
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
-from pydantic import BeforeValidator, Field, JsonValue, PlainValidator, ValidationInfo
+from pydantic import BeforeValidator, Field, PlainValidator, ValidationInfo
 from pydantic.dataclasses import dataclass
 
 from outlast.config.addressing import (
@@ -19,9 +19,11 @@ from outlast.config.addressing import (
     collect_ports,
     place_members,
     spare_addresses,
-    virtual_address,
 )
-from outlast.config.builds import BUILDABLE, Buildable, BuildPath, ImageName
+from outlast.config.builds import Buildable, BuildPath, ImageName
+from outlast.config.choices import ATTACHED as ATTACHED
+from outlast.config.choices import Runtime, System
+from outlast.config.choices import ServiceKind as ServiceKind
 from outlast.config.document import kind_of
 from outlast.config.fields import (
     STRICT,
@@ -42,34 +44,19 @@ from outlast.config.fields import (
     whole,
 )
 from outlast.config.formats.base import Path
+from outlast.config.sectioned import Sectioned, SectionsField
+from outlast.config.sections import SECTIONS
+from outlast.config.traits import SystemTraits, systems_with, traits_of
 from outlast.config.zones import LinkSpec, check_zones, link_ends
-from outlast.plugins.etcd.section import EtcdChoice as EtcdChoice
-from outlast.plugins.etcd.section import EtcdSetting, etcd_options
-from outlast.plugins.postgres.backups.pgbackrest import PgbackrestSetting
-from outlast.plugins.postgres.routes.haproxy_spec import HaproxySpec
+from outlast.errors import PluginError
+from outlast.moved import moved_names
+from outlast.registry import default_system
 
-System = Literal["patroni", "pg_auto_failover", "repmgr", "streaming", "pgpool", "etcd", "raftlog"]
 WITHOUT_SERVERS = ("etcd", "raftlog")
 """Systems whose nodes are not PostgreSQL servers."""
-ATTACHED: Literal["attached"] = "attached"
-"""The system of a cluster that is not ours (plugins/attached/spec.py): nobody brings it up."""
 Role = Literal["primary", "standby", "read-only"]
 Sync = Literal["off", "on", "strict", "quorum"]
 Profile = Literal["default", "fast"]
-Dataset = Literal["healthcare", "shop", "ha-test"]
-Runtime = Literal["netns", "docker"]
-ServiceKind = Literal[
-    "monitor",
-    "witness",
-    "exporter",
-    "prometheus",
-    "alertmanager",
-    "grafana",
-    "haproxy",
-    "pgbouncer",
-    "pgpool",
-    "dns",
-]
 MONITORING_KINDS: tuple[ServiceKind, ...] = ("exporter", "prometheus", "alertmanager", "grafana")
 """Services that watch the cluster and are no part of it."""
 
@@ -77,7 +64,6 @@ NODES_MAX = 32
 DCS_MAX = 7
 DATASET_ROWS_MAX = 100_000_000
 
-_NODE_PREFIX: Mapping[str, str] = {"etcd": "etcd-node", "raftlog": "raft-node"}
 _NODES_DEFAULT: Any = 3  # what a person would write; the field's validator makes members of it
 _DCS_DEFAULT: Any = None
 _GROUPS = ("nodes", "dcs", "services")
@@ -140,8 +126,13 @@ def _members(value: object, prefix: str, most: int) -> tuple[object, ...]:
     )
 
 
+def _traits(info: ValidationInfo) -> SystemTraits:
+    """Return the traits of the cluster's system, or the defaults if ``system`` failed validation."""
+    return traits_of(info.data["system"]) if "system" in info.data else SystemTraits()
+
+
 def _nodes(value: object, info: ValidationInfo) -> tuple[object, ...]:
-    entries = _members(value, _NODE_PREFIX.get(info.data.get("system", ""), "pg-node"), NODES_MAX)
+    entries = _members(value, _traits(info).node_prefix, NODES_MAX)
     if not entries:
         raise ValueError("a cluster has at least one node")
     first = entries[0]
@@ -154,37 +145,39 @@ def _nodes(value: object, info: ValidationInfo) -> tuple[object, ...]:
 
 
 def _dcs(value: object, info: ValidationInfo) -> tuple[object, ...]:
-    system = info.data.get("system")
+    store = _traits(info).dcs
     if value is None:
-        value = 1 if system == "patroni" else 0
-    entries = _members(value, "etcd-node", DCS_MAX)
-    if system == "patroni" and len(entries) % 2 == 0 and not info.data.get("standby_cluster"):
+        value = 1 if store else 0
+    entries = _members(value, traits_of(store).node_prefix if store else "dcs", DCS_MAX)
+    if store and len(entries) % 2 == 0 and not info.data.get("standby_cluster"):
         raise ValueError(
             f"must be 1, 3, 5 or 7 members, so that a majority is more than half; got {len(entries)}"
         )
-    if system not in ("patroni", None) and entries:
-        raise ValueError(f"{system} uses no DCS")
+    if entries and not store and "system" in info.data:
+        raise ValueError(f"{info.data['system']} uses no DCS")
     return entries
 
 
 def _services(value: object, info: ValidationInfo) -> object:
-    if info.data.get("system") != "pg_auto_failover" or not isinstance(value, list | tuple):
+    if not isinstance(value, list | tuple):
         return value
     kinds = [
         entry.get("kind") if isinstance(entry, dict) else getattr(entry, "kind", None) for entry in value
     ]
-    return value if "monitor" in kinds else ({"name": "monitor", "kind": "monitor"}, *value)
+    missing = (kind for kind in _traits(info).default_services if kind not in kinds)
+    return (*({"name": kind, "kind": kind} for kind in missing), *value)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
-class ClusterSpec:
+class ClusterSpec(Sectioned):
     """A cluster, complete and sound. Build one with outlast.config.load_cluster or from keyword arguments.
 
+    A plugin's section is a keyword argument like any other; ``ClusterSection.of`` returns it with its type.
     Raises pydantic.ValidationError, which the loader turns into ConfigError. O(members) time.
     """
 
     name: Name = Field(default="lab", description="name of the lab")
-    system: Literal[System, "attached"] = Field(default="patroni", description="what manages the cluster")
+    system: System = Field(default=default_system(), description="what manages the cluster")
     nodes: Annotated[tuple[NodeSpec, ...], BeforeValidator(_nodes, json_schema_input_type=Members)] = Field(
         default=_NODES_DEFAULT,
         description="number of nodes, or a list of {name, address, role, port, priority, tags}",
@@ -245,11 +238,6 @@ class ClusterSpec:
     version: Annotated[int, PlainValidator(whole(12, 40))] | None = Field(
         default=None, description="PostgreSQL major version; null takes the newest found"
     )
-    etcd: EtcdSetting = Field(
-        default="any",
-        description="which etcd: embedded (3.5.1, from PyPI), machine (the one on PATH), any (the first of these); "
-        "or its options: {program: any, quota-backend-bytes: …}",
-    )
     shards: Annotated[int, PlainValidator(whole(1, 64))] = Field(
         default=1, description="raftlog's Raft groups, each with a leader of its own"
     )
@@ -272,7 +260,7 @@ class ClusterSpec:
     )
     bin: Mapping[Buildable, BuildPath] = Field(
         default_factory=dict,
-        description=f"your own builds, each a program, its folder or its prefix: {', '.join(BUILDABLE)}",
+        description="your own builds, each a program, its folder or its prefix",
     )
     container_names: Mapping[Name, Name] = Field(
         default_factory=dict,
@@ -280,34 +268,13 @@ class ClusterSpec:
     )
     database: DatabaseName = Field(default="appdb", description="database for the application")
     user: RoleName = Field(default="appuser", description="role for the application")
-    dataset: Dataset | None = Field(
-        default=None, description="schema made at bring-up: healthcare, shop or ha-test"
-    )
     sample_rows: Switch = Field(default=True, description="fill the dataset's schema with its sample rows")
     dataset_rows: Annotated[int, PlainValidator(whole(0, DATASET_ROWS_MAX))] = Field(
         default=0,
         description="further rows made for the dataset in all, the same ones always; healthcare alone",
     )
     postgresql: PostgresqlSpec = Field(default_factory=PostgresqlSpec, description="settings of every server")
-    patroni: Mapping[str, JsonValue] = Field(
-        default_factory=dict, description="merged into Patroni's configuration"
-    )
-    pg_auto_failover: Mapping[str, Parameter] = Field(
-        default_factory=dict, description="settings of the pg_auto_failover monitor, without their prefix"
-    )
-    repmgr: Mapping[ParameterName, Parameter] = Field(
-        default_factory=dict, description="repmgr.conf settings of failover, fencing and connections, by name"
-    )
-    pgpool: Mapping[str, Parameter] = Field(
-        default_factory=dict, description="pgpool.conf parameters, by name"
-    )
-    haproxy: HaproxySpec = Field(default_factory=HaproxySpec, description="checks and times of every HAProxy")
-    pgbouncer: Mapping[ParameterName, Parameter] = Field(
-        default_factory=dict, description="pgbouncer.ini parameters, by name"
-    )
-    pgbackrest: PgbackrestSetting = Field(
-        default_factory=dict, description="with backup=on, pgbackrest.conf options by name"
-    )
+    sections: SectionsField = Field(default=None, exclude=True)
     environment: Mapping[str, Line] = Field(
         default_factory=dict, repr=False, description="environment variables of the manager's processes"
     )
@@ -324,24 +291,31 @@ class ClusterSpec:
         if self.prefer_zone and not preferred_nodes(self):
             hint = "name one of zones that has a node"
             raise problem(f"no node is in a zone called {self.prefer_zone!r}", "prefer_zone", hint=hint)
-        if self.standby_cluster and self.system != "patroni":
-            raise problem("only Patroni has standby clusters", "standby_cluster")
-        if self.shards > 1 and self.system != "raftlog":
-            raise problem("only raftlog has shards", "shards")
+        if self.standby_cluster and not self.traits.has_standby_clusters:
+            able = " or ".join(systems_with(lambda traits: traits.has_standby_clusters))
+            raise problem(f"only {able} has standby clusters", "standby_cluster")
+        if self.shards > 1 and not self.traits.has_shards:
+            raise problem(
+                f"only {' or '.join(systems_with(lambda traits: traits.has_shards))} has shards", "shards"
+            )
         if self.image and self.runtime != "docker":
             raise problem("only containers have an image", "image", hint="set runtime: docker")
         if self.bin and self.runtime == "docker":
             raise problem(
                 "containers cannot run builds of this machine", "bin", hint="put them in an --image"
             )
-        if self.wal_disks and (not self.disks or self.system in WITHOUT_SERVERS or self.runtime != "netns"):
+        if self.wal_disks and (not self.disks or not self.traits.has_servers or self.runtime != "netns"):
             raise problem("needs disks=on, PostgreSQL servers and the runtime netns", "wal_disks")
-        if self.hostnames != "off" and (self.system, self.runtime) != ("patroni", "netns"):
-            raise problem("needs Patroni and the runtime netns", "hostnames")
-        if etcd_options(self.etcd) and not self.dcs and self.system != "etcd":
-            raise problem(f"this {self.system} cluster has no etcd to take these options", "etcd")
-        if self.pgbackrest and not self.backup:
-            raise problem("pgBackRest runs only with backup=on", "pgbackrest", hint="set backup: on")
+        if self.hostnames != "off" and not (self.traits.has_hostnames and self.runtime == "netns"):
+            able = " or ".join(systems_with(lambda traits: traits.has_hostnames))
+            raise problem(f"needs {able} and the runtime netns", "hostnames")
+        for key in self.sections:
+            if key in self.__dataclass_fields__:
+                raise PluginError(
+                    f"the section {key} of {self.system} has the name of one of Outlast's settings"
+                )
+            if check := SECTIONS[key].check:
+                check(self)
         if self.system == ATTACHED:
             return  # where its nodes are is not for us to say
         check_addresses(self.subnet, located)
@@ -354,6 +328,11 @@ class ClusterSpec:
             )
             object.__setattr__(self, group, placed)
         object.__setattr__(self, "ports", ports)
+
+    @property
+    def traits(self) -> SystemTraits:
+        """What its system declares."""
+        return traits_of(self.system)
 
     def _located(self) -> list[tuple[Path, NodeSpec | ServiceSpec]]:
         return [((group, at), member) for group in _GROUPS for at, member in enumerate(getattr(self, group))]
@@ -371,11 +350,8 @@ class ClusterSpec:
         return spare_addresses(self.subnet, self.members(), self.virtual_address())
 
     def virtual_address(self) -> str | None:
-        """Return the address that the leader of several Pgpool-II holds for clients; None with fewer than two."""
-        if self.system != "pgpool" or sum(service.kind == "pgpool" for service in self.services) < 2:
-            return None
-        given = self.pgpool.get("delegate_ip", self.pgpool.get("delegate_IP"))
-        return virtual_address(self.subnet, given, self.members(), ("pgpool", "delegate_ip"))
+        """Return the address that moves between members, if its system has one."""
+        return self.traits.virtual_address(self) if self.traits.virtual_address else None
 
 
 def preferred_nodes(spec: ClusterSpec) -> tuple[NodeSpec, ...]:
@@ -428,3 +404,7 @@ def _check_roles(nodes: Sequence[NodeSpec]) -> None:
         raise problem("no node has the role primary", "nodes")
     if len(primaries) > 1:
         raise problem("a cluster starts with one primary, this is a second", "nodes", primaries[1], "role")
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

@@ -6,9 +6,11 @@ import math
 from collections.abc import Mapping
 from typing import Annotated, Literal
 
-from pydantic import BeforeValidator, Field, JsonValue, PlainSerializer, PlainValidator
+from pydantic import BeforeValidator, Field, JsonValue, PlainSerializer, PlainValidator, ValidationInfo
 from pydantic.dataclasses import dataclass
 
+from outlast.config.choices import OFFLINE
+from outlast.config.choices import RouteName as RouteName
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import did_you_mean, kind_of
 from outlast.config.fields import (
@@ -55,7 +57,6 @@ SYMBOLIC_TARGETS = (
 """Targets that mean a node by what it is when its moment comes. Others name a node, a zone or a link."""
 
 Action = Literal["switchover", "failover", "restart", "backup", "mistake"]
-RouteName = Literal["libpq", "haproxy", "pgbouncer", "pgpool"]
 Level = Literal["read-committed", "repeatable-read", "serializable"]
 
 CLIENTS_MAX = 1000
@@ -202,17 +203,17 @@ class ClusterNeeds:
     settings: Mapping[str, JsonValue] = Field(default_factory=dict)
 
 
-def _needs(value: object) -> object:
+def _needs(value: object, info: ValidationInfo) -> object:
     if isinstance(value, str):
         return {"preset": value}
     if not isinstance(value, dict):
         return value
-    known = tuple(ClusterSpec.__dataclass_fields__)
     settings = {key: setting for key, setting in value.items() if key != "preset"}
     for key in settings:
-        if key not in known:
-            raise problem(f"{key!r} is not a setting of a cluster", key, hint=did_you_mean(key, known))
-    # Every system has a preset of its name.
+        if info.context != OFFLINE and not ClusterSpec.has_setting(key):
+            hint = did_you_mean(key, ClusterSpec.all_settings())
+            raise problem(f"{key!r} is not a setting of a cluster", key, hint=hint)
+    # A system's name is also a preset.
     return {"preset": value.get("preset") or value.get("system"), "settings": settings}
 
 

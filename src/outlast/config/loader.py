@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from difflib import get_close_matches
 from pathlib import Path as FilePath
+from typing import TYPE_CHECKING
 
 from pydantic import JsonValue
 
+from outlast.config.choices import OFFLINE
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import Document, Place, parse_document, read_document
 from outlast.config.drill import ClusterNeeds, DrillSpec
@@ -21,11 +23,13 @@ from outlast.config.timeline_check import check_timeline
 from outlast.config.until import with_overrides_first
 from outlast.config.validate import settings_of, validate
 from outlast.errors import ConfigError
-from outlast.plugins.pgpool.balancer_file import BalancerCluster
+from outlast.moved import moved_names
 from outlast.registry import Registry
 
 PRESETS: Registry[FilePath] = Registry("presets")
 DRILLS: Registry[FilePath] = Registry("drills")
+FORMATS: Registry[Callable[[Document], Sequence[ClusterSpec]]] = Registry("cluster_formats")
+"""Readers of other kinds of file that describe clusters, by the top-level key that marks such a file."""
 _PRESET = "preset "
 """How the place of what a preset says begins."""
 
@@ -46,28 +50,32 @@ def load_cluster(
     specs = load_clusters(source, overrides, needs=needs)
     if len(specs) > 1:
         names = ", ".join(spec.name for spec in specs)
-        raise ConfigError(f"describes {len(specs)} clusters: {names}", file=str(source), key="balancers")
+        key = _format_of(_find(source, "preset", PRESETS))
+        raise ConfigError(f"describes {len(specs)} clusters: {names}", file=str(source), key=key)
     return specs[0]
 
 
 def load_clusters(
     source: str | FilePath, overrides: Sequence[str] = (), *, needs: ClusterNeeds | None = None
 ) -> tuple[ClusterSpec, ...]:
-    """Return all clusters that a preset or a file describes: several when it is a balancer JSON that does.
+    """Return all clusters that a preset or a file describes: a file in a plugin's format may hold several.
 
     The arguments are those of load_cluster. Raises ConfigError.
     """
     document = _find(source, "preset", PRESETS)
-    if "balancers" not in document.data:
+    if (marker := _format_of(document)) is None:
         return (_cluster(_named(document, source), overrides, needs),)
-    described = validate(BalancerCluster, document).clusters()
+    described = FORMATS[marker](document)
     places: dict[Path, Place] = {(): document.place(())}
     return tuple(_cluster(Document(to_document(spec), places), overrides, needs) for spec in described)
 
 
-def load_balancers(path: str | FilePath) -> BalancerCluster:
-    """Return what a balancer JSON says, in its own terms. Raises ConfigError."""
-    return validate(BalancerCluster, read_document(FilePath(path)))
+def _format_of(document: Document) -> str | None:
+    """Return the key that marks a document as being in a plugin's format, or None for a cluster file."""
+    known = next((key for key in FORMATS.built_in_names() if key in document.data), None)
+    return known or next(
+        (key for key in document.data if not ClusterSpec.has_setting(key) and key in FORMATS), None
+    )
 
 
 def load_any(source: str | FilePath, overrides: Sequence[str] = ()) -> tuple[ClusterSpec, ...] | DrillSpec:
@@ -83,7 +91,7 @@ def _cluster(document: Document, overrides: Sequence[str], needs: ClusterNeeds |
     if needs is not None:
         for key, value in needs.settings.items():
             document = document.with_value((key,), value, Place(NEEDS_PLACE))
-    document = apply_overrides(document, overrides, known=settings_of(ClusterSpec), what="cluster")
+    document = apply_overrides(document, overrides, has_setting=ClusterSpec.has_setting, what="cluster")
     ports = document.data.get("ports")
     if isinstance(ports, dict) and "ports_if_free" not in document.data:
         shipped = [name for name in ports if document.place(("ports", name)).file.startswith(_PRESET)]
@@ -110,17 +118,22 @@ def drill_document(source: str | FilePath, overrides: Sequence[str] = ()) -> Doc
 
 
 def _overridden_drill(written: Document, overrides: Sequence[str]) -> Document:
-    document = apply_overrides(written, overrides, known=settings_of(DrillSpec), what="drill")
+    document = apply_overrides(
+        written, overrides, has_setting=settings_of(DrillSpec).__contains__, what="drill"
+    )
     return with_overrides_first(document, written, overrides)
 
 
-def stored_drill(document: Mapping[str, JsonValue], file: str, overrides: Sequence[str] = ()) -> DrillSpec:
+def stored_drill(
+    document: Mapping[str, JsonValue], file: str, overrides: Sequence[str] = (), *, offline: bool = False
+) -> DrillSpec:
     """Return the drill of a stored document, as to_document wrote it, with overrides set.
 
+    offline: it will not be run, so it may name routes and sections that are not installed.
     Raises ConfigError naming file, or the override.
     """
     read = parse_document(json.dumps(document), file=file, suffix=".json")
-    return validate(DrillSpec, _overridden_drill(read, overrides))
+    return validate(DrillSpec, _overridden_drill(read, overrides), context=OFFLINE if offline else None)
 
 
 def preset_names() -> tuple[str, ...]:
@@ -147,6 +160,13 @@ def _find(source: str | FilePath, kind: str, shipped: Mapping[str, FilePath]) ->
         text = shipped[source].read_text(encoding="utf-8")
         return parse_document(text, file=f"{kind} {source}", suffix=".yaml")
     path = FilePath(source)
+    if (
+        shipped is PRESETS
+        and isinstance(source, str)
+        and not _is_file(path)
+        and source in Registry("systems")
+    ):
+        return Document({"system": source}, {(): Place(f"{kind} {source}")})  # a system without a preset
     if path.name == str(source) and path.suffix not in _SUFFIXES and not _is_file(path):
         names = sorted(shipped)
         close = "".join(f"did you mean {name!r}? " for name in get_close_matches(str(source), names, n=1))
@@ -168,3 +188,7 @@ def _named(document: Document, source: str | FilePath) -> Document:
         return document
     stem = re.sub(r"[^A-Za-z0-9_-]+", "-", FilePath(source).stem)[:63].strip("-_")
     return document.with_value(("name",), stem or None, document.place(()))
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from pydantic import JsonValue
 
 from outlast.config.document import Document, Place, did_you_mean, parse_value
+from outlast.config.sections import SECTIONS
 from outlast.config.settings import known_keys, scope_of
 from outlast.errors import ConfigError
-from outlast.plugins.etcd.section import PROGRAM
 
 _PART = r'(?:"[^"]+"|[^".=\s]+)'
 _OVERRIDE = re.compile(rf"(?P<key>{_PART}(?:\.{_PART})*)=(?P<value>.*)", re.DOTALL)
@@ -56,19 +56,29 @@ def split_overrides(texts: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, .
     return cluster, drill
 
 
-def apply_overrides(document: Document, texts: Iterable[str], *, known: Iterable[str], what: str) -> Document:
+def apply_overrides(
+    document: Document, texts: Iterable[str], *, has_setting: Callable[[str], bool], what: str
+) -> Document:
     """Return the document with the overrides set, the last one winning.
 
-    known: the keys that this document may hold. what: its name for the error when a key is another's.
+    has_setting: whether this document may hold a key. what: its name for the error when a key is another's.
     """
     for override in map(parse_override, texts):
-        if override.path[0] not in known:
+        if not has_setting(override.path[0]):
             raise ConfigError(f"is not a setting of a {what}", file=override.place.file, key=override.path[0])
-        path, etcd = override.path, document.data.get("etcd")
-        # The section etcd is a choice of program, or a mapping that holds the choice. Setting one keeps the other.
-        if path[0] == "etcd" and len(path) > 1 and isinstance(etcd, str):
-            document = document.with_value(("etcd",), {PROGRAM: etcd}, document.place(("etcd",)))
-        elif path == ("etcd",) and isinstance(override.value, str) and isinstance(etcd, dict):
-            path = ("etcd", PROGRAM)
-        document = document.with_value(path, override.value, override.place)
+        document = _with_override(document, override)
     return document
+
+
+def _with_override(document: Document, override: Override) -> Document:
+    """Set one value. Where a section is text or a mapping that holds the text, setting one form keeps the other."""
+    path, key = override.path, override.path[0]
+    present = document.data.get(key)
+    is_text_extended = len(path) > 1 and isinstance(present, str)
+    is_text_set = len(path) == 1 and isinstance(override.value, str) and isinstance(present, dict)
+    if (is_text_extended or is_text_set) and key in SECTIONS and (shorthand := SECTIONS[key].shorthand):
+        if is_text_extended:
+            document = document.with_value((key,), {shorthand: present}, document.place((key,)))
+        else:
+            path = (key, shorthand)
+    return document.with_value(path, override.value, override.place)

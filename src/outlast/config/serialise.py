@@ -9,13 +9,12 @@ from pydantic import JsonValue, TypeAdapter
 from outlast.config.cluster import ClusterSpec
 
 if TYPE_CHECKING:
-    from outlast.config.drill import DrillSpec
-    from outlast.plugins.attached.spec import AttachedSpec
+    from _typeshed import DataclassInstance
 
 _PORT = {"__all__": {"port"}}  # `ports` says it already, and can be set to {} in one place
 
 
-def to_document(spec: ClusterSpec | DrillSpec | AttachedSpec) -> dict[str, JsonValue]:
+def to_document(spec: DataclassInstance) -> dict[str, JsonValue]:
     """Return a spec as JSON values that load to an equal spec.
 
     Defaults are written out, so that a run stored today repeats the same after a default has changed.

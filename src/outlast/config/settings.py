@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 from pydantic import JsonValue
 from pydantic.fields import FieldInfo
 from pydantic_core import to_jsonable_python
 
+from outlast.config.builds import buildable
 from outlast.config.cluster import ClusterSpec, PostgresqlSpec
 from outlast.config.drill import DrillSpec, WorkloadSpec
+from outlast.config.sections import SECTIONS
 from outlast.config.validate import settings_of
-from outlast.plugins.postgres.routes.haproxy_spec import HaproxySpec
 
 Scope = Literal["cluster", "drill", "workload"]
 
@@ -30,10 +31,15 @@ class Setting:
 
 def settings() -> tuple[Setting, ...]:
     """Return every setting with its default, as ``outlast ls settings`` prints them."""
+    programs = ", ".join(dict.fromkeys(buildable()))
+    models = {key: section.model for key, section in SECTIONS.items()}
     return (
-        *_rows(ClusterSpec, "cluster"),
+        *(
+            replace(row, description=f"{row.description}: {programs}") if row.key == "bin" else row
+            for row in _rows(ClusterSpec, "cluster")
+        ),
         *_rows(PostgresqlSpec, "cluster", prefix="postgresql."),
-        *_rows(HaproxySpec, "cluster", prefix="haproxy."),
+        *(row for key, model in models.items() if model for row in _rows(model, "cluster", prefix=f"{key}.")),
         *_rows(DrillSpec, "drill"),
         *_rows(WorkloadSpec, "workload", prefix="workload.NAME."),
     )
@@ -45,9 +51,11 @@ def scope_of(key: str) -> Literal["cluster", "drill"] | None:
     ``name`` is in both and means the cluster's: a drill is named by its file.
     """
     first = key.partition(".")[0]
-    if first in settings_of(ClusterSpec):
-        return "cluster"
-    return "drill" if first in settings_of(DrillSpec) else None
+    if first != "name" and first in settings_of(
+        DrillSpec
+    ):  # first: an unknown key means reading entry points
+        return "drill"
+    return "cluster" if ClusterSpec.has_setting(first) else None
 
 
 def known_keys() -> tuple[str, ...]:

@@ -10,11 +10,13 @@ from typing import Any, TypeVar
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import ClusterSpec, NodeSpec, PostgresqlSpec, ServiceSpec
+from outlast.config.cluster import ATTACHED, ClusterSpec, NodeSpec, PostgresqlSpec, ServiceSpec
 from outlast.config.document import parse_document, read_document
+from outlast.config.sections import SECTIONS, SECTIONS_FIELD, SectionValues
 from outlast.config.validate import validate
 from outlast.config.zones import LinkSpec
-from outlast.plugins.postgres.routes.haproxy_spec import HaproxySpec
+from outlast.errors import PluginError
+from outlast.registry import Registry
 
 T = TypeVar("T")
 
@@ -25,14 +27,18 @@ def stored_cluster(document: Mapping[str, JsonValue], file: str) -> ClusterSpec:
 
 
 def read_stored_cluster(path: Path) -> ClusterSpec:
-    """Return the cluster that a file holds, as to_document wrote it. Raises ConfigError.
+    """Return the cluster that a file holds, as to_document wrote it. Raises ConfigError, PluginError.
 
     What was validated when it was written is not validated again, which took longer than all else that a look at a lab
-    does; a file of another version, or a damaged one, is.
+    does; a file of another version, a damaged one, or one with a third party's section, is.
     """
     with contextlib.suppress(OSError, ValueError, TypeError, AttributeError, KeyError):
         return _as_written(json.loads(path.read_bytes()))
-    return validate(ClusterSpec, read_document(path))
+    document = read_document(path)
+    system = document.data.get("system")
+    if isinstance(system, str) and system != ATTACHED and system not in Registry("systems"):
+        raise PluginError(f"the system {system} is not installed", hint="install its plugin again")
+    return validate(ClusterSpec, document)
 
 
 def _as_written(document: dict[str, Any]) -> ClusterSpec:
@@ -43,17 +49,26 @@ def _as_written(document: dict[str, Any]) -> ClusterSpec:
         for group, kind in (("nodes", NodeSpec), ("dcs", NodeSpec), ("services", ServiceSpec))
     }
     servers = document["postgresql"]
+    sections = SectionValues({key: _section(key, document.pop(key)) for key in SECTIONS.built_in_names()})
     return _made(
         ClusterSpec,
         {
             **document,
             **parts,
             "postgresql": _made(PostgresqlSpec, {**servers, "pg_hba": tuple(servers["pg_hba"])}),
-            "haproxy": _made(HaproxySpec, document["haproxy"]),
+            SECTIONS_FIELD: sections,
             "zones": {zone: tuple(names) for zone, names in document["zones"].items()},
             "links": {name: LinkSpec(**link) for name, link in document["links"].items()},
             "ports_if_free": tuple(document["ports_if_free"]),
         },
+    )
+
+
+def _section(key: str, value: Any) -> object:
+    if (model := SECTIONS[key].model) is None:
+        return value
+    return _made(
+        model, {name: tuple(inner) if isinstance(inner, list) else inner for name, inner in value.items()}
     )
 
 

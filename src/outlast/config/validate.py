@@ -12,19 +12,21 @@ from pydantic_core import ErrorDetails
 
 from outlast.config.document import Document, did_you_mean, kind_of
 from outlast.config.formats.base import Path
+from outlast.config.sectioned import Sectioned
+from outlast.config.sections import SECTIONS_FIELD
 from outlast.errors import ConfigError
 
 Model = TypeVar("Model")
 
 
-def validate(kind: type[Model], document: Document) -> Model:
+def validate(kind: type[Model], document: Document, *, context: str | None = None) -> Model:
     """Return the model that a document describes. A key without a value takes its default.
 
     Raises ConfigError for the fault that stands first in the document.
     """
     data = {key: value for key, value in document.data.items() if value is not None}
     try:
-        return TypeAdapter(kind).validate_python(data, by_alias=True, by_name=False)
+        return TypeAdapter(kind).validate_python(data, by_alias=True, by_name=False, context=context)
     except ValidationError as error:
         faults = [_Fault(detail, kind) for detail in error.errors(include_url=False)]
         first = min(faults, key=lambda fault: document.place(fault.path).line or 0)
@@ -33,6 +35,8 @@ def validate(kind: type[Model], document: Document) -> Model:
 
 def settings_of(kind: type) -> dict[str, FieldInfo]:
     """Return a model's fields by the key that a person writes."""
+    if issubclass(kind, Sectioned):
+        return kind.all_settings()
     fields: dict[str, FieldInfo] = kind.__pydantic_fields__  # type: ignore[attr-defined]
     return {_key(name, field): field for name, field in fields.items()}
 
@@ -48,7 +52,10 @@ class _Fault:
         self._detail = detail
         self._kind = kind
         inner = detail.get("ctx", {}).get("path", [])
-        self.path: Path = (*(part for part in detail["loc"] if part != "[key]"), *inner)
+        outer = detail["loc"]
+        if issubclass(kind, Sectioned) and outer[:1] == (SECTIONS_FIELD,):
+            outer = outer[1:]
+        self.path: Path = (*(part for part in outer if part != "[key]"), *inner)
 
     def error(self, document: Document) -> ConfigError:
         message, hint = self._words()

@@ -13,6 +13,7 @@ from ruamel.yaml.comments import CommentedMap, CommentedSeq
 from outlast.config.cluster import ClusterSpec
 from outlast.config.drill import DrillSpec
 from outlast.config.loader import load_clusters, preset_names
+from outlast.config.sections import SECTIONS
 from outlast.config.serialise import to_document
 from outlast.config.timeline_check import with_late_heals_at_end
 
@@ -32,13 +33,14 @@ def written(spec: ClusterSpec) -> str:
         for key, value in document.items()
         if key in ("name", "system") or value != plainest.get(key)
     }
-    checks, usual = document["haproxy"], plainest["haproxy"]
-    assert isinstance(checks, dict) and isinstance(usual, dict)
-    if "haproxy" in kept:
-        kept["haproxy"] = {key: value for key, value in checks.items() if value != usual[key]}
+    kept |= {
+        key: SECTIONS[key].changed(value)
+        for key, value in spec.sections.items()
+        if key in kept and SECTIONS[key].model
+    }
     if "nodes" not in kept:
         kept["nodes"] = count
-    if spec.system == "patroni" and "dcs" not in kept:
+    if spec.traits.dcs and "dcs" not in kept:
         kept["dcs"] = len(spec.dcs)
     if isinstance(members := kept.get("dcs"), list):
         kept["dcs"] = [_without_role(member) for member in members]
@@ -63,10 +65,12 @@ def _as_needs(cluster: ClusterSpec) -> dict[str, JsonValue]:
     """Return the preset that is closest to a cluster, and the settings in which they differ."""
     document = to_document(cluster)
     differing = []
-    for name in preset_names():
+    for name in dict.fromkeys((*preset_names(), cluster.system)):
         preset = to_document(load_clusters(name)[0])
         if preset["system"] == cluster.system:
-            own = {key: value for key, value in document.items() if key != "name" and value != preset[key]}
+            own = {
+                key: value for key, value in document.items() if key != "name" and value != preset.get(key)
+            }
             if "ports" in own:  # a preset's ports yield to others by themselves; a file's do not
                 own["ports_if_free"] = [name for name in cluster.ports_if_free if name in cluster.ports]
             differing.append({"preset": name, **own})
@@ -84,7 +88,7 @@ def yaml_text(document: Mapping[str, JsonValue]) -> str:
 
 
 def _without_role(member: JsonValue) -> JsonValue:
-    """Return a member of etcd without the role of a PostgreSQL server, which it has only in the model."""
+    """Return a member of the DCS without the role of a PostgreSQL server, which it has only in the model."""
     return (
         {key: value for key, value in member.items() if key != "role"} if isinstance(member, dict) else member
     )

@@ -18,3 +18,6 @@ BUILT_IN: Final = (
     "attached",
 )
 """Their names, in the order in which their parts are listed."""
+
+DEFAULT_SYSTEM: Final = "patroni"
+"""The system, and the preset, that is used when none is named."""

@@ -11,7 +11,7 @@ import pytest
 
 from outlast.clusters.unstarted import PlannedLab, unstarted
 from outlast.config import SYMBOLIC_TARGETS, load_cluster
-from outlast.config.cluster import System
+from outlast.clusters.system_registry import SYSTEMS
 from outlast.errors import UnavailableError
 from outlast.faults.aim import check_injection
 from outlast.faults.base import with_defaults
@@ -111,7 +111,7 @@ def is_accepted(name: str, target: str, cluster: Cluster) -> bool:
 
 def test_the_tables_name_every_fault_and_system() -> None:
     assert set(by_fault(ON_ANY_SYSTEM, ON_POSTGRESQL, ON_PATRONI)) == {kind.name for kind in faults()}
-    assert set(get_args(System)) <= set(TARGETS)
+    assert set(SYSTEMS) <= set(TARGETS)
 
 
 @pytest.mark.parametrize("preset", TARGETS)

@@ -2,4 +2,7 @@
 
 from outlast.registry import Plugin
 
-PLUGIN = Plugin(runtimes={"attached": ".runtime:RUNTIME"})
+PLUGIN = Plugin(
+    traits={"attached": "outlast.plugins.postgres.section:SERVER_TRAITS"},
+    runtimes={"attached": ".runtime:RUNTIME"},
+)

@@ -4,6 +4,8 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"etcd": ".system:SYSTEM"},
+    traits={"etcd": ".section:TRAITS"},
+    sections={"etcd": ".section:ETCD"},
     models={"etcd": ".model:MODEL"},
     formats=dict.fromkeys(("porcupine-etcd", "etcd-robustness"), ".histories:FORMATS"),
     presets="presets/*.yaml",

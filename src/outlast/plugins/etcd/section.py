@@ -11,8 +11,11 @@ from typing import Annotated, Final, Literal, get_args
 
 from pydantic import PlainValidator
 
+from outlast.config.cluster import ClusterSpec
 from outlast.config.document import did_you_mean, kind_of
 from outlast.config.fields import problem
+from outlast.config.sections import ClusterSection
+from outlast.config.traits import SystemTraits
 
 EtcdChoice = Literal["any", "embedded", "machine"]
 EtcdSection = EtcdChoice | Mapping[str, str | int | bool]
@@ -135,3 +138,23 @@ def _section(value: object) -> EtcdSection:
 
 
 EtcdSetting = Annotated[EtcdSection, PlainValidator(_section, json_schema_input_type=EtcdSection)]
+
+
+def _check(spec: ClusterSpec) -> None:
+    if etcd_options(ETCD.of(spec)) and "etcd" not in (spec.system, spec.traits.dcs):
+        raise problem(f"this {spec.system} cluster has no etcd to take these options", "etcd")
+
+
+ETCD: Final[ClusterSection[EtcdSection]] = ClusterSection(
+    "etcd",
+    lambda: "any",
+    "which etcd: embedded (3.5.1, from PyPI), machine (the one on PATH), any (the first of these); "
+    "or its options: {program: any, quota-backend-bytes: …}",
+    annotation=EtcdSetting,
+    is_shared=True,
+    check=_check,
+    shorthand=PROGRAM,
+    before="shards",
+)
+
+TRAITS: Final = SystemTraits(node_prefix="etcd-node", builds=("etcd",))

@@ -4,6 +4,8 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"patroni": ".system:SYSTEM"},
+    traits={"patroni": ".section:TRAITS"},
+    sections={"patroni": ".section:PATRONI"},
     importers={
         "patroni": ".importers.patroni:PatroniImporter",
         "operator": ".importers.operator:OperatorImporter",

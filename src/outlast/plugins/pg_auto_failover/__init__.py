@@ -4,6 +4,8 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"pg_auto_failover": ".system:SYSTEM"},
+    traits={"pg_auto_failover": ".section:TRAITS"},
+    sections={"pg_auto_failover": ".section:PG_AUTO_FAILOVER"},
     services={"monitor": ".system:MonitorService"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",

@@ -6,7 +6,12 @@ Source: its documentation, "Configuring pg_auto_failover".
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Final
+
+from outlast.config.fields import Parameter
+from outlast.config.sections import ClusterSection
+from outlast.plugins.postgres.section import SERVER_TRAITS
 
 MONITOR_DATABASE: Final = "pg_auto_failover"
 """Where the monitor keeps what it knows."""
@@ -32,3 +37,14 @@ KEEPER_DEFAULTS: Final[Mapping[str, int]] = {
     "postgresql_restart_failure_max_retries": 3,
 }
 """Seconds, a count."""
+
+PG_AUTO_FAILOVER: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
+    "pg_auto_failover",
+    dict,
+    "settings of the pg_auto_failover monitor, without their prefix",
+    annotation=Mapping[str, Parameter],
+)
+
+TRAITS: Final = replace(
+    SERVER_TRAITS, default_services=("monitor",), builds=("postgres", "pg_autoctl")
+)

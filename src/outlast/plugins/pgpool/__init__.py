@@ -7,6 +7,9 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"pgpool": ".system:SYSTEM"},
+    traits={"pgpool": ".section:TRAITS"},
+    sections={"pgpool": ".section:PGPOOL"},
+    cluster_formats={"balancers": ".balancer_file:read_clusters"},
     services={"pgpool": ".system:PgpoolService"},
     importers={"pgpool": ".importer:PgpoolImporter"},
     presets="presets/*.yaml",

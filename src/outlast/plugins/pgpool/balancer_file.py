@@ -8,12 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from pathlib import Path as FilePath
 
 from pydantic import Field
 from pydantic.dataclasses import dataclass
 
 from outlast.config.addressing import check_address
 from outlast.config.cluster import ClusterSpec, NodeSpec, PostgresqlSpec, ServiceSpec
+from outlast.config.document import Document, read_document
 from outlast.config.fields import (
     STRICT,
     HostAddress,
@@ -27,6 +29,7 @@ from outlast.config.fields import (
     problem,
 )
 from outlast.config.formats.base import Path
+from outlast.config.validate import validate
 
 BALANCERS_MAX = 16
 REPLICAS_MAX = 16
@@ -175,3 +178,13 @@ class BalancerCluster:
                 "load_balance_mode": balancer.config.load_balance_mode,
             },
         )
+
+
+def load_balancers(path: str | FilePath) -> BalancerCluster:
+    """Return what a balancer JSON says, in its own terms. Raises ConfigError."""
+    return validate(BalancerCluster, read_document(FilePath(path)))
+
+
+def read_clusters(document: Document) -> tuple[ClusterSpec, ...]:
+    """Return the clusters of a balancer JSON. Raises ConfigError."""
+    return validate(BalancerCluster, document).clusters()

@@ -3,6 +3,12 @@
 from outlast.registry import Plugin
 
 PLUGIN = Plugin(
+    sections={
+        "dataset": ".section:DATASET",
+        "haproxy": ".routes.haproxy_spec:HAPROXY_SECTION",
+        "pgbouncer": ".section:PGBOUNCER_SECTION",
+        "pgbackrest": ".backups.pgbackrest:PGBACKREST_SECTION",
+    },
     faults={
         "archive_lost": ".faults.archive:FAULTS",
         "archive_silent": ".faults.archive:FAULTS",

@@ -4,6 +4,7 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"raftlog": ".system:SYSTEM"},
+    traits={"raftlog": ".section:TRAITS"},
     presets="presets/*.yaml",
     clients={"kv/raftlog": ".client:KV_CLIENT"},
     drills="drills/*/*.yaml",

@@ -4,6 +4,8 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"repmgr": ".system:SYSTEM"},
+    traits={"repmgr": ".section:TRAITS"},
+    sections={"repmgr": ".section:REPMGR"},
     services={"witness": ".system:WitnessService"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",

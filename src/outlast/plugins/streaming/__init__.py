@@ -4,5 +4,6 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"streaming": ".system:SYSTEM"},
+    traits={"streaming": "outlast.plugins.postgres.section:SERVER_TRAITS"},
     presets="presets/*.yaml",
 )

@@ -8,8 +8,10 @@ from typing import Annotated, Final
 
 from pydantic import AfterValidator
 
+from outlast.config.cluster import ClusterSpec
 from outlast.config.document import did_you_mean
 from outlast.config.fields import Parameter, problem
+from outlast.config.sections import ClusterSection
 
 OPTIONS: Final[Mapping[str, str]] = {
     "archive-async": "n",
@@ -73,3 +75,19 @@ def _section(section: Mapping[str, Parameter]) -> Mapping[str, Parameter]:
 
 
 PgbackrestSetting = Annotated[Mapping[str, Parameter], AfterValidator(_section)]
+
+
+def _check(spec: ClusterSpec) -> None:
+    if PGBACKREST_SECTION.of(spec) and not spec.backup:
+        raise problem("pgBackRest runs only with backup=on", "pgbackrest", hint="set backup: on")
+
+
+PGBACKREST_SECTION: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
+    "pgbackrest",
+    dict,
+    "with backup=on, pgbackrest.conf options by name",
+    annotation=PgbackrestSetting,
+    check=_check,
+    refusal="outlast.plugins.postgres.backups.backup_options:refused_backup",
+    before="environment",
+)

@@ -6,13 +6,14 @@ Source: HAProxy configuration manual, "timeout …", "server and default-server 
 from __future__ import annotations
 
 import re
-from typing import Annotated, Literal
+from typing import Annotated, Final, Literal
 
 from pydantic import Field, PlainValidator
 from pydantic.dataclasses import dataclass
 
 from outlast.config.document import kind_of
 from outlast.config.fields import STRICT, Switch, whole
+from outlast.config.sections import ClusterSection
 
 _TIME = re.compile(r"[0-9]{1,9}(us|ms|s|m|h|d)?")
 _CHECK = re.compile(r"/[A-Za-z0-9_./?&=%-]{0,199}")
@@ -71,3 +72,8 @@ class HaproxySpec:
     read_check: CheckPath = Field(
         default="", description="what Patroni is asked for the read port; empty: /replica"
     )
+
+
+HAPROXY_SECTION: Final = ClusterSection(
+    "haproxy", HaproxySpec, "checks and times of every HAProxy", before="environment"
+)

@@ -1,0 +1,59 @@
+"""Settings whose choices are the names that plugins have registered."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from typing import Annotated, Final, Literal
+
+from pydantic import ValidationInfo
+from pydantic.json_schema import JsonSchemaValue
+from pydantic_core import CoreSchema, core_schema
+
+from outlast.config.document import did_you_mean, kind_of
+from outlast.config.fields import problem
+from outlast.config.traits import offered
+from outlast.registry import Registry
+
+ATTACHED: Literal["attached"] = "attached"
+"""The system and the runtime of an existing cluster, which Outlast does not bring up."""
+
+OFFLINE: Final = "offline"
+"""The validation context of a stored document that will not be run. It may name parts that are not installed."""
+
+
+@dataclass(frozen=True, slots=True)
+class OneOf:
+    """A pydantic annotation that accepts the names a function yields. It stops reading at the first match."""
+
+    names: Callable[[], Iterable[str]]
+
+    def __get_pydantic_core_schema__(self, source: object, handler: object) -> CoreSchema:
+        return core_schema.with_info_plain_validator_function(self._validate)
+
+    def __get_pydantic_json_schema__(self, schema: CoreSchema, handler: object) -> JsonSchemaValue:
+        return {"enum": list(dict.fromkeys(self.names())), "type": "string"}
+
+    def _validate(self, value: object, info: ValidationInfo) -> str:
+        if isinstance(value, str) and (info.context == OFFLINE or value in self.names()):
+            return value
+        names = dict.fromkeys(self.names())
+        hint = did_you_mean(value, names) if isinstance(value, str) else None
+        raise problem(f"must be one of {', '.join(names)}, got {kind_of(value)}", hint=hint)
+
+
+def route_names() -> Iterator[str]:
+    """Yield the routes that a drill may name. Names may repeat."""
+    return offered("routes", lambda traits: traits.routes)
+
+
+def _systems() -> Iterator[str]:
+    systems: Registry[object] = Registry("systems")
+    yield from (*systems.built_in_names(), ATTACHED)
+    yield from systems
+
+
+System = Annotated[str, OneOf(_systems)]
+Runtime = Annotated[str, OneOf(lambda: (name for name in Registry("runtimes") if name != ATTACHED))]
+ServiceKind = Annotated[str, OneOf(lambda: iter(Registry("services")))]
+RouteName = Annotated[str, OneOf(route_names)]

@@ -1,0 +1,118 @@
+"""Makes the sections of plugins behave like fields of ``ClusterSpec``.
+
+They are kept in one field, so that the class can be defined without reading entry points. As keyword arguments, in
+documents and in the JSON schema they stand beside the other keys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, NamedTuple
+
+from pydantic import (
+    GetJsonSchemaHandler,
+    PlainValidator,
+    SerializerFunctionWrapHandler,
+    TypeAdapter,
+    ValidationInfo,
+    model_serializer,
+    model_validator,
+)
+from pydantic.fields import FieldInfo
+from pydantic.json_schema import JsonSchemaValue
+from pydantic_core import ArgsKwargs, CoreSchema
+
+from outlast.config.fields import problem
+from outlast.config.sections import (
+    SECTIONS,
+    SECTIONS_FIELD,
+    ClusterSection,
+    SectionValues,
+    in_order,
+    validated_sections,
+)
+
+
+class _Gathered(NamedTuple):
+    known: Mapping[str, object]
+    stated: Mapping[str, object]
+
+
+def _validated(value: _Gathered, info: ValidationInfo) -> SectionValues:
+    return validated_sections(value.known, value.stated, info.data.get("system", ""))
+
+
+SectionsField = Annotated[Mapping[str, object], PlainValidator(_validated)]
+
+
+def _json_schema(section: ClusterSection[Any], handler: GetJsonSchemaHandler) -> JsonSchemaValue:
+    schema = handler(TypeAdapter(section.annotation or section.default).core_schema)
+    default = section.to_json(section.default())
+    stated = (
+        {} if isinstance(default, dict) else {"default": default}
+    )  # as for a field with a default factory
+    return {
+        "title": section.key.replace("_", " ").title(),
+        **schema,
+        **stated,
+        "description": section.description,
+    }
+
+
+class Sectioned:
+    """The base of a pydantic dataclass that has a ``SectionsField`` called ``sections``."""
+
+    __slots__ = ()
+
+    if TYPE_CHECKING:
+        __dataclass_fields__: ClassVar[dict[str, Any]]
+        __pydantic_fields__: ClassVar[dict[str, FieldInfo]]
+        sections: Mapping[str, object]
+
+    def __getattr__(self, key: str) -> Any:
+        if key != SECTIONS_FIELD and key in self.sections:
+            return self.sections[key]
+        raise AttributeError(f"{type(self).__name__!r} object has no attribute {key!r}")
+
+    @classmethod
+    def has_setting(cls, key: str) -> bool:
+        """Return whether a file may have this top-level key."""
+        return key != SECTIONS_FIELD and (key in cls.__pydantic_fields__ or key in SECTIONS)
+
+    @classmethod
+    def all_settings(cls) -> dict[str, FieldInfo]:
+        """Return every top-level key of a file. Imports the sections of all plugins."""
+        return in_order(cls.__pydantic_fields__, {key: section.field for key, section in SECTIONS.items()})
+
+    @model_validator(mode="before")
+    @classmethod
+    def _gather_sections(cls, data: object) -> object:
+        given = (data.kwargs or {}) if isinstance(data, ArgsKwargs) else data
+        if not isinstance(given, dict):
+            return data
+        known = given.get(SECTIONS_FIELD, SectionValues())  # dataclasses.replace passes the field on
+        if not isinstance(known, SectionValues):
+            raise problem("is not a setting", SECTIONS_FIELD)
+        stated = {key: given[key] for key in given if key not in cls.__dataclass_fields__ and key in SECTIONS}
+        fields = {key: given[key] for key in given if key not in stated} | {
+            SECTIONS_FIELD: _Gathered(known, stated)
+        }
+        return ArgsKwargs(data.args, fields) if isinstance(data, ArgsKwargs) else fields
+
+    @model_serializer(mode="wrap")
+    def _spread_sections(self, handler: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        dumped = handler(self)
+        fields = {
+            name: dumped.get(name) for name in self.__pydantic_fields__ if name in (*dumped, SECTIONS_FIELD)
+        }
+        return in_order(fields, {key: SECTIONS[key].to_json(value) for key, value in self.sections.items()})
+
+    @classmethod
+    def __get_pydantic_json_schema__(
+        cls, schema: CoreSchema, handler: GetJsonSchemaHandler
+    ) -> JsonSchemaValue:
+        reference = handler(schema)
+        own = handler.resolve_ref_schema(reference)
+        sections = {key: _json_schema(section, handler) for key, section in SECTIONS.items()}
+        own["properties"] = in_order(own["properties"], sections)
+        return reference

@@ -1,0 +1,9 @@
+"""What raftlog declares about its cluster files."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.traits import SystemTraits
+
+TRAITS: Final = SystemTraits(node_prefix="raft-node", has_shards=True)
