@@ -108,7 +108,7 @@ class FaultContract(LabContract):
     async def _targets(self, fault: Fault, cluster: Cluster) -> tuple[str, ...]:
         await wait_until_ready(cluster, self.healthy_timeout_s)
         await self.before(fault, cluster)
-        reason = fault.available(cluster)
+        reason = fault.unavailable_reason(cluster)
         assert reason is None, f"{fault.name} cannot be injected here: {reason}"
         return await resolve(self.target or fault.on, cluster, random.Random(_SEED))
 

@@ -108,8 +108,8 @@ class TestEveryFault(FaultContract):
         return cluster
 
     async def before(self, fault: Fault, cluster: Cluster) -> None:
-        require(disks.unavailable() or clocks.unavailable() if fault.available(cluster) else None)
-        cannot(fault.available(cluster))
+        require(disks.unavailable() or clocks.unavailable() if fault.unavailable_reason(cluster) else None)
+        cannot(fault.unavailable_reason(cluster))
         await shorten_keepalive(cluster)
 
 

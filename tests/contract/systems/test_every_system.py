@@ -24,7 +24,7 @@ class OurSystem(SystemContract):
         spec = load_cluster(self.system, sets)
         if self.system == "patroni" and missing("pgbouncer", "haproxy") is None:
             spec = with_route(spec, "pgbouncer")
-        require(system(self.system).available(spec))
+        require(system(self.system).unavailable_reason(spec))
         return spec if self.system in ("etcd", "raftlog") else with_monitoring(spec)
 
 

@@ -27,8 +27,6 @@ PLUGIN = Plugin(
         "host_frozen": "outlast.faults.host.host_frozen:FAULTS",
         "host_power_off": "outlast.faults.host.host_power_off:FAULTS",
         "host_restart": "outlast.faults.host.host_restart:FAULTS",
-        "memory_limit": "outlast.plugins.postgres.faults.memory_limit:FAULTS",
-        "wal_full": "outlast.plugins.postgres.faults.wal_full:FAULTS",
         "net_blackhole": "outlast.faults.network.net_blackhole:FAULTS",
         "net_corrupt": "outlast.faults.network.net_corrupt:FAULTS",
         "net_delay": "outlast.faults.network.net_delay:FAULTS",

@@ -22,6 +22,7 @@ PLUGIN = Plugin(
         "logical_upgrade": ".faults.upgrade:FAULTS",
         "long_transaction": ".faults.long_transaction:FAULTS",
         "major_upgrade": ".faults.upgrade:FAULTS",
+        "memory_limit": ".faults.memory_limit:FAULTS",
         "minor_upgrade": ".faults.upgrade:FAULTS",
         "mistake": ".faults.mistake:FAULTS",
         "oom_kill": ".faults.oom_kill:FAULTS",
@@ -33,6 +34,7 @@ PLUGIN = Plugin(
         "statement_cancel_in_sync_wait": ".faults.walreceiver_block:FAULTS",
         "torn_page": ".faults.page_damage:FAULTS",
         "wal_burst": ".faults.wal_burst:FAULTS",
+        "wal_full": ".faults.wal_full:FAULTS",
         "walreceiver_block": ".faults.walreceiver_block:FAULTS",
     },
     workloads={
