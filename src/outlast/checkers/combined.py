@@ -42,15 +42,8 @@ class Combined:
         values = [finding.value for finding in ordered if isinstance(finding.value, int | float)]
         if not self.add_up or not values:
             return combined
-        combined = replace(combined, value=sum(values))
-        if (margin := combined.margin) is not None and margin < 0:
-            # Too little is proved only if every part was measured.
-            is_proved = not combined.at_least or len(values) == len(ordered)
-            return replace(combined, verdict=Verdict.FAIL if is_proved else Verdict.UNKNOWN)
-        if combined.at_least and margin is not None:  # a part may fall short alone
-            others = [each.verdict for each in ordered if each.verdict is not Verdict.FAIL or each.anomalies]
-            verdict = worst([Verdict.PASS, *others])
-        return replace(combined, verdict=verdict)
+        is_over = isinstance(combined.limit, int | float) and sum(values) > combined.limit
+        return replace(combined, value=sum(values), verdict=Verdict.FAIL if is_over else verdict)
 
 
 def innermost(checker: Checker) -> Iterator[Checker]:

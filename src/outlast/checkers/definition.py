@@ -67,6 +67,10 @@ class LimitDefinition:
     needs_servers: bool | None = None
     rank: int = 1000
 
+    def __post_init__(self) -> None:
+        if self.at_least and self.adds_up:
+            raise ValueError(f"{self.name}: only a maximum can add up over workloads")
+
 
 class Per(Enum):
     """How often a check is made for a drill."""
@@ -313,12 +317,11 @@ def definition_of(finding: str) -> CheckDefinition:
     A suite's own findings have no declaration, nor have those of a plugin that is no longer installed. One of these
     counts as a time if its name ends in the unit ``_s``.
     """
-    checks = CHECKS.values()
-    found = [check for check in checks if check.name == finding] or [
-        check for check in checks if check.finding == finding
-    ]
-    slowed = Slowed.WORK if finding.endswith("_s") else Slowed.NEVER
-    return found[0] if found else CheckDefinition(finding, slowed=slowed)
+    for checks in (CHECKS.built_in, CHECKS.values):  # the second reads entry points, which takes time
+        found = [check for check in checks() if finding in (check.name, check.finding)]
+        if found:
+            return min(found, key=lambda check: check.name != finding)
+    return CheckDefinition(finding, slowed=Slowed.WORK if finding.endswith("_s") else Slowed.NEVER)
 
 
 class OnDemand:

@@ -285,3 +285,10 @@ def test_nothing_is_promoted_when_the_same_node_comes_back_on_a_new_timeline():
     fault = FaultRecord("wal_full", ("n1",), *[START + 4 * SECOND] * 3, START + 13 * SECOND, True, "")
     history = history_of(rows, {"append": range(200)}, observations=tuple(seen), faults=(fault,))
     assert findings(history, "append")["outage"].evidence[0].details["promote_s"] is None
+
+
+def test_a_workload_may_call_its_reads_what_it_likes(monkeypatch):
+    monkeypatch.setattr(type(WORKLOADS["register"]), "read_function", "lookup")
+    rows = [op("write", n / 10, n) for n in range(100)] + [op("lookup", 11, 1, Outcome.FAIL, error="refused")]
+    found = findings(history_of([*rows, op("lookup", 12, 1)]), "register", read_errors=0, write_errors=0)
+    assert (found["read_errors"].value, found["write_errors"].value) == (1, 0)

@@ -33,7 +33,8 @@ from outlast.experiments.suites.suite import load_suite, run_suite
 from outlast.history.store import load_run
 from outlast.plugins.postgres.workloads.drivers.kit import KIT
 from outlast.plugins.postgres.workloads.drivers.scorecard import print_scorecard, scorecard
-from outlast.report.html.write import check_page_file, write_page, write_scorecard_page
+from outlast.plugins.postgres.workloads.drivers.scorecard_page import write_scorecard_page
+from outlast.report.html.write import check_page_file, write_page
 from outlast.report.junit import junit
 from outlast.report.literal import literal_text
 from outlast.report.run_report import RunReport

@@ -120,8 +120,7 @@ def _settings() -> list[dict[str, JSON]]:
 
 
 def _checks() -> list[dict[str, JSON]]:
-    from outlast.config.limits import LIMITS
-    from outlast.run.checks import CHECKS
+    from outlast.checkers.definition import CHECKS, LIMITS
 
     return [
         {
@@ -129,7 +128,7 @@ def _checks() -> list[dict[str, JSON]]:
             "kind": limit.kind.value,
             "default": limit.default,
             "about": limit.about,
-            "checkers": [check.name for check in CHECKS if check.limit == limit.name],
+            "checkers": [check.name for check in CHECKS.values() if check.key == limit.name],
         }
         for limit in LIMITS.values()
     ]

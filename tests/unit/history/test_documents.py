@@ -1,0 +1,45 @@
+"""Dataclasses become JSON documents and come back with their types."""
+
+import json
+
+import pytest
+
+from outlast.checkers.base import Evidence, Verdict
+from outlast.checkers.causes.cause import Cause, QuotedLine
+from outlast.history.documents import document_of
+from outlast.report.findings import CheckResult
+
+CAUSE = Cause("rule", "why", (QuotedLine(1.5, "n1", "log", "text"),))
+RESULT = CheckResult(
+    "c", Verdict.FAIL, "bad", [1], evidence=(Evidence("here", (1, 2), {"a": [3]}),), cause=CAUSE
+)
+
+
+def test_tuples_enums_and_nested_values_survive_json():
+    again = CheckResult.from_document(json.loads(json.dumps(RESULT.to_document())))
+    assert again == RESULT
+    assert again.verdict is Verdict.FAIL
+
+
+def test_keys_are_written_in_the_order_asked_for():
+    document = document_of(RESULT, "label *cause name", name="other")
+    assert list(document) == ["label", "rule", "sentence", "lines", "remedy", "permanent", "name"]
+    assert (document["label"], document["name"]) == ("fail", "other")
+
+
+def test_a_field_that_was_not_stored_has_its_default():
+    stored = {"name": "c", "verdict": "pass", "summary": ""}
+    assert CheckResult.from_document(stored) == CheckResult("c", Verdict.PASS, "")
+
+
+@pytest.mark.parametrize(
+    ("stored", "error"),
+    [
+        ({"name": "c"}, KeyError),
+        ([], TypeError),
+        ({"name": "c", "verdict": "so-so", "summary": ""}, ValueError),
+    ],
+)
+def test_a_document_of_something_else_is_refused(stored, error):
+    with pytest.raises(error):
+        CheckResult.from_document(stored)
