@@ -50,6 +50,7 @@ class Plugin:
     services: Listing = field(default_factory=dict)
     runtimes: Listing = field(default_factory=dict)
     importers: Listing = field(default_factory=dict)
+    attachments: Listing = field(default_factory=dict)
     presets: Listing = field(default_factory=dict)
     drills: Listing = field(default_factory=dict)
     drill_formats: Listing = field(default_factory=dict)

@@ -6,6 +6,7 @@ import asyncio
 import json
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,9 +17,11 @@ from outlast.errors import AbortedError, ClusterError, ConfigError, HostError, U
 from outlast.hosts.attached.lab import AttachedLab
 from outlast.plugins.attached.attachment import attach, read_file, write_file
 from outlast.plugins.attached.discovery import discover
-from outlast.plugins.attached.managers import PatroniManager
+from outlast.plugins.attached.guarded import attached_cluster
 from outlast.plugins.attached.safety_limits import check_alerts
 from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, AbortWhen, AttachedNode, AttachedSpec
+from outlast.plugins.patroni.attachment import PatroniManager
+from outlast.systems import safety
 
 SPEC = AttachedSpec(
     name="staging",
@@ -169,6 +172,23 @@ async def test_a_patroni_of_another_cluster_hears_of_no_switchover() -> None:
         with pytest.raises((ClusterError, ConnectionError), match="manages another cluster"):
             await manager.switchover("db1-example", None)
     assert set(heard) == {b""}, "it was only asked who it is"
+
+
+@pytest.mark.parametrize("manager", ["none", "patroni"])
+def test_an_attached_cluster_has_every_safety_capability(tmp_path: Path, manager: str) -> None:
+    """They are found by their methods' names, so a renamed method would silently switch a safety rule off."""
+    spec = replace(SPEC, manager=manager)
+    cluster = attached_cluster(AttachedLab(tmp_path, ["a", "b"]), spec.cluster(), spec)
+    capabilities = [one for one in vars(safety).values() if getattr(one, "_is_runtime_protocol", False)]
+    assert safety.GuardsFaults in capabilities
+    assert [one for one in capabilities if not isinstance(cluster, one)] == []
+
+
+@pytest.mark.parametrize("manager", ["patrony", "repmgr", "3"])
+def test_only_a_manager_that_can_switch_over_may_be_named(tmp_path: Path, manager: str) -> None:
+    (tmp_path / "c.yaml").write_text(f"name: c\nnodes: [{{name: a, host: x}}]\nmanager: {manager}")
+    with pytest.raises(ConfigError, match="manager: must be one of none, patroni, pg_auto_failover, got"):
+        read_file(tmp_path / "c.yaml")
 
 
 async def test_what_is_no_patroni_is_said_to_be_none() -> None:

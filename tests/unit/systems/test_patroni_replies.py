@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from outlast.errors import StalledError
-from outlast.plugins.patroni.replies import raise_if_unfinished
+from outlast.plugins.patroni.rest import raise_if_unfinished
 from outlast.systems import http
 
 

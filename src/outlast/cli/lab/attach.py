@@ -19,8 +19,9 @@ from outlast.plugins.attached.attachment import attach as write_down
 from outlast.plugins.attached.attachment import detach as forget
 from outlast.plugins.attached.compose import discover_project
 from outlast.plugins.attached.compose_lab import attach_project
-from outlast.plugins.attached.discovery import URL, discover
+from outlast.plugins.attached.discovery import discover
 from outlast.plugins.attached.guarded import attached_cluster
+from outlast.plugins.attached.managers import URL
 from outlast.plugins.attached.spec import AttachedSpec, parse_grants
 from outlast.plugins.attached.spec import attached as attached_spec
 

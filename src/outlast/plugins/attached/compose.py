@@ -23,22 +23,21 @@ from outlast.hosts.docker.compose import ProjectContainer, containers
 from outlast.hosts.docker.health import QUESTION
 from outlast.pace import scaled
 from outlast.plugins.attached.discovery import discover
+from outlast.plugins.attached.managers import ATTACHMENTS, NO_MANAGER
 from outlast.plugins.attached.spec import AttachedSpec, as_name
-from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
 
 SUPERUSERS: Final = {
-    "PATRONI_SUPERUSER_PASSWORD": "PATRONI_SUPERUSER_USERNAME",
     "PGPASSWORD_SUPERUSER": "PGUSER_SUPERUSER",  # Spilo
     "POSTGRESQL_POSTGRES_PASSWORD": "",  # Bitnami, with the next
     "POSTGRESQL_PASSWORD": "POSTGRESQL_USERNAME",
     "POSTGRES_PASSWORD": "POSTGRES_USER",  # Docker's official image
 }
-"""The variables in which images take a password, each with the one that names its user. The first wins."""
+"""The variables in which images take a password, each with the one that names its user. The first wins, after
+those of the managers."""
 
 CONNECT_TIMEOUT_S: Final = 1.0
 _SERVER: Final = re.compile(r"postgres: (.*: )?checkpointer")
-_MONITOR: Final = re.compile(r"postgres: .*pg_auto_failover monitor")
-_JOINING: Final = re.compile(r"\b(patroni|pg_autoctl|pg_basebackup|initdb)(:| |$)")
+_JOINING: Final = ("pg_basebackup", "initdb")
 
 Place = tuple[str, int]
 
@@ -50,19 +49,25 @@ async def discover_project(project: str, name: str | None, *, whole: bool = Fals
     or none lets us in, UnavailableError without a daemon.
     """
     running = await asyncio.to_thread(containers, project)
-    monitors = [one for one in running if _runs(one, _MONITOR)]
-    servers = [one for one in running if _runs(one, _SERVER) and one not in monitors]
+    managers = ATTACHMENTS.values()
+    logins = [manager.monitor for manager in managers if manager.monitor]
+    monitors = [(one, login) for one in running for login in logins if _runs(one, login.process)]
+    programs = (*(re.escape(manager.process) for manager in managers if manager.process), *_JOINING)
+    joining = re.compile(rf"\b({'|'.join(programs)})(:| |$)")
+    servers = [
+        one for one in running if _runs(one, _SERVER) and not any(one is other for other, _ in monitors)
+    ]
     if not servers:
         what = "runs no PostgreSQL server" if running else "has no running container"
         raise ClusterError(f"the Compose project {project} {what}", hint="docker compose ls shows what runs")
     for one in running:
-        if whole and _runs(one, _JOINING) and not _runs(one, _SERVER):
+        if whole and _runs(one, joining) and not _runs(one, _SERVER):
             raise ClusterError(f"PostgreSQL has not started in {one.name}", hint=f"docker logs {one.name}")
     places = {await asyncio.to_thread(_place, one): one for one in servers}
     user = os.environ.get("PGUSER") or next(iter(_logins(servers)), "postgres")
     sources = [_dsn(list(places), user, os.environ.get("PGDATABASE", "postgres"))]
     sources += [
-        _dsn([_place(one)], next(iter(_logins([one])), "autoctl_node"), MONITOR_DATABASE) for one in monitors
+        _dsn([_place(one)], next(iter(_logins([one])), login.user), login.database) for one, login in monitors
     ]
     with tempfile.NamedTemporaryFile("w") as passfile:
         own = {"passfile": passfile.name} if passfile.write(passwords(running)) else {}
@@ -71,7 +76,7 @@ async def discover_project(project: str, name: str | None, *, whole: bool = Fals
     nodes = tuple(
         replace(
             node,
-            name=as_name(container.service) if found.manager == "none" else node.name,
+            name=as_name(container.service) if found.manager == NO_MANAGER else node.name,
             via=f"docker://{container.name}",
         )
         for node in found.nodes
@@ -102,7 +107,8 @@ def passwords(running: Sequence[ProjectContainer]) -> str:
 
 def _logins(running: Sequence[ProjectContainer]) -> Mapping[str, str]:
     logins: dict[str, str] = {}
-    for password, user in SUPERUSERS.items():
+    own = (pair for manager in ATTACHMENTS.values() for pair in manager.superusers.items())
+    for password, user in (*own, *SUPERUSERS.items()):
         for one in running:
             if one.environment.get(password):
                 logins.setdefault(one.environment.get(user) or "postgres", one.environment[password])

@@ -1,13 +1,11 @@
-"""Finds out what a cluster is that somebody points at: by a connection string, Patroni's URL, or both.
+"""Discovers the cluster that the user points at. Nothing is written anywhere.
 
-    postgresql://db1,db2/app    its servers, those that replication leads to, and Patroni where it listens beside them
-    http://db1:8008             Patroni: its members, and where their servers are
-    …/pg_auto_failover          pg_auto_failover's monitor: its nodes
-    …/repmgr, or Pgpool-II      the nodes that they list
+    postgresql://db1,db2/app    its servers, those that replication leads to, and a manager that listens beside them
+    a manager's own URL or DSN  the nodes that it lists (see ``ManagerAttachment``)
     k8s://NAMESPACE/CLUSTER     the pods of an operator's cluster
 
-Where several are given, they are told of one cluster: servers are where the connection string finds them, and have the
-names that their manager calls them. Nothing is written anywhere.
+Several sources describe one cluster: its servers are where the connection string finds them, and have the names that
+their manager gives them.
 """
 
 from __future__ import annotations
@@ -19,59 +17,29 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 import psycopg
-from psycopg.conninfo import conninfo_to_dict, make_conninfo
+from psycopg.conninfo import make_conninfo
 from pydantic import ValidationError
 
-from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError, ConfigError
 from outlast.plugins.attached.kubernetes import KUBERNETES, server_pods
-from outlast.plugins.attached.managers import LEADERS, OutsideMonitor, PatroniManager, members
-from outlast.plugins.attached.spec import UNKNOWN_OUTAGE_S, AttachedNode, AttachedSpec, as_name
-from outlast.plugins.patroni import settings as patroni
-from outlast.plugins.pg_auto_failover import settings as pg_auto_failover
-from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
+from outlast.plugins.attached.managers import ATTACHMENTS, NO_MANAGER, URL, Discovered, ListedMember
+from outlast.plugins.attached.spec import AttachedNode, AttachedSpec, as_name
 from outlast.plugins.postgres.servers.foreign_cluster import ForeignCluster, look
 from outlast.plugins.postgres.servers.sighting import (
     CONNECT_TIMEOUT_S,
-    LOOK_TIMEOUT_S,
     defaults,
     is_local,
     servers_of,
 )
-from outlast.plugins.postgres.servers.views import fetch_within
 from outlast.systems.base import NodeView, Role
 
-URL: Final = ("http://", "https://")
-PATRONI_PORT: Final = 8008
-_HAS_REPMGR: Final = "SELECT 1 FROM pg_extension WHERE extname = 'repmgr'"
-_REPMGR_NODES: Final = """
-SELECT node_name, conninfo, type = 'primary' FROM repmgr.nodes WHERE active AND type <> 'witness' ORDER BY node_id
-"""
 _PER_SERVER: Final = ("host", "hostaddr", "port", "dbname", "user", "options")
 
 
-@dataclass(frozen=True, slots=True)
-class ListedMember:
-    """What a manager says of a node. leads: whether it is to take writes. api: its own REST API's URL, or ""."""
-
-    name: str
-    host: str
-    port: int
-    leads: bool
-    api: str = ""
-    via: tuple[str, ...] = ()
-
-
 @dataclass(slots=True)
-class _Findings:
-    """What was found so far. params: of a connection string, for all servers."""
+class _Findings(Discovered):
+    """Also the servers that answered. params: of a connection string, for all servers."""
 
-    name: str = ""
-    manager: str = "none"
-    monitor: str = ""
-    clients: str = ""
-    outage_s: float = UNKNOWN_OUTAGE_S
-    members: list[ListedMember] = field(default_factory=list)
     cluster: ForeignCluster | None = None
     params: Mapping[str, str] = field(default_factory=dict)
 
@@ -83,63 +51,37 @@ async def discover(sources: Sequence[str], name: str | None) -> AttachedSpec:
     """
     found = _Findings()
     for source in sorted(sources, key=lambda source: source.startswith(URL), reverse=True):
-        if source.startswith(URL):
-            await _ask_patroni(source, found)
-        elif source.startswith(KUBERNETES):
+        if source.startswith(KUBERNETES):
             await _ask_kubernetes(source, found)
-        elif servers_of(source, "DSN")[0].get("dbname") == MONITOR_DATABASE:
-            await _ask_monitor(source, found)
+        elif manager := next((one for one in ATTACHMENTS.values() if one.recognises(source)), None):
+            await manager.ask(source, found)
         else:
             found.params = servers_of(source, "DSN")[0]
             if not await _ask_for_listed(source, found):
                 found.cluster = await look(source)
-    if found.cluster is not None and found.manager == "none":
-        await _look_for_patroni(found)
+    if found.cluster is not None and found.manager == NO_MANAGER:
+        await _ask_beside_servers(found)
     await _prefer_listed(found)
     return _spec(found, name)
 
 
-async def _ask_patroni(url: str, found: _Findings) -> None:
-    """Take in what Patroni says at a URL. Raises ClusterError when none answers there."""
-    url = url.rstrip("/").removesuffix("/cluster")
-    asked = PatroniManager({"": url})
-    try:
-        cluster, own, config = [await asked.ask(path) for path in ("/cluster", "/patroni", "/config")]
-    except OSError as error:
-        raise ClusterError(str(error), hint="Patroni's REST API, as in http://HOST:8008") from error
-    about = own.field("patroni")
-    names = about if isinstance(about, Mapping) else {}
-    found.members = [_member(name, said) for name, said in members(cluster).items()]
-    if not found.members:
-        raise ClusterError(f"{url} names no members, as Patroni's REST API does")
-    # Behind a forwarded port its own address is not the one that Patroni tells.
-    found.members = [
-        replace(member, api=url) if member.name == names.get("name") else member for member in found.members
-    ]
-    found.manager, found.name = "patroni", str(names.get("scope") or cluster.field("scope") or "")
-    pace = {key: config.field(key) for key in ("ttl", "loop_wait")}
-    known = {key: value for key, value in pace.items() if isinstance(value, int)}
-    found.outage_s = patroni.outage_model(ClusterSpec(system="patroni", patroni=known)).outage_s
+async def _ask_host(address: str, found: Discovered) -> None:
+    """Add what the first manager reports that listens on a server's machine."""
+    for manager in ATTACHMENTS.values():
+        with contextlib.suppress(ClusterError):
+            await manager.ask_host(address, found)
+        if found.manager == manager.name:
+            return
 
 
-def _member(name: str, said: Mapping[str, object]) -> ListedMember:
-    api = str(said.get("api_url") or "").removesuffix("/patroni")
-    port = said.get("port")
-    return ListedMember(name, str(said.get("host") or name), port if isinstance(port, int) else 5432,
-                  said.get("role") in LEADERS, api)  # fmt: skip
-
-
-async def _look_for_patroni(found: _Findings) -> None:
-    """Ask whether Patroni listens where it usually does, on the machines of servers that were found."""
+async def _ask_beside_servers(found: _Findings) -> None:
+    """Take the manager that listens on the machine of a server that was found, if it lists that server."""
     assert found.cluster is not None
     for node in found.cluster.nodes:
         if not node.port or is_local(node.address):
             continue
-        asked = _Findings()
-        try:
-            await _ask_patroni(f"http://{node.address}:{PATRONI_PORT}", asked)
-        except ClusterError:
-            continue
+        asked = Discovered()
+        await _ask_host(node.address, asked)
         if any((member.host, member.port) == (node.address, node.port) or member.name == node.name
                for member in asked.members):  # fmt: skip
             found.manager, found.name, found.outage_s = asked.manager, asked.name, asked.outage_s
@@ -147,27 +89,11 @@ async def _look_for_patroni(found: _Findings) -> None:
             return
 
 
-async def _ask_monitor(dsn: str, found: _Findings) -> None:
-    """Take in what pg_auto_failover's monitor says. Raises ClusterError when it does not answer."""
-    try:
-        rows, pace = await OutsideMonitor(dsn).places()
-    except (psycopg.Error, OSError) as error:
-        raise ClusterError(
-            f"the monitor does not answer: {' '.join(str(error).split())}",
-            hint=f"its database is {MONITOR_DATABASE}",
-        ) from error
-    found.members = [ListedMember(*row) for row in rows]
-    found.manager, found.monitor, found.name = "pg_auto_failover", dsn, found.name or "pg-auto-failover"
-    spec = ClusterSpec(system="pg_auto_failover", pg_auto_failover=pace)
-    found.outage_s = pg_auto_failover.outage_model(spec).outage_s
-
-
 async def _ask_kubernetes(source: str, found: _Findings) -> None:
-    """Take in the pods of a cluster, and its Patroni if that speaks plain HTTP, as Zalando's does."""
+    """Add the pods of a cluster, and the manager that listens in them."""
     pods = await asyncio.to_thread(server_pods, source)
     found.name = source.rpartition("/")[2]
-    with contextlib.suppress(ClusterError):
-        await _ask_patroni(f"http://{pods[0].address}:{PATRONI_PORT}", found)
+    await _ask_host(pods[0].address, found)
     known = {member.name: member for member in found.members}
     found.members = [
         replace(known.get(pod.name, ListedMember(pod.name, pod.address, 5432, False)), via=pod.via)
@@ -176,29 +102,17 @@ async def _ask_kubernetes(source: str, found: _Findings) -> None:
 
 
 async def _ask_for_listed(dsn: str, found: _Findings) -> bool:
-    """Take in the nodes that repmgr or Pgpool-II list. Returns whether dsn leads to Pgpool-II."""
+    """Add the nodes that the other end of dsn lists. Return whether that is a proxy and not a server."""
     if found.members:
         return False
-    with contextlib.suppress(
-        psycopg.Error, OSError, ValueError
-    ):  # a plain server; a dead one is reported later
+    with contextlib.suppress(psycopg.Error, OSError):  # a dead server is reported later
         connecting = psycopg.AsyncConnection.connect(dsn, connect_timeout=CONNECT_TIMEOUT_S, autocommit=True)
         async with await connecting as connection:
-            if await fetch_within(connection, _HAS_REPMGR, LOOK_TIMEOUT_S):
-                for name, conninfo, leads in await fetch_within(connection, _REPMGR_NODES, LOOK_TIMEOUT_S):
-                    place = conninfo_to_dict(conninfo)
-                    found.members.append(
-                        ListedMember(
-                            name, str(place.get("host") or name), int(place.get("port") or 5432), leads
-                        )
-                    )
-                return False
-            backends = await fetch_within(connection, "SHOW pool_nodes", LOOK_TIMEOUT_S)
-            found.members = [
-                ListedMember(f"backend-{number}", host, int(port), False)
-                for number, host, port, *_ in backends
-            ]
-            found.name, found.clients = "pgpool", dsn
+            for manager in ATTACHMENTS.values():
+                with contextlib.suppress(psycopg.Error, ValueError):  # it is not this manager's
+                    await manager.ask_server(connection, dsn, found)
+                if found.members:
+                    break
     return bool(found.clients)
 
 
@@ -238,7 +152,7 @@ def _spec(found: _Findings, name: str | None) -> AttachedSpec:
     try:
         return AttachedSpec(
             name=name or as_name(found.name or nodes[0].name).lower(),
-            manager=found.manager,  # type: ignore[arg-type]
+            manager=found.manager,
             monitor=found.monitor,
             clients=found.clients,
             nodes=tuple(nodes),

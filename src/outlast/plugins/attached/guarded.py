@@ -10,13 +10,13 @@ from collections.abc import Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Lab
 from outlast.plugins.attached.cluster import AttachedCluster
-from outlast.plugins.attached.managers import PrimaryManager, manager_of
+from outlast.plugins.attached.managers import MOVE_TIMEOUT_S, PrimaryManager
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedSpec
 from outlast.systems.base import ClusterView
 from outlast.systems.wait import wait_for
@@ -26,8 +26,6 @@ if TYPE_CHECKING:
     from outlast.config import DrillSpec, WorkloadSpec
     from outlast.faults.base import Fault
     from outlast.workloads.config import WorkerConfig
-
-MOVE_TIMEOUT_S: Final = 90.0
 
 
 class GuardedCluster(AttachedCluster):
@@ -145,9 +143,6 @@ class ManagedCluster(GuardedCluster):
 
 def attached_cluster(lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> GuardedCluster:
     """Return the cluster that was attached, with what its manager can do."""
-    manager = manager_of(attached)
-    return (
-        GuardedCluster(lab, spec, attached)
-        if manager is None
-        else ManagedCluster(lab, spec, attached, manager)
-    )
+    if attached.attachment is None:
+        return GuardedCluster(lab, spec, attached)
+    return ManagedCluster(lab, spec, attached, attached.attachment.manager(attached.access))

@@ -1,211 +1,127 @@
-"""Whoever moves the primary of a cluster that is not ours, as anybody may ask it over the network.
-
-Sources: Patroni documentation, "Patroni REST API"; pg_auto_failover's functions in the schema pgautofailover.
-"""
+"""What a manager's plugin provides so that its clusters can be attached. It lists that under ``attachments``."""
 
 from __future__ import annotations
 
-import os
+import re
+from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Final, Protocol
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final, Protocol
 
-import psycopg
+from outlast.registry import Registry
 
-from outlast.errors import ClusterError
-from outlast.plugins.attached.spec import AttachedSpec, as_name
-from outlast.plugins.patroni.replies import raise_if_unfinished
-from outlast.plugins.pg_auto_failover.monitor import WRITES, Monitor
-from outlast.plugins.pg_auto_failover.section import MONITOR_DEFAULTS
-from outlast.plugins.pg_auto_failover.settings import FORMATION, GROUP
-from outlast.plugins.postgres.servers.views import Connection
-from outlast.systems import http
+if TYPE_CHECKING:
+    from outlast.plugins.postgres.servers.views import Connection
 
+NO_MANAGER: Final = "none"
+URL: Final = ("http://", "https://")
 LOOK_TIMEOUT_S: Final = 3.0
 MOVE_TIMEOUT_S: Final = 90.0
-SAID_CHARS_MAX: Final = 200
-LEADERS: Final = ("leader", "master", "standby_leader")
-"""What versions of Patroni call the member that leads."""
-
-
-_PLACES: Final = b"""
-SELECT nodename, nodehost, nodeport, goalstate::text FROM pgautofailover.node
-WHERE goalstate <> 'dropped' ORDER BY nodeid
-"""
-_SETTINGS: Final = b"""
-SELECT split_part(name, '.', 2), setting FROM pg_settings WHERE name LIKE 'pgautofailover.%'
-"""
+UNKNOWN_OUTAGE_S: Final = 60.0
+"""The longest outage that is allowed where nothing is known of a manager's timeouts."""
 
 
 @dataclass(frozen=True, slots=True)
 class WantedLeader:
-    """What a manager says. leader: None while nobody is to lead. paused: whether it does nothing by itself."""
+    """What a manager reports. leader: None while no node is to lead. paused: whether automatic failover is off."""
 
     leader: str | None
     paused: bool = False
 
 
 class PrimaryManager(Protocol):
-    """Knows who is to lead, and can be asked for another."""
+    """Knows which node is to lead, and can be asked for another."""
 
     async def leadership(self) -> WantedLeader:
-        """Return who is to lead. Raises OSError when it does not answer."""
+        """Return which node is to lead. Raises OSError when it does not answer."""
         ...
 
     async def switchover(self, leader: str, target: str | None) -> None:
-        """Ask for another primary, target or its own choice. Raises ClusterError with its words when it refuses."""
+        """Ask for another primary: target, or its own choice. Raises ClusterError when it refuses."""
         ...
 
 
-class PatroniManager:
-    """Patroni, asked at whichever node's REST API answers. urls: of those APIs, by node. system_id: PostgreSQL's
-    identifier of the cluster that they must manage, "" while that is being found out. An address that Patroni told may
-    be another machine from here, with another cluster on it: one that does not show the identifier is not believed, and
-    hears of no switchover and no password.
+@dataclass(frozen=True, slots=True)
+class ManagerAccess:
+    """The keys of an attached cluster's file that say how to reach its manager. apis: URLs by node."""
 
-    PATRONI_RESTAPI_USERNAME and PATRONI_RESTAPI_PASSWORD, which patronictl reads too, open an API that has a password.
-    project: the Compose project whose containers are asked for it otherwise.
+    apis: Mapping[str, str]
+    monitor: str
+    system_id: str
+    compose: str
+
+
+@dataclass(frozen=True, slots=True)
+class ListedMember:
+    """A node as a manager lists it. leads: whether it is to take writes. api: the URL of its REST API, or ""."""
+
+    name: str
+    host: str
+    port: int
+    leads: bool
+    api: str = ""
+    via: tuple[str, ...] = ()
+
+
+@dataclass(slots=True)
+class Discovered:
+    """What managers have reported so far. The fields become the keys of those names in the cluster's file."""
+
+    name: str = ""
+    manager: str = NO_MANAGER
+    monitor: str = ""
+    clients: str = ""
+    outage_s: float = UNKNOWN_OUTAGE_S
+    members: list[ListedMember] = field(default_factory=list)
+
+
+@dataclass(frozen=True, slots=True)
+class MonitorLogin:
+    """A manager's own PostgreSQL server in a container. process: matches the title of one of its processes."""
+
+    process: re.Pattern[str]
+    database: str
+    user: str
+
+
+class ManagerAttachment:
+    """Finds the clusters of one manager. Override what applies; nothing here may write to a cluster.
+
+    Attributes:
+        process: The manager's program on each node, "" if it has none that Outlast may signal.
+        monitor: Its own server, if it has one.
+        superusers: The environment variables in which its images take a password, each with the user's variable.
     """
 
-    def __init__(self, urls: Mapping[str, str], system_id: str = "", project: str = "") -> None:
-        self._project = project
-        self._urls = urls
-        self._answered = ""
-        self._system_id = system_id
+    name: str
+    process = ""
+    monitor: MonitorLogin | None = None
+    superusers: Mapping[str, str] = {}
 
-    async def ask(self, path: str) -> http.Answer:
-        """Return the first good answer of any node, beginning with the one that gave the last. Raises OSError."""
-        said = "no node has an api"
-        for name in sorted(self._urls, key=lambda name: name != self._answered):
-            try:
-                await self._recognise(name)
-                answer = await http.fetch(self._urls[name].rstrip("/") + path, timeout_s=LOOK_TIMEOUT_S)
-            except (OSError, ValueError) as error:
-                said = f"{self._urls[name]}: {error or 'no answer'}"
-                continue
-            if answer.status == 200:
-                self._answered = name
-                return answer
-            said = f"{self._urls[name]}: {answer.status} {str(answer.body)[:SAID_CHARS_MAX]}"
-        raise ConnectionError(f"Patroni does not answer: {said}")
+    def recognises(self, source: str) -> bool:
+        """Return whether a URL or connection string leads to the manager itself."""
+        return False
 
-    async def _recognise(self, name: str) -> None:
-        """Raise ConnectionRefusedError when a node's API does not manage this cluster, OSError when it is silent."""
-        if not self._system_id:
-            return
-        url = self._urls[name].rstrip("/")
-        about = await http.fetch(url + "/patroni", timeout_s=LOOK_TIMEOUT_S)
-        told = about.field("database_system_identifier")
-        if str(told) != self._system_id:
-            raise ConnectionRefusedError(f"{url} manages another cluster: {told}, not {self._system_id}")
+    async def ask(self, source: str, found: Discovered) -> None:
+        """Add what the manager reports at a source that it recognises. Raises ClusterError if it does not answer."""
 
-    async def leadership(self) -> WantedLeader:
-        """Return who holds the leader's key, as any node's Patroni reads it from the store."""
-        answer = await self.ask("/cluster")
-        led = (as_name(name) for name, member in members(answer).items() if member.get("role") in LEADERS)
-        return WantedLeader(next(led, None), answer.field("pause") is True)
+    async def ask_host(self, address: str, found: Discovered) -> None:
+        """Add what the manager reports at its usual port on a server's machine. Raises ClusterError as ``ask`` does."""
 
-    async def switchover(self, leader: str, target: str | None) -> None:
-        """Ask the leader's Patroni, else any other's."""
-        names = {as_name(name): name for name in members(await self.ask("/cluster"))}
-        wanted = {"leader": names.get(leader, leader)}
-        if target is not None:
-            wanted["candidate"] = names.get(target, target)
-        said = "no node has an api"
-        for name in sorted(self._urls, key=lambda name: name != leader):
-            url = self._urls[name].rstrip("/") + "/switchover"
-            try:
-                await self._recognise(name)
-            except (OSError, ValueError) as error:
-                said = f"{name}: {error or 'no answer'}"
-                continue
-            try:
-                answer = await http.fetch(
-                    url, "POST", timeout_s=MOVE_TIMEOUT_S, body=wanted, user=_user(self._project)
-                )
-            except ConnectionRefusedError as error:
-                said = f"{name}: {error}"
-                continue  # it has heard nothing; of any other silence nobody knows what it began
-            except (OSError, ValueError) as error:
-                raise ClusterError(f"Patroni on {name} did not answer: {error}") from error
-            if answer.status == 200:
-                return
-            raise_if_unfinished(answer, "switchover")
-            hint = (
-                "set PATRONI_RESTAPI_USERNAME and PATRONI_RESTAPI_PASSWORD" if answer.status == 401 else None
-            )
-            raise ClusterError(f"Patroni refused the switchover: {answer.status} {answer.body}", hint=hint)
-        raise ClusterError(f"no Patroni could be asked for a switchover: {said}")
+    async def ask_server(self, connection: Connection, dsn: str, found: Discovered) -> None:
+        """Add the nodes that the other end of a connection lists. A psycopg.Error means that it lists none."""
 
 
-def members(answer: http.Answer) -> dict[str, Mapping[str, object]]:
-    """Return the members in an answer to GET /cluster, by name."""
-    listed = answer.field("members")
-    found = [member for member in listed if isinstance(member, Mapping)] if isinstance(listed, list) else []
-    return {str(member["name"]): member for member in found if member.get("name")}
+class SwitchoverAttachment(ManagerAttachment, ABC):
+    """One whose manager can move the primary. Its name is a value of the key ``manager``."""
+
+    @abstractmethod
+    def missing(self, access: ManagerAccess) -> str | None:
+        """Return what the cluster's file lacks to reach the manager, or None."""
+
+    @abstractmethod
+    def manager(self, access: ManagerAccess) -> PrimaryManager:
+        """Return a client of the manager."""
 
 
-def _user(project: str) -> tuple[str, str] | None:
-    name, password = (os.environ.get(f"PATRONI_RESTAPI_{part}") for part in ("USERNAME", "PASSWORD"))
-    if project and not password:
-        from outlast.plugins.attached.compose_patroni import rest_login
-
-        return rest_login(project)
-    return (name, password) if name and password else None
-
-
-class OutsideMonitor(Monitor):
-    """The monitor of a pg_auto_failover cluster that is not ours. dsn: how to reach it, without a password."""
-
-    name = "of pg_auto_failover"
-
-    def __init__(self, dsn: str) -> None:
-        self._dsn = dsn
-
-    async def leadership(self) -> WantedLeader:
-        """Return which node the monitor wants to take writes."""
-        try:
-            rows = await self.rows(LOOK_TIMEOUT_S)
-        except psycopg.Error as error:
-            raise ConnectionError(f"the monitor does not answer: {' '.join(str(error).split())}") from error
-        return WantedLeader(next((as_name(row.name) for row in rows if row.assigned in WRITES), None))
-
-    async def switchover(self, leader: str, target: str | None) -> None:
-        """Have it move the primary."""
-        if target is None:
-            await self.ask("perform_failover", FORMATION, GROUP)
-        else:
-            names = {as_name(row.name): row.name for row in await self.rows()}
-            await self.ask("perform_promotion", FORMATION, names.get(target, target))
-
-    async def places(self) -> tuple[list[tuple[str, str, int, bool]], dict[str, int]]:
-        """Return (name, host, port, whether it is to take writes) of each node, and the monitor's own settings.
-
-        Raises OSError or psycopg.Error when it does not answer.
-        """
-        async with await self._connect(LOOK_TIMEOUT_S) as connection:
-            nodes = await (await connection.execute(_PLACES)).fetchall()
-            settings = await (await connection.execute(_SETTINGS)).fetchall()
-        return [(name, host, port, state in WRITES) for name, host, port, state in nodes], {
-            name: int(value) for name, value in settings if name in MONITOR_DEFAULTS
-        }
-
-    async def _connect(self, timeout_s: float) -> Connection:
-        return await psycopg.AsyncConnection.connect(
-            self._dsn,
-            connect_timeout=max(2, int(timeout_s)),
-            application_name="outlast",
-            options=f"-c statement_timeout={int(timeout_s * 1000)}",
-            autocommit=True,
-            prepare_threshold=None,
-        )
-
-
-def manager_of(attached: AttachedSpec) -> PrimaryManager | None:
-    """Return who moves the primary of an attached cluster, None where nobody is known."""
-    if attached.manager == "patroni":
-        urls = {node.name: node.api for node in attached.nodes if node.api}
-        return PatroniManager(urls, attached.system_id, attached.compose)
-    if attached.manager == "pg_auto_failover":
-        return OutsideMonitor(attached.monitor)
-    return None
+ATTACHMENTS: Final = Registry[ManagerAttachment]("attachments", ManagerAttachment)

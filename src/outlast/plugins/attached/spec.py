@@ -9,13 +9,13 @@ import contextlib
 import ipaddress
 import re
 from collections.abc import Mapping, Sequence
-from typing import Annotated, Final, Literal
+from typing import Annotated, Final
 
 from pydantic import BeforeValidator, Field, PlainValidator, model_validator
 from pydantic.dataclasses import dataclass
 
 from outlast.config.cluster import ATTACHED, ClusterSpec, NodeSpec, Sync
-from outlast.config.document import kind_of, read_document
+from outlast.config.document import did_you_mean, kind_of, read_document
 from outlast.config.fields import (
     STRICT,
     Address,
@@ -33,8 +33,13 @@ from outlast.config.fields import (
 from outlast.config.validate import validate
 from outlast.errors import ConfigError, UnavailableError
 from outlast.hosts.base import Lab
-
-Manager = Literal["none", "patroni", "pg_auto_failover"]
+from outlast.plugins.attached.managers import (
+    ATTACHMENTS,
+    NO_MANAGER,
+    UNKNOWN_OUTAGE_S,
+    ManagerAccess,
+    SwitchoverAttachment,
+)
 
 ATTACHED_NAME: Final = "attached.json"
 """The file in a lab's folder that holds the AttachedSpec."""
@@ -61,9 +66,6 @@ OFFERED_FAULTS: Final = (
 
 LOCAL: Final = "local"
 """Among the machines of clients: the one that Outlast runs on."""
-
-UNKNOWN_OUTAGE_S: Final = 60.0
-"""The longest outage that is allowed where nothing is known of a manager's time-outs."""
 
 _SECRET: Final = re.compile(r"(?i)\bpassword\s*=|://[^/@\s]*:[^/@\s]+@")
 _VIA: Final = re.compile(r"ssh://(\w[\w.-]*@)?(\w[\w.-]*|\[[0-9a-fA-F:]+\])(:\d{1,5})?|docker://\w[\w.-]*")
@@ -130,6 +132,20 @@ def _member(value: object) -> str:
     raise ValueError(f"must be an IPv4 address and a port, as in 10.0.0.5:2379, got {kind_of(value)}")
 
 
+def _manager(value: object) -> str:
+    if isinstance(value, str) and (
+        value == NO_MANAGER or isinstance(ATTACHMENTS.get(value), SwitchoverAttachment)
+    ):
+        return value
+    names = [
+        NO_MANAGER,
+        *(name for name, one in ATTACHMENTS.items() if isinstance(one, SwitchoverAttachment)),
+    ]
+    hint = did_you_mean(value, names) if isinstance(value, str) else None
+    raise problem(f"must be one of {', '.join(names)}, got {kind_of(value)}", hint=hint)
+
+
+Manager = Annotated[str, PlainValidator(_manager)]
 _Argv = Annotated[tuple[str, ...], BeforeValidator(_argv)]
 _Count = Annotated[int, PlainValidator(whole(0, 10**15))]
 
@@ -187,7 +203,7 @@ class AbortWhen:
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
 class AttachedNode:
-    """A PostgreSQL server. host, port: as this machine reaches it. api: the URL of its Patroni's REST API, or "".
+    """A PostgreSQL server. host, port: as this machine reaches it. api: the URL of its manager's REST API, or "".
 
     via: the way into its machine, see hosts/attached/transport.py. address: at which its peers reach it, if that is
     not the one at which our connections arrive.
@@ -206,7 +222,7 @@ class AttachedSpec:
     """A cluster that is not ours.
 
     compose: the Docker Compose project that it runs in, whose containers know its passwords.
-    monitor: connection string of pg_auto_failover's. connection: further parameters of libpq for every server, "" of
+    monitor: connection string of its manager's monitor. connection: further parameters of libpq for every server, "" of
     user: libpq's default. clients: connection string that clients of a load take instead of all nodes, for example
     through a balancer. system_id: PostgreSQL's identifier of the cluster, noted when it is attached. outage_s: the
     longest outage that its manager's time-outs allow. allow: what may be done to it.
@@ -218,7 +234,7 @@ class AttachedSpec:
     """
 
     name: Name
-    manager: Manager = "none"
+    manager: Manager = NO_MANAGER
     monitor: Line = ""
     compose: Line = ""
     nodes: tuple[AttachedNode, ...]
@@ -262,10 +278,8 @@ class AttachedSpec:
                 raise problem(
                     "has no place here", "connection", key, hint=NO_PASSWORD if key == "password" else None
                 )
-        if self.manager == "patroni" and not any(node.api for node in self.nodes):
-            raise problem("needs the api of a node: http://HOST:8008", "manager")
-        if self.manager == "pg_auto_failover" and not self.monitor:
-            raise problem("needs the connection string of its monitor", "manager")
+        if self.attachment and (missing := self.attachment.missing(self.access)):
+            raise problem(missing, "manager")
         for name in self.faults:
             if name not in (*OFFERED_FAULTS, *self.hooks):
                 hint = f"offered: {', '.join(OFFERED_FAULTS)}; any other needs a hook"
@@ -275,6 +289,18 @@ class AttachedSpec:
     def faults(self) -> tuple[str, ...]:
         """The names of the faults that are allowed."""
         return tuple(grant.removeprefix("faults=") for grant in self.allow if grant not in GRANTS)
+
+    @property
+    def attachment(self) -> SwitchoverAttachment | None:
+        """What its manager's plugin provides; None without a manager."""
+        found = None if self.manager == NO_MANAGER else ATTACHMENTS[self.manager]
+        return found if isinstance(found, SwitchoverAttachment) else None
+
+    @property
+    def access(self) -> ManagerAccess:
+        """How its manager is reached."""
+        apis = {node.name: node.api for node in self.nodes if node.api}
+        return ManagerAccess(apis, self.monitor, self.system_id, self.compose)
 
     def node(self, name: str) -> AttachedNode:
         """Return one of its nodes. Raises KeyError."""

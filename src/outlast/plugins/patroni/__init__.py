@@ -11,6 +11,7 @@ PLUGIN = Plugin(
         "operator": ".importers.operator:OperatorImporter",
         "autobase": ".importers.inventory:InventoryImporter",
     },
+    attachments={"patroni": ".attachment:PatroniAttachment"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",

@@ -21,7 +21,7 @@ from outlast.hosts.base import Host
 from outlast.pace import scaled
 from outlast.plugins.etcd import member as etcd
 from outlast.plugins.patroni import settings
-from outlast.plugins.patroni.replies import raise_if_unfinished
+from outlast.plugins.patroni.rest import MoveRefusedError, raise_if_unfinished
 from outlast.plugins.patroni.servers import MEMBER_FILE, PatroniServers
 from outlast.plugins.patroni.sites import Site, site_of, sites
 from outlast.plugins.postgres.servers.views import slot_names
@@ -59,7 +59,7 @@ class PatroniCluster(PatroniServers):
             await wait_for(
                 self._sync_unknown, SYNC_TIMEOUT_S, "Patroni to write down its synchronous standby"
             )
-        await self._ask_to_move(leader, "/switchover", {"leader": leader, "candidate": target})
+        await self._ask_to_move(leader, "switchover", leader=leader, candidate=target)
         return await self._new_leader(leader)
 
     async def failover(self, target: str | None) -> str:
@@ -72,7 +72,7 @@ class PatroniCluster(PatroniServers):
                 raise ClusterError("there is no healthy standby to promote", hint="outlast status")
             target = max(standbys, key=lambda node: (node.sync in ("sync", "quorum"), node.lsn or 0)).name
         leader = await self.leader_record()
-        await self._ask_to_move(leader or target, "/failover", {"candidate": target})
+        await self._ask_to_move(leader or target, "failover", candidate=target)
         return await self._new_leader(leader)
 
     async def skip_detection(self, node: str) -> str:
@@ -316,18 +316,11 @@ class PatroniCluster(PatroniServers):
 
     # parts
 
-    async def _ask_to_move(self, asked: str, path: str, body: Mapping[str, str | None]) -> None:
-        wanted = {key: value for key, value in body.items() if value is not None}
+    async def _ask_to_move(self, asked: str, action: str, **nodes: str | None) -> None:
         try:
-            answer = await self.rest(asked, "POST", path, wanted, timeout_s=MOVE_TIMEOUT_S)
-        except OSError as error:
-            raise ClusterError(f"Patroni on {asked} did not answer: {error}") from error
-        raise_if_unfinished(answer, path[1:])
-        if answer.status != 200:
-            raise ClusterError(
-                f"Patroni refused the {path[1:]}: {answer.status} {answer.body}",
-                hint=await self._who_may_lead(wanted.get("candidate")),
-            )
+            await self.api(asked).move(action, MOVE_TIMEOUT_S, **nodes)
+        except MoveRefusedError as error:
+            raise ClusterError(error.message, hint=await self._who_may_lead(nodes["candidate"])) from None
 
     async def _who_may_lead(self, target: str | None) -> str | None:
         """Say in our words why a standby may not lead, or who may."""

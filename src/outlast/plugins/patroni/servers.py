@@ -14,6 +14,7 @@ from outlast.hosts.agent import exit_watch
 from outlast.hosts.base import Host, Lab, Program
 from outlast.plugins.etcd import member as etcd
 from outlast.plugins.patroni import settings
+from outlast.plugins.patroni.rest import PatroniApi
 from outlast.plugins.patroni.sites import Site, site_of, sites
 from outlast.plugins.postgres.backups.backup import node_command
 from outlast.plugins.postgres.builds.chosen import postgres_of
@@ -186,17 +187,13 @@ class PatroniServers(OperableServers):
         self, node: str, method: str, path: str, body: object = None, *, timeout_s: float = LOOK_TIMEOUT_S
     ) -> http.Answer:
         """Ask Patroni on a node. Raises OSError when it does not answer."""
+        return await self.api(node).request(method, path, body, timeout_s=timeout_s)
+
+    def api(self, node: str) -> PatroniApi:
+        """Return the client of a node's REST API."""
         address = next(spec.address for spec in self.spec.nodes if spec.name == node)
-        user = (settings.REST_USER, self.credentials.password(settings.REST_USER))
-        return await http.request(
-            http.Secured(self.lab),
-            (address, settings.REST_PORT),
-            method,
-            path,
-            timeout_s=timeout_s,
-            body=body,
-            user=user,
-        )
+        login = (settings.REST_USER, self.credentials.password(settings.REST_USER))
+        return PatroniApi(node, (address, settings.REST_PORT), login, http.Secured(self.lab))
 
     async def manager(self, node: str) -> http.Answer | None:
         """Return what Patroni on a node says of itself; None when it does not answer."""

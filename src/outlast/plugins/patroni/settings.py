@@ -13,6 +13,7 @@ from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.hosts import certificates
 from outlast.hosts.base import Host
 from outlast.plugins.etcd.member import CLIENT_PORT
+from outlast.plugins.patroni.rest import REST_PORT as REST_PORT
 from outlast.plugins.patroni.sites import site_of, sites
 from outlast.plugins.patroni.timing_rule import effective_timing
 from outlast.plugins.postgres.builds.install import PostgresInstall
@@ -29,7 +30,6 @@ from outlast.systems.base import HealthCheck, OutageModel, Role
 from outlast.systems.credentials import Credentials
 from outlast.systems.hostnames import advertised
 
-REST_PORT: Final = 8008
 REST_USER: Final = "patroni"
 SWITCH_TAGS: Final = ("nofailover", "noloadbalance", "clonefrom", "nosync", "nostream")
 PRIORITY_TAGS: Final = ("failover_priority", "sync_priority")

@@ -7,6 +7,7 @@ PLUGIN = Plugin(
     traits={"pg_auto_failover": ".section:TRAITS"},
     sections={"pg_auto_failover": ".section:PG_AUTO_FAILOVER"},
     services={"monitor": ".system:MonitorService"},
+    attachments={"pg_auto_failover": ".attachment:MonitorAttachment"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
     drill_formats={".pgaf": ".pgaf.runner:load_run"},

@@ -12,6 +12,7 @@ PLUGIN = Plugin(
     cluster_formats={"balancers": ".balancer_file:read_clusters"},
     services={"pgpool": ".system:PgpoolService"},
     importers={"pgpool": ".importer:PgpoolImporter"},
+    attachments={"pgpool": ".discovery:PgpoolAttachment"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",

@@ -7,6 +7,7 @@ PLUGIN = Plugin(
     traits={"repmgr": ".section:TRAITS"},
     sections={"repmgr": ".section:REPMGR"},
     services={"witness": ".system:WitnessService"},
+    attachments={"repmgr": ".attachment:RepmgrAttachment"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
 )

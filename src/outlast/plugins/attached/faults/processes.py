@@ -16,7 +16,6 @@ from outlast.systems.base import Cluster
 
 SSH_PORT: Final = 22
 KNOCK_S: Final = 0.5
-_MANAGERS: Final = {"patroni": "patroni", "pg_auto_failover": "pg_autoctl"}
 
 
 class CarriedSignal(SteppedFault):
@@ -25,6 +24,11 @@ class CarriedSignal(SteppedFault):
     A fault of the whole host signals both, after dropping all TCP and UDP except SSH. Peers and clients see a dead
     machine, which stays up so that it can undo this by itself.
     """
+
+    @property
+    def _manager(self) -> str:
+        """The program of the manager on each node, or ""."""
+        return self.attached.attachment.process if self.attached.attachment else ""
 
     @property
     def _kills(self) -> bool:
@@ -45,7 +49,7 @@ class CarriedSignal(SteppedFault):
     async def action(self, target: str, injection: Injection) -> MachineAction:
         """Find the processes."""
         facts, agent = await self.machines.facts(target), await self.machines.agent(target)
-        manager = _MANAGERS.get(self.attached.manager)
+        manager = self._manager
         known = dict.fromkeys((MANAGER, manager), manager) if manager else {}
         known |= dict.fromkeys((SERVER, "postgres"), facts.data_directory)
         action = MachineAction(target)
@@ -119,7 +123,7 @@ class CarriedSignal(SteppedFault):
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
         """Refuse a process that cannot be signalled on an attached cluster."""
-        manager = _MANAGERS.get(self.attached.manager)
+        manager = self._manager
         known = (*((MANAGER, manager) if manager else ()), SERVER, "postgres")
         if not self._whole_host and params["process"] not in known:
             raise ConfigError(

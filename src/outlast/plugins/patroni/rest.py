@@ -1,0 +1,97 @@
+"""The client of Patroni's REST API, for labs, attached clusters and the exporter.
+
+Source: Patroni documentation, "Patroni REST API".
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.errors import ClusterError, StalledError
+from outlast.systems import http
+
+REST_PORT: Final = 8008
+_UNAUTHORIZED: Final = 401
+
+_UNFINISHED: Final = (
+    # It wrote the request to the DCS and saw no new leader (api.py, poll_failover_result).
+    *(
+        f"{action} {result}"
+        for action in ("Switchover", "Failover")
+        for result in ("status unknown", "failed")
+    ),
+    # It stopped the server, which did not come back (ha.py, restart).
+    "restart failed",
+    "postgres is still starting",
+)
+
+
+def raise_if_unfinished(answer: http.Answer, operation: str) -> None:
+    """Raise StalledError if Patroni accepted a request and did not finish it. Any other error reply is a refusal."""
+    if answer.status == 503 and str(answer.body).startswith(_UNFINISHED):
+        raise StalledError(f"Patroni accepted the {operation} and then reported: {answer.body}")
+
+
+class MoveRefusedError(ClusterError):
+    """Patroni refused a switchover or failover. needs_login: because it wants a password."""
+
+    def __init__(self, action: str, answer: http.Answer) -> None:
+        super().__init__(f"Patroni refused the {action}: {answer.status} {answer.body}")
+        self.needs_login = answer.status == _UNAUTHORIZED
+
+
+@dataclass(frozen=True, slots=True)
+class PatroniApi:
+    """The API of one node.
+
+    Attributes:
+        at: A URL, or an address and a port.
+        login: The user and password to send.
+        dialer: Connects to the address, if that cannot be done from this process.
+    """
+
+    node: str
+    at: str | tuple[str, int]
+    login: tuple[str, str] | None = None
+    dialer: http.Dialer | None = None
+
+    async def request(self, method: str, path: str, body: object = None, *, timeout_s: float) -> http.Answer:
+        """Send a request. Raises OSError when Patroni does not answer, or the URL is malformed."""
+        if not isinstance(self.at, str):
+            return await http.request(
+                self.dialer, self.at, method, path, timeout_s=timeout_s, body=body, user=self.login
+            )
+        try:
+            return await http.fetch(
+                self.at.rstrip("/") + path, method, timeout_s=timeout_s, body=body, user=self.login
+            )
+        except ValueError as error:
+            raise ConnectionError(str(error)) from error
+
+    async def is_alive(self, timeout_s: float) -> bool:
+        """Return whether the liveness check passes. It is the cheapest request: no query stands behind it."""
+        try:
+            return (await self.request("GET", "/liveness", timeout_s=timeout_s)).status == 200
+        except OSError:
+            return False
+
+    async def move(self, action: str, timeout_s: float, **nodes: str | None) -> None:
+        """Ask for a ``switchover`` or ``failover``, and return when Patroni has finished it.
+
+        Args:
+            nodes: The ``leader`` and the ``candidate``, as Patroni names them.
+
+        Raises:
+            MoveRefusedError: Patroni refused.
+            StalledError: It accepted, and did not finish.
+            ClusterError: It did not answer. The cause is the OSError.
+        """
+        wanted = {role: node for role, node in nodes.items() if node is not None}
+        try:
+            answer = await self.request("POST", f"/{action}", wanted, timeout_s=timeout_s)
+        except OSError as error:
+            raise ClusterError(f"Patroni on {self.node} did not answer: {error}") from error
+        raise_if_unfinished(answer, action)
+        if answer.status != 200:
+            raise MoveRefusedError(action, answer)
