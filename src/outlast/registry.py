@@ -193,7 +193,9 @@ def warn_of_broken_plugins() -> None:
 
 @cache
 def _built_in_entries(kind: str) -> Mapping[str, _Entry]:
-    return _merged(kind, {}, built_in_plugins())
+    entries = _merged(kind, {}, built_in_plugins())
+    first = import_module(ENTRY_POINT_GROUP).LISTED_FIRST.get(kind, "").split()
+    return {name: entries[name] for name in first} | entries
 
 
 @cache

@@ -21,3 +21,9 @@ BUILT_IN: Final = (
 
 DEFAULT_SYSTEM: Final = "patroni"
 """The system, and the preset, that is used when none is named."""
+
+LISTED_FIRST: Final = {
+    "workloads": "append register list-append rw-register bank counter set long-fork patients patients-read "
+    "log log-group log-transactions log-churn kv",
+}
+"""By kind, the parts that come before all others in a listing. A new part needs no entry."""

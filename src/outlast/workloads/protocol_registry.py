@@ -19,15 +19,10 @@ def factory_of(workload: str, protocol: str) -> ClientFactory | None:
 
 
 def spoken() -> dict[tuple[str, str], ClientFactory]:
-    """Return every factory by workload and protocol: grouped by route, and a workload's default protocol first."""
+    """Return every factory by workload and protocol, a workload's default protocol first."""
     offered = sorted(CLIENT_FACTORIES.items(), key=lambda item: not item[1].is_default)
-    by_route: dict[str, dict[tuple[str, str], ClientFactory]] = {}
-    for workload in WORKLOADS:
-        for name, factory in offered:
-            owner, _, protocol = name.rpartition("/")
-            if owner == workload:
-                by_route.setdefault(getattr(WORKLOADS[owner], "route", ""), {})[owner, protocol] = factory
-    return {pair: factory for group in by_route.values() for pair, factory in group.items()}
+    by_pair = {name.rpartition("/")[::2]: factory for name, factory in offered}
+    return {pair: factory for name in WORKLOADS for pair, factory in by_pair.items() if pair[0] == name}
 
 
 def client_for(config: WorkerConfig, number: int) -> ProtocolClient:

@@ -120,7 +120,7 @@ async def test_workloads_that_read_back_in_different_ways_are_all_read(
     assert final.missing == ("c",)
 
 
-def test_clients_are_listed_by_route_with_the_default_protocol_first() -> None:
+def test_clients_are_listed_by_workload_with_the_default_protocol_first() -> None:
     built_in = ["log/kafka", "log/etcd", "log-group/kafka", "log-transactions/kafka", "log-churn/kafka"]
     built_in += ["kv/etcd", "kv/raftlog"]
     assert [name for name in map("/".join, spoken()) if name in built_in] == built_in
