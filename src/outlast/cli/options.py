@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import secrets
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, fields
 from functools import wraps
 from pathlib import Path
@@ -13,15 +13,13 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 
-from outlast.cli.value_type import ValueType
+from outlast.cli.value_type import RegisteredChoice, ValueType
 from outlast.units import parse_duration_s
 
 if TYPE_CHECKING:
     from outlast.run.request import RunRequest
 
 F = TypeVar("F", bound=Callable[..., object])
-
-RUNTIMES: Final = ("netns", "docker")
 
 FAST_FORWARD_ON: Final = "fast_forward=on"
 
@@ -185,6 +183,19 @@ def collect(into: type, *options: Decorator) -> Decorator:
     return decorate
 
 
+def _routes() -> Iterable[str]:
+    from outlast.config.choices import route_names  # here: most commands read no cluster file
+
+    return route_names()
+
+
+def _runtimes() -> Iterable[str]:
+    from outlast.hosts.runtimes import ATTACHED
+    from outlast.registry import Registry
+
+    return (name for name in Registry("runtimes") if name != ATTACHED)
+
+
 json_option = click.option("as_json", "--json", is_flag=True, help="Print one JSON document.")
 lab_option = click.option("--lab", metavar="L", help="The lab; not needed when there is only one.")
 profile_option = click.option(
@@ -198,7 +209,7 @@ with_option = click.option(
 
 runtime_option = click.option(
     "--runtime",
-    type=click.Choice(RUNTIMES),
+    type=RegisteredChoice(_runtimes),
     help="Run hosts as namespaces or as Docker containers.",
 )
 image_option = click.option(
@@ -214,7 +225,7 @@ bin_option = click.option(
 )
 route_option = click.option(
     "--route",
-    type=click.Choice(["libpq", "haproxy", "pgbouncer", "pgpool"]),
+    type=RegisteredChoice(_routes),
     help="How clients find the primary; a fresh lab gets the proxies that this needs.",
 )
 set_option = click.option(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from outlast.clusters import lookup
 from outlast.config import ClusterSpec, DrillSpec, load_cluster
-from outlast.experiments.suites.suite import DEFAULT_SYSTEM
+from outlast.registry import default_system
 from outlast.routes.registry import with_route
 from outlast.run.preflight import preflight
 from outlast.run.prepare import PlannedDrill, plan_drill
@@ -15,7 +15,7 @@ def requested_cluster(drill: DrillSpec, request: RunRequest) -> ClusterSpec:
     """Return the running lab's cluster, or the one that the user and the drill ask for. Raises ConfigError."""
     if request.lab is not None:
         return lookup.attach(request.lab, lookup.LOOK).spec
-    source = request.system or drill.cluster.preset or DEFAULT_SYSTEM
+    source = request.system or drill.cluster.preset or default_system()
     return load_cluster(source, request.cluster_overrides, needs=drill.cluster)
 
 

@@ -20,6 +20,7 @@ from outlast.clusters.lifecycle import dry_lab
 from outlast.config import load_cluster
 from outlast.experiments.campaigns.search import Explorer, FaultSpace, ScheduleSearch
 from outlast.hosts.state import new_run_folder, runs_folder
+from outlast.registry import default_system
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +61,7 @@ async def search(options: SearchOptions) -> int:
     Single faults come first. Further ones are added at the moments at which the cluster did something new.
     """
     async with dry_lab(
-        load_cluster(options.system or "patroni", ["ports={}", *options.overrides()])
+        load_cluster(options.system or default_system(), ["ports={}", *options.overrides()])
     ) as cluster:
         space = FaultSpace.of(cluster)
     explorer = Explorer(space, random.Random(options.seed), guided=options.strategy == "guided")

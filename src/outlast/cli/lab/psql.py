@@ -24,10 +24,7 @@ from outlast.systems import credentials
 ELSEWHERE: Final = ("PGHOSTADDR", "PGSERVICE", "PGPASSWORD", "PGTARGETSESSIONATTRS")
 """What a person's own environment may say that leads past the node. Source: libpq's environment variables."""
 
-WITHOUT_SERVERS: Final = ("etcd", "raftlog")
-"""Systems that know no SQL."""
-
-
+USUAL_PORT: Final = 5432
 ANSWER_TIMEOUT_S: Final = 2.0
 
 NO_SESSION: Final = 2
@@ -83,9 +80,12 @@ async def psql(
 async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) -> dict[str, str]:
     """Return libpq's environment for a lab of ours."""
     spec = lookup.read_document(opened)
-    if spec["system"] in WITHOUT_SERVERS:
-        raise ConfigError(f"{spec['system']} has no PostgreSQL servers")
     nodes = [member["name"] for member in spec["nodes"]]
+    if not any(port.target_port == USUAL_PORT for name, port in opened.published.items() if name in nodes):
+        from outlast.config.traits import traits_of  # here: it imports pydantic, which takes longer than psql
+
+        if not traits_of(spec["system"]).has_servers:
+            raise ConfigError(f"{spec['system']} has no PostgreSQL servers")
     is_service = any(member["name"] == node for member in spec["services"])
     monitor_database = _monitor_database(opened, node) if is_service else None
     if node is not None and (

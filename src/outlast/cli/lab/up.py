@@ -33,6 +33,7 @@ from outlast.config import ClusterSpec, load_clusters, load_env_file
 from outlast.errors import ConfigError
 from outlast.plugins.monitoring.services import with_monitoring
 from outlast.plugins.postgres.servers.seed import SUPERUSER
+from outlast.registry import default_system
 from outlast.systems.base import ClusterView
 
 if TYPE_CHECKING:
@@ -57,7 +58,7 @@ class UpOptions:
 
 
 @click.command()
-@click.argument("what", default="patroni", metavar="[PRESET|FILE]")
+@click.argument("what", default=default_system(), metavar="[PRESET|FILE]")
 @collect(
     UpOptions,
     click.option("--config", metavar="FILE", help="The same as FILE."),
@@ -85,7 +86,13 @@ def up(what: str, options: UpOptions) -> None:
         *settings(profile=options.profile, runtime=options.runtime, image=options.image),
     ]
     if options.compose is not None:
-        if source != "patroni" or overrides or options.extras or options.env_file or options.interactive:
+        if (
+            source != default_system()
+            or overrides
+            or options.extras
+            or options.env_file
+            or options.interactive
+        ):
             raise click.UsageError("--compose takes the project as it is: only --name and --json go with it")
         run_async(_up_project(options.compose, options.name, options.as_json))
         return

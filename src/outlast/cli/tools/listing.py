@@ -20,6 +20,7 @@ from outlast.history.live import read_live
 from outlast.history.matrices import FILE as MATRIX_FILE
 from outlast.history.matrices import load_matrix
 from outlast.hosts.state import labs_folder, run_folders
+from outlast.registry import default_system
 from outlast.report.literal import literal_text
 
 if TYPE_CHECKING:
@@ -37,6 +38,12 @@ def _systems() -> list[dict[str, JSON]]:
     from outlast.clusters.system_registry import system_names
 
     return [{"name": name} for name in system_names()]
+
+
+def _routes() -> list[dict[str, JSON]]:
+    from outlast.config.choices import route_names
+
+    return [{"name": name} for name in dict.fromkeys(route_names())]
 
 
 def _drills() -> list[dict[str, JSON]]:
@@ -79,7 +86,7 @@ def _faults() -> list[dict[str, JSON]]:
 
     async def ask() -> list[dict[str, JSON]]:
         try:
-            async with lifecycle.dry_lab(load_cluster("patroni", ["disks=on"])) as cluster:
+            async with lifecycle.dry_lab(load_cluster(default_system(), ["disks=on"])) as cluster:
                 return [_fault(fault, fault.available(cluster)) for fault in faults()]
         except UnavailableError as error:
             return [_fault(fault, error.message) for fault in faults()]
@@ -192,6 +199,7 @@ def _readable_run(folder: Path) -> dict[str, JSON]:
 KINDS: Final[Mapping[str, Callable[[], list[dict[str, JSON]]]]] = {
     "presets": _presets,
     "systems": _systems,
+    "routes": _routes,
     "drills": _drills,
     "suites": _suites,
     "faults": _faults,
@@ -211,7 +219,8 @@ KINDS: Final[Mapping[str, Callable[[], list[dict[str, JSON]]]]] = {
 def ls(kind: str, as_json: bool) -> None:
     """List the available drills, faults, presets and more.
 
-    KIND: alerts, checks, dashboards, drills, faults, labs, presets, runs, settings, suites, systems or workloads.
+    KIND: alerts, checks, dashboards, drills, faults, labs, presets, routes, runs, settings, suites, systems or
+    workloads.
     """
     items = KINDS[kind]()
     if as_json:

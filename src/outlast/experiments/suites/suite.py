@@ -43,6 +43,7 @@ from outlast.experiments.suites.labs import SuiteLabs
 from outlast.extras import MissingExtraError
 from outlast.history.lateness import Lateness
 from outlast.history.store import is_stored, load_run
+from outlast.registry import default_system
 from outlast.report.run_report import RunReport, run_report
 from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport, SuiteReport
 from outlast.routes.registry import with_route
@@ -70,7 +71,6 @@ __all__ = [
     "suite_names",
 ]
 
-DEFAULT_SYSTEM: Final = "patroni"
 WHOLE_TIMEOUT_S: Final = 120.0
 _WEAKNESS_OF: Final = "it is a weakness of "
 _OWN_CLUSTER: Final = "it needs a cluster with settings of its own, not a lab that is up"
@@ -250,7 +250,7 @@ def _cluster(request: RunRequest, suite: Suite, drill: DrillSpec | None) -> Clus
     if request.lab is not None:
         return lookup.attach(request.lab, "load").spec
     needs = drill.cluster if drill is not None else None
-    source = request.system or suite.system or (needs.preset if needs else None) or DEFAULT_SYSTEM
+    source = request.system or suite.system or (needs.preset if needs else None) or default_system()
     spec = load_cluster(source, [*suite.settings, *request.cluster_overrides], needs=needs)
     return _monitored(spec, suite)
 
