@@ -153,7 +153,7 @@ def plan(
     else:
         spec = with_route(load_cluster(options.system or USUAL, overrides), options.route)
     drill = chaos_drill(scenario, duration_s, options.seed, spec)
-    planned = plan_drill(replace(drill, route=options.route), spec)  # type: ignore[arg-type]
+    planned = plan_drill(replace(drill, route=options.route), spec)
     preflight(planned, spec, is_up=options.lab is not None)
     return planned, spec
 

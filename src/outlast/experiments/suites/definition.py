@@ -135,13 +135,20 @@ def _read(name: str, path: Path, package: str | None) -> Suite:
     cases = tuple(
         Case(
             *(case.name, case.title, case.drill, str(case.system or file.system), case.settings),
-            case.expected and Expected(**vars(case.expected)),
+            Expected(**vars(case.expected)) if case.expected else None,
         )
         for case in file.cases
     )
     return Suite(
-        *(name, file.title, file.system, tuple(dict.fromkeys(file.drills))),
-        *(tuple(check for _, check in checks), cases, file.settings, file.watched, file.own_systems),
+        name=name,
+        title=file.title,
+        system=file.system,
+        drills=tuple(dict.fromkeys(file.drills)),
+        checks=tuple(check for _, check in checks),
+        cases=cases,
+        settings=file.settings,
+        watched=file.watched,
+        own_systems=file.own_systems,
     )
 
 
