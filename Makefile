@@ -59,8 +59,8 @@ $(BIN)/python tests/support/record.py $(LOG) || failed=1
 endef
 
 lint: dev ## format, lint, types and import contracts
-	@$(BIN)/ruff format --check --quiet src tests benchmarks
-	@$(BIN)/ruff check --quiet src tests benchmarks
+	@$(BIN)/ruff format --check --quiet src tests benchmarks examples/plugin
+	@$(BIN)/ruff check --quiet src tests benchmarks examples/plugin
 	@$(BIN)/mypy --no-error-summary
 	@$(BIN)/lint-imports >/dev/null || $(BIN)/lint-imports
 

@@ -32,6 +32,7 @@ nav:
       - tutorial/your-cluster.md
       - tutorial/your-ci.md
   - How to:
+      - drills.md
       - testing-your-application.md
       - drivers.md
       - testing-guide.md
@@ -90,10 +91,4 @@ nav:
       - adr/README.md
   - Contributing:
       - CONTRIBUTING.md
-      - extending/new-fault.md
-      - extending/new-checker.md
-      - extending/new-workload.md
-      - extending/new-protocol.md
-      - extending/new-drill.md
-      - extending/new-route.md
-      - extending/new-system.md
+      - plugins.md

@@ -66,9 +66,7 @@ def test_the_workload_of_the_page_yields_ops_that_a_seed_repeats() -> None:
 
 def test_the_drill_of_the_page_can_be_planned_and_judged(tmp_path: Path) -> None:
     path = tmp_path / "short-pauses.yaml"
-    path.write_text(
-        re.findall(r"```yaml\n(.*?)```", (DOCS / "extending/new-drill.md").read_text(), re.DOTALL)[0]
-    )
+    path.write_text(re.findall(r"```yaml\n(.*?)```", (DOCS / "drills.md").read_text(), re.DOTALL)[0])
     drill = load_drill(str(path))
     assert [step.at_s for step in make_plan(drill)] == [3.0, 12.0]
     assert make_checkers(Terms(drill, 30.0, 2, {}))
@@ -87,8 +85,3 @@ async def test_the_check_of_the_page_counts_primaries(primaries: int, verdict: V
         assert set(check.needs) <= set(CAPABILITIES)
         (finding,) = await check.run(Stage(cast(Any, SimpleNamespace(view=view)), 1, lambda _words: None))
     assert finding.verdict is verdict
-
-
-def test_the_page_on_systems_names_every_capability() -> None:
-    named = set(re.findall(r"`([\w-]+)`", (DOCS / "extending/new-system.md").read_text(encoding="utf-8")))
-    assert set(CAPABILITIES) <= named

@@ -9,8 +9,9 @@ Subclass a contract in a test file, with a name that starts with ``Test``, and s
 Importing this package needs pytest.
 """
 
+from outlast.contract.check import CheckContract, sketch_history
 from outlast.contract.fault import FaultContract
 from outlast.contract.system import SystemContract
 from outlast.contract.workload import WorkloadContract
 
-__all__ = ["FaultContract", "SystemContract", "WorkloadContract"]
+__all__ = ["CheckContract", "FaultContract", "SystemContract", "WorkloadContract", "sketch_history"]

@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import inspect
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Final
+from typing import ClassVar, Final
 
+import pytest
+
+from outlast.clusters.unstarted import unstarted
 from outlast.contract.labs import LabContract
 from outlast.faults.host.host_state import bring_back
 from outlast.hosts.residue import take_census
 from outlast.pace import scaled
-from outlast.systems.base import Cluster
+from outlast.systems.base import CAPABILITIES, Cluster
 from outlast.systems.wait import wait_for, wait_until_ready
 
 _PRINT_PRIMARY: Final = """
@@ -33,7 +37,23 @@ _PASSWORD_LENGTH_MIN: Final = 12
 
 
 class SystemContract(LabContract):
-    """What every system promises. Set ``system``."""
+    """What every system promises. Set ``system``.
+
+    Attributes:
+        unchecked_capabilities: Those that the cluster claims only because a method has that name for another purpose.
+    """
+
+    unchecked_capabilities: ClassVar[tuple[str, ...]] = ()
+
+    def test_its_capabilities_fit_their_protocols(self) -> None:
+        """A cluster has a capability if it has methods of those names, so an unrelated ``connect`` claims one."""
+        cluster = unstarted(self.spec(), "client-1")
+        for capability, protocol in CAPABILITIES.items():
+            if capability in self.unchecked_capabilities or not isinstance(cluster, protocol):
+                continue
+            for name, wanted in inspect.getmembers(protocol, inspect.isfunction):
+                if not name.startswith("_") and not _accepts_calls_of(getattr(cluster, name), wanted):
+                    pytest.fail(f"{name} claims {capability}: rename it, or take {inspect.signature(wanted)}")
 
     def test_it_comes_up_healthy(self, contract_cluster: Cluster) -> None:
         """The view is ready and shows every node as healthy."""
@@ -96,6 +116,17 @@ class SystemContract(LabContract):
         await wait_for(still_healthy, self.healthy_timeout_s, f"{name} to be shown as down")
         await bring_back(cluster, (name,))
         await wait_until_ready(cluster, self.healthy_timeout_s)
+
+
+def _accepts_calls_of(method: Callable[..., object], wanted: Callable[..., object]) -> bool:
+    """Return whether a bound method takes the arguments of a protocol's function."""
+    _self, *parameters = inspect.signature(wanted).parameters.values()
+    keywords = {each.name: None for each in parameters if each.kind is each.KEYWORD_ONLY}
+    try:
+        inspect.signature(method).bind(*[None] * (len(parameters) - len(keywords)), **keywords)
+    except TypeError:
+        return False
+    return True
 
 
 def _holders(paths: Iterator[Path], secrets: list[bytes]) -> Iterator[Path]:

@@ -17,6 +17,8 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(240)]
 
 
 class OurSystem(SystemContract):
+    unchecked_capabilities = ("has-members",)  # PostgreSQL's clusters have a node_view that builds a view
+
     def spec(self) -> ClusterSpec:
         sets = ["ports={}", "profile=fast"]
         if self.system in ("streaming", "patroni") and missing("pgbackrest") is None:
@@ -60,8 +62,10 @@ class TestRepmgr(OurSystem):
 @pytest.mark.slow
 class TestEtcd(OurSystem):
     system = "etcd"
+    unchecked_capabilities = ()
 
 
 @pytest.mark.slow
 class TestRaftlog(OurSystem):
     system = "raftlog"
+    unchecked_capabilities = ()

@@ -1,0 +1,15 @@
+"""Redis with Sentinel, as a plugin of Outlast."""
+
+from outlast.sdk import Plugin
+
+PLUGIN = Plugin(
+    systems={"redis": ".system:RedisSystem"},
+    sections={"redis": ".settings:SECTION"},
+    faults={"redis_oom": ".fault:OutOfMemory"},
+    workloads={"redis-list": ".workload:ListWorkload"},
+    clients={"redis-list/redis": ".workload:CLIENT"},
+    checks={"loss_window": ".check:CHECK"},
+    presets="presets/*.yaml",
+    drills="drills/*/*.yaml",
+    suites="suites/*.yaml",
+)

@@ -1,0 +1,101 @@
+"""The contract of a check. It needs no lab."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, replace
+from typing import ClassVar, Final
+
+import numpy as np
+import pytest
+from pydantic import JsonValue
+
+from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.definition import CHECKS, Terms
+from outlast.clock import deadline_ns
+from outlast.config.loader import stored_drill
+from outlast.errors import ConfigError
+from outlast.history.history import FinalRead, History
+from outlast.history.sketch import sketch
+from outlast.pace import scaled
+from outlast.run.checks import make_checkers
+from outlast.units import NS_PER_S
+
+_TIMEOUT_S: Final = 30.0
+_MODEL_OUTAGE_S: Final = 30.0
+
+
+def sketch_history(text: str, final: Mapping[str, Sequence[int]] | None = None) -> History:
+    """Return a history in which each invocation and each completion comes one second after the last event.
+
+    Args:
+        text: One line for each event or operation, such as ``0 does append 7``: see ``history/sketch.py``.
+        final: What the final read found, by function.
+    """
+    ops = sketch(text)
+    ops = replace(ops, invoke_ns=ops.invoke_ns * NS_PER_S, complete_ns=ops.complete_ns * NS_PER_S)
+    if final is None:
+        return History(ops)
+    values = {name: np.array(sorted(found), dtype=np.int64) for name, found in final.items()}
+    return History(ops, final=FinalRead("", 0, 0, 0, values, ()))
+
+
+class CheckContract:
+    """What every check promises. Its checker is made as for a drill, so this also tests its declaration.
+
+    Attributes:
+        check: Its name.
+        workload: A workload that it judges.
+        limit: What the drill states for its limit, if anything.
+        passing: A history that it must pass.
+        failing: A history that it must fail.
+    """
+
+    check: ClassVar[str]
+    workload: ClassVar[str]
+    limit: ClassVar[JsonValue] = None
+    passing: ClassVar[History]
+    failing: ClassVar[History]
+
+    def test_it_passes_a_sound_history(self) -> None:
+        """There is no false alarm."""
+        finding = self._judge(self.passing)
+        assert finding.verdict is Verdict.PASS, f"{finding.verdict}: {finding.summary}"
+
+    def test_it_fails_a_broken_history(self) -> None:
+        """It can fail, gives a reason, and gives the same finding each time."""
+        finding = self._judge(self.failing)
+        assert finding.verdict is Verdict.FAIL, f"{finding.verdict}: {finding.summary}"
+        assert finding.summary, "the finding has no summary"
+        assert finding == self._judge(self.failing), "a second check of the same history differs"
+
+    def test_it_does_not_pass_an_empty_history(self) -> None:
+        """A run without operations proves nothing."""
+        finding = self._judge(sketch_history(""))
+        assert finding.verdict is not Verdict.PASS, f"it passes without operations: {finding.summary}"
+
+    def test_it_holds_the_stated_limit(self) -> None:
+        """A stated limit appears in the finding, and a malformed one is refused."""
+        if self.limit is not None:
+            assert self._judge(self.failing).limit is not None, "the finding does not show its limit"
+        if CHECKS[self.check].limit is not None:
+            with pytest.raises(ConfigError):
+                self._terms("no limit")
+
+    def _terms(self, limit: JsonValue) -> Terms:
+        drill: dict[str, JsonValue] = {
+            "name": "contract",
+            "workload": {self.workload: {}},
+            "duration": 1,
+            "checks": {} if limit is None else {CHECKS[self.check].key: limit},
+        }
+        return Terms(stored_drill(drill, type(self).__name__), _MODEL_OUTAGE_S, 0, {})
+
+    def _judge(self, history: History) -> Finding:
+        name = CHECKS[self.check].finding or self.check
+        checkers = [checker for checker in make_checkers(self._terms(self.limit)) if checker.name == name]
+        assert checkers, f"a drill of {self.workload} gets no checker named {name}"
+        finding = checkers[0].check(history, deadline_ns(scaled(_TIMEOUT_S)))
+        json.dumps(asdict(finding))  # a numpy scalar in it would break the run's store
+        return finding

@@ -1,0 +1,69 @@
+"""``outlast.sdk`` offers its names on demand, and the example plugin and its page keep to it."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from outlast import sdk
+from outlast.contract import CheckContract, sketch_history
+from outlast.systems.base import CAPABILITIES
+
+ROOT = Path(__file__).parents[2]
+SOURCES = [path.read_text() for path in sorted((ROOT / "examples/plugin").rglob("*.py"))]
+PAGE = (ROOT / "docs/plugins.md").read_text()
+
+
+def test_every_name_of_the_stub_can_be_imported() -> None:
+    names = re.findall(r" as (\w+)", (ROOT / "src/outlast/sdk.pyi").read_text())
+    assert sorted(names) == dir(sdk)
+    assert all(getattr(sdk, name) is not None for name in names)
+    assert {protocol.__name__ for protocol in CAPABILITIES.values()} <= set(names)
+
+
+def test_an_unknown_name_is_an_import_error() -> None:
+    with pytest.raises(ImportError, match="Plugn"):
+        from outlast.sdk import Plugn  # noqa: F401
+
+
+def test_importing_plugin_loads_only_the_registry() -> None:
+    code = "import sys, outlast.registry; old = {*sys.modules}; from outlast.sdk import Plugin\n"
+    code += "print({*sys.modules} - old)"
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert done.stdout.strip() == "{'outlast.sdk'}"
+
+
+def test_the_example_imports_only_the_sdk_and_the_kit() -> None:
+    lines = re.findall(r"^\s*(?:from|import) (outlast(?:\.[\w.]+| import \w+))", "\n".join(SOURCES), re.M)
+    assert set(lines) == {"outlast.sdk", "outlast import sdk", "outlast.contract"}
+
+
+def test_the_code_of_the_page_is_the_examples() -> None:
+    blocks = re.findall(r"```python\n(.*?)```", PAGE, re.S)
+    assert blocks
+    assert [block for block in blocks if not any(block in source for source in SOURCES)] == []
+
+
+def test_the_page_names_every_capability() -> None:
+    assert set(CAPABILITIES) <= set(re.findall(r"`([\w-]+)`", PAGE))
+
+
+WRITES = "0 does append 1\n0 does append 2\n1 maybe append 3"
+
+
+class TestLostWrites(CheckContract):
+    check, workload, limit = "lost_writes", "append", 0
+    passing = sketch_history(WRITES, final={"append": [1, 2]})
+    failing = sketch_history(WRITES, final={"append": [1, 3]})
+
+
+def test_the_kit_fails_a_check_that_misses_the_defect() -> None:
+    class TooLenient(TestLostWrites):
+        limit = 1
+
+    with pytest.raises(AssertionError, match="pass: 1 of 2 acknowledged writes are lost"):
+        TooLenient().test_it_fails_a_broken_history()
