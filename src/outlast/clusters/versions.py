@@ -12,7 +12,7 @@ from typing import Final
 import psycopg
 
 from outlast.clusters.system_registry import is_external
-from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
+from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.former_name import own_versions
 from outlast.plugins.etcd.member import etcd_of
@@ -69,7 +69,7 @@ async def versions(cluster: Cluster) -> dict[str, str]:
 
 def postgres_version(spec: ClusterSpec) -> str | None:
     """Return the version of the PostgreSQL that a lab runs, without asking a server; None if it has none."""
-    if spec.system in WITHOUT_SERVERS or is_external(spec):
+    if not spec.traits.has_servers or is_external(spec):
         return None
     find = {"pg_auto_failover": keeper.find, "repmgr": repmgr.find}.get(spec.system)
     try:

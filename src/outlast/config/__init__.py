@@ -19,7 +19,6 @@ _OFFERED: Final = {
     "cluster": (
         "ClusterSpec",
         "NodeSpec",
-        "PostgresqlSpec",
         "ServiceSpec",
     ),
     "drill": (
@@ -54,6 +53,7 @@ _MOVED: Final = [
     "BalancerSpec",
     "EnvSettings",
     "PoolConfig",
+    "PostgresqlSpec",
     "ReplicaSpec",
     "load_balancers",
     "load_env_file",

@@ -5,9 +5,6 @@ from outlast.config.cluster import (
     NodeSpec as NodeSpec,
 )
 from outlast.config.cluster import (
-    PostgresqlSpec as PostgresqlSpec,
-)
-from outlast.config.cluster import (
     ServiceSpec as ServiceSpec,
 )
 from outlast.config.drill import (
@@ -90,4 +87,7 @@ from outlast.plugins.pgpool.balancer_file import (
 )
 from outlast.plugins.pgpool.balancer_file import (
     load_balancers as load_balancers,
+)
+from outlast.plugins.postgres.section import (
+    PostgresqlSpec as PostgresqlSpec,
 )

@@ -33,7 +33,6 @@ from outlast.config.fields import (
     Name,
     OffAndOn,
     Parameter,
-    ParameterName,
     Port,
     PortOrFree,
     PostgresVersion,
@@ -93,16 +92,6 @@ class ServiceSpec:
     kind: ServiceKind
     address: Address = ""
     port: Port | None = None
-
-
-@dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
-class PostgresqlSpec:
-    """Settings of every PostgreSQL server. pg_hba: lines that come before our own."""
-
-    parameters: Mapping[ParameterName, Parameter] = Field(
-        default_factory=dict, description="postgresql.conf parameters, by name"
-    )
-    pg_hba: tuple[Line, ...] = Field(default=(), description="pg_hba.conf lines, before our own")
 
 
 Members = int | list[str | NodeSpec]
@@ -273,7 +262,6 @@ class ClusterSpec(Sectioned):
         default=0,
         description="further rows made for the dataset in all, the same ones always; healthcare alone",
     )
-    postgresql: PostgresqlSpec = Field(default_factory=PostgresqlSpec, description="settings of every server")
     sections: SectionsField = Field(default=None, exclude=True)
     environment: Mapping[str, Line] = Field(
         default_factory=dict, repr=False, description="environment variables of the manager's processes"
@@ -382,12 +370,6 @@ def without_node(spec: ClusterSpec, name: str, primary: str) -> ClusterSpec:
     return dataclasses.replace(
         spec, nodes=left, ports=ports, zones=zones, links=links, prefer_zone=prefer_zone
     )
-
-
-def with_parameters(spec: ClusterSpec, parameters: Mapping[str, Parameter]) -> ClusterSpec:
-    """Return a cluster whose servers have these postgresql.conf parameters too, in place of earlier values."""
-    known = {**spec.postgresql.parameters, **parameters}
-    return dataclasses.replace(spec, postgresql=dataclasses.replace(spec.postgresql, parameters=known))
 
 
 def _check_names(located: Sequence[tuple[Path, NodeSpec | ServiceSpec]]) -> None:

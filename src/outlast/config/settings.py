@@ -11,7 +11,7 @@ from pydantic.fields import FieldInfo
 from pydantic_core import to_jsonable_python
 
 from outlast.config.builds import buildable
-from outlast.config.cluster import ClusterSpec, PostgresqlSpec
+from outlast.config.cluster import ClusterSpec
 from outlast.config.drill import DrillSpec, WorkloadSpec
 from outlast.config.sections import SECTIONS
 from outlast.config.validate import settings_of
@@ -38,7 +38,6 @@ def settings() -> tuple[Setting, ...]:
             replace(row, description=f"{row.description}: {programs}") if row.key == "bin" else row
             for row in _rows(ClusterSpec, "cluster")
         ),
-        *_rows(PostgresqlSpec, "cluster", prefix="postgresql."),
         *(row for key, model in models.items() if model for row in _rows(model, "cluster", prefix=f"{key}.")),
         *_rows(DrillSpec, "drill"),
         *_rows(WorkloadSpec, "workload", prefix="workload.NAME."),

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import ATTACHED, ClusterSpec, NodeSpec, PostgresqlSpec, ServiceSpec
+from outlast.config.cluster import ATTACHED, ClusterSpec, NodeSpec, ServiceSpec
 from outlast.config.document import parse_document, read_document
 from outlast.config.sections import SECTIONS, SECTIONS_FIELD, SectionValues
 from outlast.config.validate import validate
@@ -48,14 +48,12 @@ def _as_written(document: dict[str, Any]) -> ClusterSpec:
         group: tuple(_made(kind, {**member, "port": ports.get(member["name"])}) for member in document[group])
         for group, kind in (("nodes", NodeSpec), ("dcs", NodeSpec), ("services", ServiceSpec))
     }
-    servers = document["postgresql"]
     sections = SectionValues({key: _section(key, document.pop(key)) for key in SECTIONS.built_in_names()})
     return _made(
         ClusterSpec,
         {
             **document,
             **parts,
-            "postgresql": _made(PostgresqlSpec, {**servers, "pg_hba": tuple(servers["pg_hba"])}),
             SECTIONS_FIELD: sections,
             "zones": {zone: tuple(names) for zone, names in document["zones"].items()},
             "links": {name: LinkSpec(**link) for name, link in document["links"].items()},

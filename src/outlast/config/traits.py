@@ -1,7 +1,7 @@
 """What a system declares about its clusters, so that a cluster file can be completed and checked.
 
-A plugin lists one ``SystemTraits`` for each of its systems, as ``Plugin(traits={NAME: ".section:TRAITS"})``. Most
-commands import that module, so it must not import a database driver or the code that runs the cluster.
+A plugin lists one ``SystemTraits`` for each of its systems, as ``Plugin(traits={NAME: ".traits:TRAITS"})``. Even the
+smallest commands import that module, so it must not import a database driver or the code that runs the cluster.
 """
 
 from __future__ import annotations

@@ -15,8 +15,8 @@ from outlast.checkers.causes.diagnosis import Diagnostician
 from outlast.checkers.causes.rules import CauseFile, CauseRule
 from outlast.clock import now_ns
 from outlast.clusters.system_registry import system_names
-from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.config.formats.yaml import parse_yaml
+from outlast.config.traits import traits_of
 from outlast.history.history import JSON, FaultRecord, History, Said
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
@@ -33,7 +33,7 @@ def rules_of(system: str) -> tuple[CauseRule, ...]:
         return ()
     own = _read("plugins", system)
     rules = own.rules
-    if system not in WITHOUT_SERVERS:
+    if traits_of(system).has_servers:
         rules = (
             *_read("plugins", "postgres", "routes").rules,
             *rules,

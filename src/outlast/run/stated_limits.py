@@ -8,7 +8,7 @@ from typing import Final
 from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.definition import CHECKS, LIMITS, Limit
 from outlast.config import ClusterSpec, DrillSpec
-from outlast.config.cluster import WITHOUT_SERVERS
+from outlast.config.traits import systems_with
 from outlast.errors import UnavailableError
 from outlast.run.checks import can_judge
 from outlast.workloads import WORKLOADS
@@ -24,10 +24,14 @@ def judgeable(limits: Mapping[str, Limit], workload: str) -> dict[str, Limit]:
 
 def check_limits_on(drill: DrillSpec, spec: ClusterSpec) -> None:
     """Raise UnavailableError for a stated limit that cannot be measured on such a cluster."""
-    has_postgres = spec.system not in WITHOUT_SERVERS
+    has_postgres = spec.traits.has_servers
     for name, limit in drill.checks.items():
         if limit is not False and name in LIMITS and LIMITS[name].needs_servers is (not has_postgres):
-            where = " and ".join(WITHOUT_SERVERS) if has_postgres else "PostgreSQL"
+            where = (
+                " and ".join(systems_with(lambda traits: not traits.has_servers))
+                if has_postgres
+                else "PostgreSQL"
+            )
             raise UnavailableError(
                 f"drill {drill.name}: checks.{name}: is measured on {where}, not on {spec.system}",
                 hint="remove this limit",

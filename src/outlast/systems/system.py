@@ -73,7 +73,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
 
     def check(self, spec: ClusterSpec) -> None:
         """Raise ConfigError or UnavailableError if ``prepare`` or ``populate`` cannot do what spec asks for."""
-        if spec.dataset is not None:
+        if spec.sections["dataset"] is not None:
             raise ConfigError(f"{spec.system} has no PostgreSQL servers to hold it", key="dataset")
         check_dataset_rows(spec)
         if spec.backup:
@@ -145,7 +145,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
 
 def check_dataset_rows(spec: ClusterSpec) -> None:
     """Raise ConfigError for a number of rows without a dataset."""
-    if spec.dataset_rows and spec.dataset is None:
+    if spec.dataset_rows and spec.sections["dataset"] is None:
         raise ConfigError(
             "says how many rows, but not of what", key="dataset_rows", hint="--set dataset=healthcare"
         )

@@ -3,6 +3,6 @@
 from outlast.registry import Plugin
 
 PLUGIN = Plugin(
-    traits={"attached": "outlast.plugins.postgres.section:SERVER_TRAITS"},
+    traits={"attached": "outlast.plugins.postgres.traits:SERVER_TRAITS"},
     runtimes={"attached": ".runtime:RUNTIME"},
 )

@@ -4,7 +4,7 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"etcd": ".system:SYSTEM"},
-    traits={"etcd": ".section:TRAITS"},
+    traits={"etcd": ".traits:TRAITS"},
     sections={"etcd": ".section:ETCD"},
     models={"etcd": ".model:MODEL"},
     formats=dict.fromkeys(("porcupine-etcd", "etcd-robustness"), ".histories:FORMATS"),

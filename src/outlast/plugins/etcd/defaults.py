@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec
+from outlast.plugins.etcd import section
 from outlast.plugins.etcd.member import member_options
 from outlast.plugins.etcd.section import ELECTION, HEARTBEAT, OPTIONS, etcd_options
 from outlast.systems.defaults import DefaultsTable, RenderedSettings
@@ -33,7 +34,7 @@ ETCD: Final = DefaultsTable(
 
 def rendered_members(spec: ClusterSpec, members: int, environment: Mapping[str, str]) -> RenderedSettings:
     """Return the settings of an etcd with that many members."""
-    stated = {*etcd_options(spec.etcd), "unsafe-no-fsync"}
+    stated = {*etcd_options(section.ETCD.of(spec)), "unsafe-no-fsync"}
     return RenderedSettings(ETCD, {**member_options(spec, members), **environment}, stated)
 
 

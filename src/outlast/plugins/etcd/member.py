@@ -25,6 +25,7 @@ from outlast.hosts.base import Host, Lab, Program
 from outlast.pace import scaled
 from outlast.plugins.etcd.section import (
     ELECTION,
+    ETCD,
     HEARTBEAT,
     QUOTA,
     chosen_etcd,
@@ -74,7 +75,7 @@ def timing(members: int, profile: str) -> EtcdTiming:
 
 def timing_of(spec: ClusterSpec, members: int) -> EtcdTiming:
     """Return the timing of a cluster's etcd with that many members: the stated one, else the profile's."""
-    stated = stated_timing_ms(spec.etcd)
+    stated = stated_timing_ms(ETCD.of(spec))
     if stated:
         return EtcdTiming(*stated)
     return SINGLE_DCS_TIMING if members == 1 and spec.dcs else timing(members, spec.profile)
@@ -89,13 +90,13 @@ def member_options(spec: ClusterSpec, members: int) -> dict[str, str]:
         "logger": "zap",
         "log-level": "warn",
         **({"unsafe-no-fsync": "true"} if spec.system == "etcd" and not spec.fsync else {}),
-        **etcd_options(spec.etcd),
+        **etcd_options(ETCD.of(spec)),
     }
 
 
 def refused_options(spec: ClusterSpec) -> str | None:
     """Return what the cluster's etcd says against its stated options; None if it takes them or cannot be asked."""
-    stated = etcd_options(spec.etcd)
+    stated = etcd_options(ETCD.of(spec))
     if not stated or spec.image:
         return None
     try:
@@ -136,7 +137,7 @@ def etcd_program(which: str = "any", image: str | None = None) -> str:
 
 def etcd_of(spec: ClusterSpec) -> str:
     """Return the etcd program of a cluster. Raises UnavailableError."""
-    return str(own_program(spec, "etcd") or etcd_program(chosen_etcd(spec.etcd), spec.image))
+    return str(own_program(spec, "etcd") or etcd_program(chosen_etcd(ETCD.of(spec)), spec.image))
 
 
 def _machine_path() -> str:
@@ -249,7 +250,7 @@ async def status(lab: Lab, member: NodeSpec, timeout_s: float = 1.0) -> MemberSt
 
 async def check_quota(lab: Lab, spec: ClusterSpec) -> None:
     """Raise ClusterError if the DCS of a cluster that is starting has reached its stated quota."""
-    if QUOTA not in etcd_options(spec.etcd):
+    if QUOTA not in etcd_options(ETCD.of(spec)):
         return
     for member in spec.dcs:
         with contextlib.suppress(OSError):

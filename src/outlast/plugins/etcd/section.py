@@ -15,7 +15,6 @@ from outlast.config.cluster import ClusterSpec
 from outlast.config.document import did_you_mean, kind_of
 from outlast.config.fields import problem
 from outlast.config.sections import ClusterSection
-from outlast.config.traits import SystemTraits
 
 EtcdChoice = Literal["any", "embedded", "machine"]
 EtcdSection = EtcdChoice | Mapping[str, str | int | bool]
@@ -156,5 +155,3 @@ ETCD: Final[ClusterSection[EtcdSection]] = ClusterSection(
     shorthand=PROGRAM,
     before="shards",
 )
-
-TRAITS: Final = SystemTraits(node_prefix="etcd-node", builds=("etcd",))

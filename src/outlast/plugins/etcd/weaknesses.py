@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.plugins.etcd.section import chosen_etcd
+from outlast.plugins.etcd.section import ETCD, chosen_etcd
 from outlast.systems.weaknesses import Expected, Weakness
 
 WEAKNESSES: Final = (
@@ -15,6 +15,6 @@ WEAKNESSES: Final = (
             "etcd 3.5.1 without peers answers before its log is on the disk",
             must=True,
         ),
-        lambda spec: chosen_etcd(spec.etcd) != "machine",
+        lambda spec: chosen_etcd(ETCD.of(spec)) != "machine",
     ),
 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
+from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.history.live import POINTER
 from outlast.hosts.base import Host, Program
@@ -35,7 +35,7 @@ ROLE: Final = "outlast_monitor"
 async def start(cluster: Cluster, host: Host, running: set[str]) -> None:
     """Start what does not run. The first time the role is made, which needs a primary; raises ClusterError without."""
     spec = cluster.spec
-    has_servers = isinstance(cluster, HasServers) and spec.system not in WITHOUT_SERVERS
+    has_servers = isinstance(cluster, HasServers) and spec.traits.has_servers
     if not (host.folder / credentials.PASSFILE).exists():
         password = await _make_role(cluster) if has_servers else ""
         lines = [f"*:*:*:{ROLE}:{password}"]
@@ -71,7 +71,7 @@ def config_for(spec: ClusterSpec, lab: str, address: str, passfile: Path) -> Exp
         address=address,
         port=PORT,
         nodes=tuple(ExporterTarget(node.name, node.address, POSTGRES_PORT) for node in spec.nodes)
-        if spec.system not in WITHOUT_SERVERS
+        if spec.traits.has_servers
         else (),
         candidates=tuple(node.name for node in spec.nodes if node.role != "read-only" and node.priority != 0),
         dcs=tuple(ExporterTarget(node.name, node.address, port) for node in members),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
+from outlast.config.cluster import ClusterSpec
 from outlast.former_name import program_name
 from outlast.plugins.etcd.member import CLIENT_PORT
 from outlast.plugins.monitoring import postgres_exporter
@@ -31,10 +31,7 @@ def jobs(spec: ClusterSpec) -> list[ScrapeJob]:
     addresses = [service.address for service in spec.services if service.kind == "exporter"][:1]
     for address in addresses:
         scraped.append(ScrapeJob(program_name(), {f"{address}:{EXPORTER_PORT}": {"lab": spec.name}}))
-        if (
-            spec.system not in WITHOUT_SERVERS
-            and missing(postgres_exporter.PROGRAM, image=spec.image) is None
-        ):
+        if spec.traits.has_servers and missing(postgres_exporter.PROGRAM, image=spec.image) is None:
             targets = {
                 f"{address}:{postgres_exporter.FIRST_PORT + number}": {"node": node.name}
                 for number, node in enumerate(spec.nodes)

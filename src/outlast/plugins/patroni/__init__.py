@@ -4,7 +4,7 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"patroni": ".system:SYSTEM"},
-    traits={"patroni": ".section:TRAITS"},
+    traits={"patroni": ".traits:TRAITS"},
     sections={"patroni": ".section:PATRONI"},
     importers={
         "patroni": ".importers.patroni:PatroniImporter",

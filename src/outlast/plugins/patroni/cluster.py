@@ -22,6 +22,7 @@ from outlast.pace import scaled
 from outlast.plugins.etcd import member as etcd
 from outlast.plugins.patroni import settings
 from outlast.plugins.patroni.rest import MoveRefusedError, raise_if_unfinished
+from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.servers import MEMBER_FILE, PatroniServers
 from outlast.plugins.patroni.sites import Site, site_of, sites
 from outlast.plugins.postgres.servers.views import slot_names
@@ -371,7 +372,7 @@ class PatroniCluster(PatroniServers):
         view = await self.view()
         if any(not node.healthy for node in view.nodes if node.role is not Role.DCS):
             return
-        before = self.spec.patroni.get("member_slots_ttl")
+        before = PATRONI.of(self.spec).get("member_slots_ttl")
         await self.configure({"member_slots_ttl": 0})
 
         async def held() -> str:

@@ -22,7 +22,7 @@ from outlast.plugins.compose.export.parts import (
     server,
 )
 from outlast.plugins.etcd.member import CLIENT_PORT, PEER_PORT
-from outlast.plugins.etcd.section import etcd_options
+from outlast.plugins.etcd.section import ETCD, etcd_options
 from outlast.plugins.postgres.routes.haproxy import HaproxyService
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 
@@ -87,7 +87,7 @@ def _dcs(spec: ClusterSpec, member: NodeSpec) -> Container:
         "listen-peer-urls": own_peer,
         "initial-advertise-peer-urls": own_peer,
         "initial-cluster": peers,
-        **etcd_options(spec.etcd),
+        **etcd_options(ETCD.of(spec)),
     }
     command = ["etcd", *(f"--{option}={value}" for option, value in options.items())]
     return {

@@ -12,7 +12,7 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 from outlast.plugins.etcd.defaults import rendered_members
 from outlast.plugins.etcd.member import SMALL_HEAP
-from outlast.plugins.patroni import settings
+from outlast.plugins.patroni import section, settings
 from outlast.plugins.patroni.sites import sites
 from outlast.plugins.patroni.timing_rule import DEFAULT_TIMING
 from outlast.plugins.postgres.servers.defaults import rendered_server, server_table
@@ -71,7 +71,10 @@ def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
         for name, value in _flattened(document)
         if not name.startswith(("bootstrap.dcs.", "postgresql.parameters."))
     }
-    stated = {name for name, _ in _flattened(spec.patroni)} | {"synchronous_mode", "synchronous_mode_strict"}
+    stated = {name for name, _ in _flattened(section.PATRONI.of(spec))} | {
+        "synchronous_mode",
+        "synchronous_mode_strict",
+    }
     as_run, table = settings.as_run_on(spec, node), server_table(major)
     table = replace(table, defaults={**table.defaults, **SERVER_DEFAULTS})
     return [

@@ -18,6 +18,7 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.pace import scaled
+from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.settings import member_tags
 from outlast.systems.builds import own_program
 from outlast.systems.programs import ANSWER_TIMEOUT_S, self_description
@@ -75,7 +76,7 @@ def features_used(spec: ClusterSpec) -> list[PatroniFeature]:
         NOSTREAM: any(node.tags.get("nostream") for node in spec.nodes),
         QUORUM: spec.sync == "quorum",
         SYNC_PRIORITY: any("sync_priority" in node.tags for node in spec.nodes),
-        RACE_BACKOFF: bool(spec.patroni.get("primary_race_backoff")),
+        RACE_BACKOFF: bool(PATRONI.of(spec).get("primary_race_backoff")),
     }
     return [feature for feature, is_used in used.items() if is_used]
 

@@ -14,9 +14,11 @@ from outlast.hosts import certificates
 from outlast.hosts.base import Host
 from outlast.plugins.etcd.member import CLIENT_PORT
 from outlast.plugins.patroni.rest import REST_PORT as REST_PORT
+from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.sites import site_of, sites
 from outlast.plugins.patroni.timing_rule import effective_timing
 from outlast.plugins.postgres.builds.install import PostgresInstall
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.server import NODE_SETTING, SOCKET_DIR, quote
 from outlast.plugins.postgres.servers.settings import (
@@ -109,7 +111,9 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
 def timing(spec: ClusterSpec) -> PatroniTiming:
     """Return the timing of a cluster: the person's own ``patroni`` settings over the profile's."""
     profile = asdict(TIMINGS[spec.profile])
-    return PatroniTiming(**{key: int(str(spec.patroni.get(key, value))) for key, value in profile.items()})
+    return PatroniTiming(
+        **{key: int(str(PATRONI.of(spec).get(key, value))) for key, value in profile.items()}
+    )
 
 
 def illegal_timing(spec: ClusterSpec) -> str:
@@ -134,18 +138,18 @@ def refused_settings(spec: ClusterSpec) -> str:
 
     Source: ``patroni --validate-config``, of which this is the part that looks at no machine.
     """
-    if not spec.patroni:
+    if not PATRONI.of(spec):
         return ""
     from patroni.validator import schema  # 0.15 s, for those who set something
 
-    dynamic = {key: value for key, value in spec.patroni.items() if key in DYNAMIC_KEYS}
-    own = {key: value for key, value in spec.patroni.items() if key not in DYNAMIC_KEYS}
+    dynamic = {key: value for key, value in PATRONI.of(spec).items() if key in DYNAMIC_KEYS}
+    own = {key: value for key, value in PATRONI.of(spec).items() if key not in DYNAMIC_KEYS}
     asked = deepcopy(merge({"bootstrap": {"dcs": dynamic}}, own))  # it writes into what it looks at
     said = [
         f"patroni.{path} {result.error}"
         for result in schema.validate(asked)
         if not result.status
-        and _is_set(spec.patroni, path := result.path.removeprefix("bootstrap.dcs."))
+        and _is_set(PATRONI.of(spec), path := result.path.removeprefix("bootstrap.dcs."))
         and path.split(".")[0] != "restapi"  # its ports are tried on this machine, which is not the lab
     ]
     return f"Patroni says: {'; '.join(said)}" if said else ""
@@ -203,7 +207,7 @@ def dynamic_document(spec: ClusterSpec, pace: PatroniTiming) -> Document:
         "synchronous_mode_strict": spec.sync == "strict",
         "postgresql": {"use_pg_rewind": True, "use_slots": True, "parameters": parameters},
     }
-    own = {key: value for key, value in spec.patroni.items() if key in DYNAMIC_KEYS}
+    own = {key: value for key, value in PATRONI.of(spec).items() if key in DYNAMIC_KEYS}
     return {**merge(document, own), **asdict(pace)}
 
 
@@ -273,7 +277,7 @@ def node_document(
         "watchdog": watchdog_document(spec, folder),
         "tags": member_tags(node),
     }
-    own = {key: value for key, value in spec.patroni.items() if key not in DYNAMIC_KEYS}
+    own = {key: value for key, value in PATRONI.of(spec).items() if key not in DYNAMIC_KEYS}
     return merge(merge(document, _tls_document(folder) if spec.tls else {}), own)
 
 
@@ -282,7 +286,7 @@ def file_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
 
     Source: Patroni documentation, "PostgreSQL parameters controlled by Patroni": those it reads in the DCS alone.
     """
-    section = spec.patroni.get("postgresql")
+    section = PATRONI.of(spec).get("postgresql")
     given = section.get("parameters") if isinstance(section, Mapping) else None
     if not isinstance(given, Mapping):
         return _standby_slots(spec, node)
@@ -294,13 +298,13 @@ def file_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
 
 def as_run_on(spec: ClusterSpec, node: NodeSpec) -> ClusterSpec:
     """Return spec with all the parameters that Patroni gives the server of a node."""
-    parameters = {**spec.postgresql.parameters, **file_parameters(spec, node)}
-    return replace(spec, postgresql=replace(spec.postgresql, parameters=parameters))
+    parameters = {**POSTGRESQL.of(spec).parameters, **file_parameters(spec, node)}
+    return POSTGRESQL.replace(spec, replace(POSTGRESQL.of(spec), parameters=parameters))
 
 
 def _standby_slots(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
     """Spell ``synchronized_standby_slots: others`` out. Each node needs its own list: it has no slot for itself."""
-    if spec.postgresql.parameters.get(STANDBY_SLOTS) != "others":
+    if POSTGRESQL.of(spec).parameters.get(STANDBY_SLOTS) != "others":
         return {}
     from patroni.dcs import slot_name_from_member_name  # here: most commands need nothing of Patroni's code
 

@@ -27,12 +27,14 @@ from outlast.plugins.etcd import member as etcd
 from outlast.plugins.patroni import settings
 from outlast.plugins.patroni.cluster import PatroniCluster
 from outlast.plugins.patroni.features import features_used, require
+from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.sites import illegal_sites, site_of, sites
 from outlast.plugins.patroni.standby_cluster import TwoSiteCluster
 from outlast.plugins.patroni.tuning import KNOB
 from outlast.plugins.patroni.upgrade import UpgradablePatroni
 from outlast.plugins.patroni.weaknesses import WEAKNESSES
 from outlast.plugins.postgres.builds.chosen import postgres_of
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.seed import SUPERUSER
@@ -122,7 +124,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
 
     def may_be_synchronous(self, spec: ClusterSpec) -> bool:
         """Also count ``synchronous_mode`` that the user has set."""
-        return super().may_be_synchronous(spec) or "synchronous_mode" in spec.patroni
+        return super().may_be_synchronous(spec) or "synchronous_mode" in PATRONI.of(spec)
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Return what is published, by name: the port on the member's own host."""
@@ -271,7 +273,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         That takes a reload, after which it pauses for a second, so only clusters with such parameters pay for it.
         """
         spec = settings.as_run_on(cluster.spec, cluster.node(node))
-        custom = [name for name in spec.postgresql.parameters if "." in name]
+        custom = [name for name in POSTGRESQL.of(spec).parameters if "." in name]
         if not custom:
             return
         await cluster.reload(node)

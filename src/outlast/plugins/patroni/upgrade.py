@@ -14,6 +14,7 @@ from typing import Final
 
 from outlast.errors import ClusterError
 from outlast.plugins.patroni.cluster import COPY_TIMEOUT_S, MOVE_TIMEOUT_S, PatroniCluster
+from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.servers import PROCESS
 from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.builds.install import PostgresInstall
@@ -177,7 +178,7 @@ class UpgradablePatroni(PatroniCluster):
 
     async def _ignore_slots(self, *more: object) -> None:
         """Have Patroni ignore these slots beside those that the specification names."""
-        own = self.spec.patroni.get("ignore_slots")
+        own = PATRONI.of(self.spec).get("ignore_slots")
         await self.configure({"ignore_slots": [*(own if isinstance(own, list) else ()), *more] or None})
 
     async def _take_over(self, node: str) -> None:

@@ -4,7 +4,7 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"pg_auto_failover": ".system:SYSTEM"},
-    traits={"pg_auto_failover": ".section:TRAITS"},
+    traits={"pg_auto_failover": ".traits:TRAITS"},
     sections={"pg_auto_failover": ".section:PG_AUTO_FAILOVER"},
     services={"monitor": ".system:MonitorService"},
     attachments={"pg_auto_failover": ".attachment:MonitorAttachment"},

@@ -23,6 +23,7 @@ from outlast.plugins.pg_auto_failover import keeper, settings
 from outlast.plugins.pg_auto_failover.monitor import WRITES
 from outlast.plugins.pg_auto_failover.servers import STOP_TIMEOUT_S, PgAutoFailoverServers
 from outlast.plugins.postgres.builds.chosen import postgres_origin
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.server import PostgresServer
 from outlast.plugins.postgres.servers.views import Connection, slot_names
 from outlast.systems.wait import wait_for, wait_for_with_logs
@@ -111,7 +112,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         """Write parameters to every node's own file and have the servers read it."""
         for node in self.spec.nodes:
             host = self.lab.hosts[node.name]
-            known = {**self.spec.postgresql.parameters, **parameters}
+            known = {**POSTGRESQL.of(self.spec).parameters, **parameters}
             await host.put(settings.NODE_CONF, settings.node_conf(node, known).encode())
             with contextlib.suppress(
                 psycopg.Error, OSError, TimeoutError

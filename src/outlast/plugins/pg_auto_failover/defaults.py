@@ -8,7 +8,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 from outlast.config.cluster import ClusterSpec
 from outlast.plugins.pg_auto_failover import settings
-from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
+from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
 from outlast.plugins.postgres.servers.defaults import rendered_server, server_table
 from outlast.plugins.postgres.servers.settings import text
 from outlast.systems.defaults import DefaultsTable, RenderedSettings
@@ -47,7 +47,7 @@ def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
     monitor = replace(servers, program="PostgreSQL (monitor)")
     return [
         RenderedSettings(
-            table, values, {*spec.pg_auto_failover, "replication-quorum", "number-sync-standbys"}
+            table, values, {*PG_AUTO_FAILOVER.of(spec), "replication-quorum", "number-sync-standbys"}
         ),
         rendered_server(spec, settings.node_parameters(spec), servers),
         RenderedSettings(monitor, settings.monitor_parameters(spec), ("fsync", "ssl")),

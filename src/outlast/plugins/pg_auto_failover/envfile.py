@@ -26,7 +26,8 @@ from outlast.config.document import did_you_mean, read_text
 from outlast.config.fields import RoleName
 from outlast.config.formats.env import parse_env
 from outlast.errors import ConfigError
-from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
+from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
+from outlast.plugins.postgres.section import DATASET, POSTGRESQL
 
 _KEYS = ("LOAD_SCHEMA", "LOAD_TEST_DATA", "APP_USER", "APP_PASSWORD", "POSTGRES_PASSWORD", "PG_HBA_CIDR")
 _AUTOCTL = {f"PG_AUTOCTL_{name.upper()}": name for name in (*MONITOR_DEFAULTS, *KEEPER_DEFAULTS)}
@@ -63,20 +64,17 @@ class EnvSettings:
         if self.app_user is not None:
             spec = replace(spec, user=self.app_user)
         if self.load_schema is not None:
-            spec = replace(spec, dataset=(spec.dataset or "healthcare") if self.load_schema else None)
+            spec = DATASET.replace(spec, (DATASET.of(spec) or "healthcare") if self.load_schema else None)
         if self.load_test_data is not None:
             spec = replace(spec, sample_rows=self.load_test_data)
         if self.pg_hba_cidr is not None:
             line = f"host all all {self.pg_hba_cidr} scram-sha-256"
-            postgresql = replace(spec.postgresql, pg_hba=(*spec.postgresql.pg_hba, line))
-            spec = replace(spec, postgresql=postgresql)
+            postgresql = replace(POSTGRESQL.of(spec), pg_hba=(*POSTGRESQL.of(spec).pg_hba, line))
+            spec = POSTGRESQL.replace(spec, postgresql)
         if self.autoctl and spec.system != "pg_auto_failover":
             raise ConfigError(f"PG_AUTOCTL_… is for pg_auto_failover, and {spec.name} runs {spec.system}")
-        return replace(
-            spec,
-            pg_auto_failover={**spec.pg_auto_failover, **self.autoctl},
-            environment={**spec.environment, **self.environment},
-        )
+        spec = PG_AUTO_FAILOVER.replace(spec, {**PG_AUTO_FAILOVER.of(spec), **self.autoctl})
+        return replace(spec, environment={**spec.environment, **self.environment})
 
     def passwords(self, user: str, superuser: str) -> dict[str, str]:
         """Return the passwords that the file sets, by user. user: the application's."""

@@ -6,12 +6,10 @@ Source: its documentation, "Configuring pg_auto_failover".
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Final
 
 from outlast.config.fields import Parameter
 from outlast.config.sections import ClusterSection
-from outlast.plugins.postgres.section import SERVER_TRAITS
 
 MONITOR_DATABASE: Final = "pg_auto_failover"
 """Where the monitor keeps what it knows."""
@@ -43,8 +41,4 @@ PG_AUTO_FAILOVER: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSectio
     dict,
     "settings of the pg_auto_failover monitor, without their prefix",
     annotation=Mapping[str, Parameter],
-)
-
-TRAITS: Final = replace(
-    SERVER_TRAITS, default_services=("monitor",), builds=("postgres", "pg_autoctl")
 )

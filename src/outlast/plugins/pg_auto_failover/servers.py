@@ -15,6 +15,7 @@ from outlast.hosts.base import Host, Lab
 from outlast.plugins.pg_auto_failover import keeper, settings
 from outlast.plugins.pg_auto_failover.monitor import OUT, WRITES, Monitor, MonitorRow
 from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers import server
 from outlast.plugins.postgres.servers.operations import OperableServers
 from outlast.plugins.postgres.servers.server_group import POSTGRES
@@ -103,7 +104,7 @@ class PgAutoFailoverServers(OperableServers):
 
     def node_files(self, node: NodeSpec, host: Host) -> Mapping[str, bytes]:
         """Return what the server and pg_autoctl read on a node's host."""
-        conf = settings.node_conf(node, self.spec.postgresql.parameters)
+        conf = settings.node_conf(node, POSTGRESQL.of(self.spec).parameters)
         return {**super().node_files(node, host), settings.NODE_CONF: conf.encode()}
 
     def process_names(self, node: str) -> tuple[str, ...]:

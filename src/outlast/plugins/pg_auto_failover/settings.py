@@ -6,7 +6,13 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
-from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DATABASE, MONITOR_DEFAULTS
+from outlast.plugins.pg_auto_failover.section import (
+    KEEPER_DEFAULTS,
+    MONITOR_DATABASE,
+    MONITOR_DEFAULTS,
+    PG_AUTO_FAILOVER,
+)
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.server import NODE_SETTING, quote
 from outlast.plugins.postgres.servers.settings import server_parameters, text, tls_parameters, tls_rules
 from outlast.systems.base import OutageModel
@@ -68,7 +74,7 @@ def monitor(spec: ClusterSpec) -> ServiceSpec:
 
 def pace(spec: ClusterSpec) -> dict[str, int]:
     """Return all time-outs of monitor and keepers: the person's own over the profile's over the defaults."""
-    own = {key: int(str(value)) for key, value in spec.pg_auto_failover.items()}
+    own = {key: int(str(value)) for key, value in PG_AUTO_FAILOVER.of(spec).items()}
     return {
         **MONITOR_DEFAULTS,
         **KEEPER_DEFAULTS,
@@ -81,7 +87,7 @@ def pace(spec: ClusterSpec) -> dict[str, int]:
 def illegal(spec: ClusterSpec) -> str:
     """Say what pg_auto_failover would not do as written; "" when all is well."""
     known = {**MONITOR_DEFAULTS, **KEEPER_DEFAULTS, **OUR_DEFAULTS}
-    for key, value in spec.pg_auto_failover.items():
+    for key, value in PG_AUTO_FAILOVER.of(spec).items():
         if key not in known:
             return f"pg_auto_failover has no setting {key}; it has: {', '.join(sorted(known))}"
         if isinstance(value, bool) or not isinstance(value, int) or value < 0:
@@ -196,7 +202,7 @@ def _common() -> dict[str, str]:
 def hba_lines(spec: ClusterSpec) -> list[str]:
     """Return pg_hba.conf of the data nodes: passwords for all of the lab and nobody else."""
     return [
-        *spec.postgresql.pg_hba,
+        *POSTGRESQL.of(spec).pg_hba,
         *tls_rules(spec),
         f"host all {HEALTH_USER} {monitor(spec).address}/32 scram-sha-256",
         f"host all {HEALTH_USER} all reject",

@@ -7,7 +7,7 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"pgpool": ".system:SYSTEM"},
-    traits={"pgpool": ".section:TRAITS"},
+    traits={"pgpool": ".traits:TRAITS"},
     sections={"pgpool": ".section:PGPOOL"},
     cluster_formats={"balancers": ".balancer_file:read_clusters"},
     services={"pgpool": ".system:PgpoolService"},

@@ -7,14 +7,14 @@ before. Source: requirements of the cluster manager, and pgbalancer_cluster_simp
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path as FilePath
 
 from pydantic import Field
 from pydantic.dataclasses import dataclass
 
 from outlast.config.addressing import check_address
-from outlast.config.cluster import ClusterSpec, NodeSpec, PostgresqlSpec, ServiceSpec
+from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.config.document import Document, read_document
 from outlast.config.fields import (
     STRICT,
@@ -30,6 +30,8 @@ from outlast.config.fields import (
 )
 from outlast.config.formats.base import Path
 from outlast.config.validate import validate
+from outlast.plugins.pgpool.section import PGPOOL
+from outlast.plugins.postgres.section import DATASET, POSTGRESQL, PostgresqlSpec
 
 BALANCERS_MAX = 16
 REPLICAS_MAX = 16
@@ -156,7 +158,7 @@ class BalancerCluster:
         )
         containers = {server.host: server.container_name for server in (balancer.primary, *balancer.replicas)}
         containers[balancer.name] = balancer.container_name
-        return ClusterSpec(
+        spec = ClusterSpec(
             name=f"{self.cluster_name}-{balancer.name}",
             system="pgpool",
             nodes=(primary, *replicas),
@@ -170,14 +172,9 @@ class BalancerCluster:
             network=self.network.name,
             container_names={name: own for name, own in containers.items() if own and own != name},
             database="testdb",
-            dataset="shop",
-            postgresql=PostgresqlSpec(parameters=_PARAMETERS),
-            pgpool={
-                "num_init_children": balancer.config.num_init_children,
-                "max_pool": balancer.config.max_pool,
-                "load_balance_mode": balancer.config.load_balance_mode,
-            },
         )
+        spec = POSTGRESQL.replace(DATASET.replace(spec, "shop"), PostgresqlSpec(parameters=_PARAMETERS))
+        return PGPOOL.replace(spec, asdict(balancer.config))
 
 
 def load_balancers(path: str | FilePath) -> BalancerCluster:

@@ -18,6 +18,7 @@ from outlast.hosts.base import Host, Lab
 from outlast.plugins.pgpool import settings
 from outlast.plugins.pgpool.balancer import PROCESS, BalancerProcess
 from outlast.plugins.pgpool.pcp import NodeInfo, Pcp, WatchdogInfo
+from outlast.plugins.pgpool.section import PGPOOL
 from outlast.systems.builds import program_of
 from outlast.systems.credentials import Credentials
 
@@ -76,7 +77,7 @@ class Balancers:
         for place, look in enumerate(looks):
             if look.state != (WATCHDOG_STANDBY if place else WATCHDOG_LEADER):
                 return f"the watchdog has not settled: {look.name} is {look.state}"
-        if self._spec.pgpool.get("wd_lifecheck_method") == "external":
+        if PGPOOL.of(self._spec).get("wd_lifecheck_method") == "external":
             return ""
         waiting = [host.name for host in self.hosts if self.process(host).awaits_life_check()]
         return f"the watchdog's life check has not begun on {', '.join(waiting)}" if waiting else ""

@@ -5,15 +5,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec, with_parameters
+from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.errors import ClusterError
 from outlast.files import last_lines
 from outlast.plugins.pgpool import command, settings
 from outlast.plugins.pgpool.pcp import PcpError
+from outlast.plugins.pgpool.section import PGPOOL
 from outlast.plugins.pgpool.servers import ATTACH_TIMEOUT_S, BalancedServers
+from outlast.plugins.postgres.section import with_parameters
 from outlast.plugins.streaming import settings as servers
 from outlast.systems.wait import wait_for
 
@@ -68,8 +69,8 @@ class PgpoolCluster(BalancedServers):
             await super().restart(node)
             await self._attach(node)
             return
-        kept = {**self.spec.pgpool, f"backend_flag{self.number(node)}": "DISALLOW_TO_FAILOVER"}
-        await self._tell(replace(self.spec, pgpool=kept))
+        kept = {**PGPOOL.of(self.spec), f"backend_flag{self.number(node)}": "DISALLOW_TO_FAILOVER"}
+        await self._tell(PGPOOL.replace(self.spec, kept))
         try:
             await super().restart(node)
         finally:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec
-from outlast.plugins.pgpool import settings
+from outlast.plugins.pgpool import section, settings
 from outlast.plugins.streaming import defaults as servers
 from outlast.systems.defaults import DefaultsTable, RenderedSettings, assignments
 
@@ -58,5 +58,5 @@ PGPOOL: Final = DefaultsTable(
 def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
     """Return the settings of the first Pgpool-II and of the servers."""
     conf = settings.pgpool_conf(spec, settings.balancers(spec)[0], watchdog=settings.uses_watchdog(spec))
-    stated = {*spec.pgpool, "use_watchdog"}
+    stated = {*section.PGPOOL.of(spec), "use_watchdog"}
     return [RenderedSettings(PGPOOL, assignments(conf), stated), *servers.rendered(spec, major)]

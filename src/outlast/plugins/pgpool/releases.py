@@ -9,6 +9,7 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
+from outlast.plugins.pgpool.section import PGPOOL
 from outlast.systems.builds import program_of
 from outlast.systems.programs import self_description
 
@@ -41,7 +42,7 @@ def renamed(settings: Mapping[str, str], release: Release) -> dict[str, str]:
 
 def broken_life_check(spec: ClusterSpec) -> str | None:
     """Return why the watchdog of a cluster's Pgpool-II would never notice a lost peer, None when it would."""
-    if spec.pgpool.get("wd_lifecheck_method", "heartbeat") != "heartbeat":
+    if PGPOOL.of(spec).get("wd_lifecheck_method", "heartbeat") != "heartbeat":
         return None
     release = release_of(spec)
     if not (4, 6, 0) <= release < (4, 6, 3):  # fixed by its commit b249a118c

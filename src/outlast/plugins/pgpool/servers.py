@@ -19,6 +19,7 @@ from outlast.plugins.pgpool.balancer import PROCESS
 from outlast.plugins.pgpool.balancers import Balancers
 from outlast.plugins.pgpool.pcp import NodeInfo
 from outlast.plugins.pgpool.rest import program as rest
+from outlast.plugins.pgpool.section import PGPOOL
 from outlast.plugins.postgres.servers import server
 from outlast.plugins.postgres.servers.answering import answers_query
 from outlast.plugins.postgres.servers.dsn import multi_host_dsn
@@ -153,7 +154,7 @@ class BalancedServers(ReplicationCluster):
         if maintenance.is_out(self.lab.hosts[node]):
             return
         await self.start_agent(node)
-        if "failover_command" in self.spec.pgpool:
+        if "failover_command" in PGPOOL.of(self.spec):
             # Somebody else's command moves the primary and keeps no record: a server starts as its files say.
             if not await self.server_pids(node):
                 await self.server_config(node).server.start(START_TIMEOUT_S)

@@ -13,6 +13,7 @@ from typing import Final, TypeGuard
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.hosts import certificates
 from outlast.plugins.pgpool.releases import release_of, renamed
+from outlast.plugins.pgpool.section import PGPOOL
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.server import SOCKET_DIR, quote
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, text
@@ -82,12 +83,14 @@ def balancers(spec: ClusterSpec) -> tuple[ServiceSpec, ...]:
 
 def own_parameters(spec: ClusterSpec) -> dict[str, str]:
     """Return those of the person's settings that go into pgpool.conf as they are."""
-    return {name: text(value) for name, value in spec.pgpool.items() if name not in (LEASE, "delegate_ip")}
+    return {
+        name: text(value) for name, value in PGPOOL.of(spec).items() if name not in (LEASE, "delegate_ip")
+    }
 
 
 def lease_s(spec: ClusterSpec) -> int:
     """Return the length of the primary's lease in seconds, 0 where it needs none. Raises ValueError."""
-    return int(str(spec.pgpool.get(LEASE, 0)))
+    return int(str(PGPOOL.of(spec).get(LEASE, 0)))
 
 
 def uses_watchdog(spec: ClusterSpec) -> bool:
@@ -117,7 +120,7 @@ def pace(spec: ClusterSpec) -> HealthCheckPace:
     own = PACES[spec.profile]
 
     def given(name: str, default: int) -> int:
-        return int(str(spec.pgpool.get(f"health_check_{name}", default)))
+        return int(str(PGPOOL.of(spec).get(f"health_check_{name}", default)))
 
     return HealthCheckPace(
         given("period", own.period_s),
@@ -273,7 +276,7 @@ def pgpool_conf(spec: ClusterSpec, balancer: ServiceSpec, *, watchdog: bool) -> 
     lines = {**renamed(ours, release_of(spec)), **own_parameters(spec), "use_watchdog": text(watchdog)}
     if lines["failover_command"] == PROMOTE_ONLY:
         lines["failover_command"] = f"{command} promote %d %m %P"
-        lines["follow_primary_command"] = text(spec.pgpool.get("follow_primary_command", ""))
+        lines["follow_primary_command"] = text(PGPOOL.of(spec).get("follow_primary_command", ""))
     if uses_watchdog(spec) and not watchdog:
         lines |= {"failover_command": "", "follow_primary_command": ""}  # it would decide without the others
     return conf_text(lines)

@@ -18,6 +18,7 @@ from outlast.plugins.pgpool.cluster import PgpoolCluster
 from outlast.plugins.pgpool.refusals import refusals
 from outlast.plugins.pgpool.releases import broken_life_check
 from outlast.plugins.pgpool.rest import program as rest
+from outlast.plugins.pgpool.section import PGPOOL
 from outlast.plugins.pgpool.servers import BALANCER_AGENT, NODE_AGENT
 from outlast.plugins.pgpool.tuning import KNOB
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
@@ -138,10 +139,10 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
 
 def _illegal_watchdog(spec: ClusterSpec) -> str | None:
     several = settings.uses_watchdog(spec)
-    asked = text(spec.pgpool.get("use_watchdog", several)).lower() in ("on", "true", "yes", "1")
+    asked = text(PGPOOL.of(spec).get("use_watchdog", several)).lower() in ("on", "true", "yes", "1")
     if several and not asked:
         return "several Pgpool-II without their watchdog would each fail over alone: pgpool.use_watchdog=on"
-    if not several and (asked or spec.pgpool.keys() & {"delegate_ip", "delegate_IP"}):
+    if not several and (asked or PGPOOL.of(spec).keys() & {"delegate_ip", "delegate_IP"}):
         return "a watchdog with its delegate_ip needs several Pgpool-II: the preset pgpool-watchdog has three"
     if several and spec.tls:
         return "Pgpool-II's watchdog has no TLS: tls=off"
@@ -151,17 +152,17 @@ def _illegal_watchdog(spec: ClusterSpec) -> str | None:
 
 
 def _illegal_lease(spec: ClusterSpec) -> str | None:
-    given = str(spec.pgpool.get(settings.LEASE, 0))
+    given = str(PGPOOL.of(spec).get(settings.LEASE, 0))
     if not given.isdecimal() or 0 < int(given) < lease.LEASE_S_MIN:
         return f"pgpool.{settings.LEASE} must be 0, or whole seconds from {lease.LEASE_S_MIN} on; got {given}"
-    if int(given) and "failover_command" in spec.pgpool:
+    if int(given) and "failover_command" in PGPOOL.of(spec):
         return f"only our own failover command waits for pgpool.{settings.LEASE}: leave pgpool.failover_command out"
     return None
 
 
 async def _set_up_recovery(cluster: PgpoolCluster) -> None:
     """Create the functions of online recovery, unless the person brings a script and the extension."""
-    if "recovery_1st_stage_command" not in cluster.spec.pgpool:
+    if "recovery_1st_stage_command" not in PGPOOL.of(cluster.spec):
         primary = cluster.spec.primary().name
         connection = await cluster.connect(
             primary, database=recovery.DATABASE, timeout_s=scaled(SQL_TIMEOUT_S)

@@ -5,6 +5,7 @@ from outlast.registry import Plugin
 PLUGIN = Plugin(
     sections={
         "dataset": ".section:DATASET",
+        "postgresql": ".section:POSTGRESQL",
         "haproxy": ".routes.haproxy_spec:HAPROXY_SECTION",
         "pgbouncer": ".section:PGBOUNCER_SECTION",
         "pgbackrest": ".backups.pgbackrest:PGBACKREST_SECTION",

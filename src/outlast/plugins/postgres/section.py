@@ -1,18 +1,32 @@
-"""The keys of a cluster file that every system with PostgreSQL servers shares, and the traits of such a system."""
+"""The keys of a cluster file that every system with PostgreSQL servers shares of such a system."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Final, Literal
 
-from outlast.config.fields import Parameter, ParameterName
-from outlast.config.sections import ClusterSection
-from outlast.config.traits import SystemTraits
+from pydantic import Field
+
+from outlast.config.cluster import ClusterSpec
+from outlast.config.fields import Line, Parameter, ParameterName
+from outlast.config.sections import ClusterSection, settings_class
 
 Dataset = Literal["healthcare", "shop", "ha-test"]
 
-SERVER_TRAITS: Final = SystemTraits(node_prefix="pg-node", has_servers=True, builds=("postgres",))
-"""What a manager of PostgreSQL servers starts from, with ``dataclasses.replace``."""
+
+@settings_class
+class PostgresqlSpec:
+    """Settings of every PostgreSQL server. pg_hba: lines that come before our own."""
+
+    parameters: Mapping[ParameterName, Parameter] = Field(
+        default_factory=dict, description="postgresql.conf parameters, by name"
+    )
+    pg_hba: tuple[Line, ...] = Field(default=(), description="pg_hba.conf lines, before our own")
+
+
+POSTGRESQL: Final = ClusterSection("postgresql", PostgresqlSpec, "settings of every server")
+
 
 DATASET: Final[ClusterSection[Dataset | None]] = ClusterSection(
     "dataset",
@@ -29,3 +43,9 @@ PGBOUNCER_SECTION: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSecti
     annotation=Mapping[ParameterName, Parameter],
     before="environment",
 )
+
+
+def with_parameters(spec: ClusterSpec, parameters: Mapping[str, Parameter]) -> ClusterSpec:
+    """Return a cluster whose servers also have these postgresql.conf parameters. They replace earlier values."""
+    servers = POSTGRESQL.of(spec)
+    return POSTGRESQL.replace(spec, replace(servers, parameters={**servers.parameters, **parameters}))

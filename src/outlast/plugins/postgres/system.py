@@ -11,6 +11,7 @@ from outlast.plugins.postgres.backups import backup
 from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.builds.provisioning import provide_postgres
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.server_group import POSTGRES, POSTMASTER
 from outlast.plugins.postgres.servers.wal_disk import volume_name
 from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
@@ -69,7 +70,9 @@ class PostgresSystem(System[ClusterT]):
 
     def may_be_synchronous(self, spec: ClusterSpec) -> bool:
         """Also count ``synchronous_standby_names`` that the user has set."""
-        return super().may_be_synchronous(spec) or "synchronous_standby_names" in spec.postgresql.parameters
+        return (
+            super().may_be_synchronous(spec) or "synchronous_standby_names" in POSTGRESQL.of(spec).parameters
+        )
 
     def reuse_obstacle(self, spec: ClusterSpec) -> str | None:
         """Everything but a backup repository can be reset."""

@@ -4,7 +4,7 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"raftlog": ".system:SYSTEM"},
-    traits={"raftlog": ".section:TRAITS"},
+    traits={"raftlog": ".traits:TRAITS"},
     presets="presets/*.yaml",
     clients={"kv/raftlog": ".client:KV_CLIENT"},
     drills="drills/*/*.yaml",

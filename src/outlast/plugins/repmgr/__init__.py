@@ -4,7 +4,7 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"repmgr": ".system:SYSTEM"},
-    traits={"repmgr": ".section:TRAITS"},
+    traits={"repmgr": ".traits:TRAITS"},
     sections={"repmgr": ".section:REPMGR"},
     services={"witness": ".system:WitnessService"},
     attachments={"repmgr": ".attachment:RepmgrAttachment"},

@@ -17,11 +17,12 @@ from typing import Final
 import psycopg
 
 from outlast.clock import now_ns, seconds_between
-from outlast.config.cluster import NodeSpec, with_parameters, without_node
+from outlast.config.cluster import NodeSpec, without_node
 from outlast.errors import ClusterError, HostError
 from outlast.hosts.base import Host
 from outlast.pace import scaled
 from outlast.plugins.postgres.builds.chosen import postgres_origin
+from outlast.plugins.postgres.section import with_parameters
 from outlast.plugins.postgres.servers import views
 from outlast.plugins.postgres.servers.operations import OperableServers
 from outlast.plugins.postgres.servers.server import PostgresServer, log_file

@@ -7,7 +7,7 @@ from typing import Final
 from outlast.config.cluster import ClusterSpec
 from outlast.plugins.postgres.servers.defaults import rendered_server, server_table, standby_connection
 from outlast.plugins.postgres.servers.settings import text
-from outlast.plugins.repmgr import settings
+from outlast.plugins.repmgr import section, settings
 from outlast.systems.defaults import DefaultsTable, RenderedSettings, assignments
 
 _CONNECTION: Final = {
@@ -50,7 +50,12 @@ def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
     """Return the settings of repmgr and its servers, as on the first primary."""
     files = {path: assignments(conf.decode()) for path, conf in settings.files(spec, spec.primary()).items()}
     options = {f"conninfo.{name}": value for name, value in settings.connection_options(spec).items()}
-    stated = {*spec.repmgr, "location", "priority", *(options if "conninfo" in spec.repmgr else ())}
+    stated = {
+        *section.REPMGR.of(spec),
+        "location",
+        "priority",
+        *(options if "conninfo" in section.REPMGR.of(spec) else ()),
+    }
     return [
         RenderedSettings(REPMGR, files[settings.CONF] | options, stated),
         rendered_server(spec, files[settings.SERVER_CONF] | standby_connection(), server_table(major)),

@@ -20,6 +20,7 @@ from outlast.plugins.postgres.builds.chosen import postgres_origin
 from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, installed
 from outlast.plugins.postgres.servers import settings as servers
 from outlast.plugins.postgres.servers.server import NODE_SETTING, quote
+from outlast.plugins.repmgr.section import REPMGR
 from outlast.plugins.streaming.promotion import synchronous_standby_names
 from outlast.plugins.streaming.settings import eligible
 from outlast.systems.base import OutageModel
@@ -122,7 +123,7 @@ def illegal(spec: ClusterSpec) -> str | None:
     for node in spec.nodes:
         if unknown := sorted(set(node.tags) - {"location"}):
             return f"{node.name} has the tag {unknown[0]}; the only tag for repmgr is location"
-    for name, value in spec.repmgr.items():
+    for name, value in REPMGR.of(spec).items():
         if name not in DEFAULTS:
             return f"repmgr.{name} cannot be set; {did_you_mean(name, DEFAULTS)}"
         default = DEFAULTS[name]
@@ -175,7 +176,7 @@ def priority(node: NodeSpec) -> int:
 
 def connection_options(spec: ClusterSpec) -> dict[str, str]:
     """Return the options in every node's conninfo. ``repmgr.conninfo`` replaces all of Outlast's."""
-    given = conninfo_to_dict(str(spec.repmgr.get("conninfo", CONNECTION_OPTIONS)))
+    given = conninfo_to_dict(str(REPMGR.of(spec).get("conninfo", CONNECTION_OPTIONS)))
     return {name: str(value) for name, value in given.items()}
 
 
@@ -191,11 +192,11 @@ def conninfo(address: str, options: str = CONNECTION_OPTIONS) -> str:
 
 def rejoin_delay_s(spec: ClusterSpec) -> int:
     """Return for how long a former primary is left to itself before a drill's operator takes it back."""
-    return int(spec.repmgr.get("rejoin_delay", 0))
+    return int(REPMGR.of(spec).get("rejoin_delay", 0))
 
 
 def _chosen(spec: ClusterSpec) -> dict[str, str]:
-    values = {**DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **spec.repmgr}
+    values = {**DEFAULTS, **(_FAST if spec.profile == "fast" else {}), **REPMGR.of(spec)}
     if values["child_nodes_disconnect_command"] == "fence":
         values["child_nodes_disconnect_command"] = (
             f"{find(spec.version, postgres_origin(spec)).program('pg_ctl')} "

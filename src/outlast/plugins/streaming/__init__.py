@@ -4,6 +4,6 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     systems={"streaming": ".system:SYSTEM"},
-    traits={"streaming": "outlast.plugins.postgres.section:SERVER_TRAITS"},
+    traits={"streaming": "outlast.plugins.postgres.traits:SERVER_TRAITS"},
     presets="presets/*.yaml",
 )

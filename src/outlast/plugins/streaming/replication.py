@@ -13,10 +13,11 @@ from typing import Final
 import psycopg
 
 from outlast.clock import timestamp
-from outlast.config.cluster import ClusterSpec, NodeSpec, with_parameters, without_node
+from outlast.config.cluster import ClusterSpec, NodeSpec, without_node
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Lab
 from outlast.plugins.postgres.builds.chosen import postgres_of
+from outlast.plugins.postgres.section import with_parameters
 from outlast.plugins.postgres.servers import server, standby_server
 from outlast.plugins.postgres.servers.operations import OperableServers
 from outlast.plugins.postgres.servers.server import PostgresServer

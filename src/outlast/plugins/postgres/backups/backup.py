@@ -18,12 +18,13 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final, Literal
 
-from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
+from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Completed, Host, Lab, Program
 from outlast.plugins.postgres.backups.backup_options import global_section, refused_backup
 from outlast.plugins.postgres.builds.chosen import postgres_of, postgres_origin
 from outlast.plugins.postgres.builds.install import find, installed
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID, SUPERUSER
 from outlast.plugins.postgres.servers.server import PostgresServer, quote
 from outlast.systems.base import Cluster, HasPrimary
@@ -95,7 +96,7 @@ def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
     """
     if not spec.backup:
         return spec
-    if spec.system in WITHOUT_SERVERS:
+    if not spec.traits.has_servers:
         raise UnavailableError(f"backup=on needs PostgreSQL, which {spec.system} has not")
     image = spec.image
     origin = postgres_origin(spec)
@@ -111,9 +112,9 @@ def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
         "archive_mode": "on",
         "archive_command": archive_command(folder, image),
         "archive_timeout": ARCHIVE_TIMEOUT,
-        **spec.postgresql.parameters,
+        **POSTGRESQL.of(spec).parameters,
     }
-    return replace(spec, version=version, postgresql=replace(spec.postgresql, parameters=told))
+    return POSTGRESQL.replace(replace(spec, version=version), replace(POSTGRESQL.of(spec), parameters=told))
 
 
 def archive_command(folder: Path, image: str | None = None) -> str:

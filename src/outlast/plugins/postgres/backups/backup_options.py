@@ -11,7 +11,8 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.pace import scaled
-from outlast.plugins.postgres.backups.pgbackrest import pgbackrest_options
+from outlast.plugins.postgres.backups.pgbackrest import PGBACKREST_SECTION, pgbackrest_options
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.settings import text
 from outlast.systems.programs import missing, program
 
@@ -34,7 +35,7 @@ def global_options(spec: ClusterSpec, repository: Path) -> dict[str, str]:
         "log-level-stderr": "warn",
         "lock-path": "/tmp/pgbackrest",
         "spool-path": "/tmp/pgbackrest",
-        **pgbackrest_options(spec.pgbackrest),
+        **pgbackrest_options(PGBACKREST_SECTION.of(spec)),
     }
 
 
@@ -49,8 +50,8 @@ def refused_backup(spec: ClusterSpec) -> str | None:
     """Return why pgBackRest would make no backup of a cluster with backup=on, None if it would."""
     if not spec.backup:
         return None
-    stated = pgbackrest_options(spec.pgbackrest)
-    mode = text(spec.postgresql.parameters.get("archive_mode", "on")).lower()
+    stated = pgbackrest_options(PGBACKREST_SECTION.of(spec))
+    mode = text(POSTGRESQL.of(spec).parameters.get("archive_mode", "on")).lower()
     if stated.get("archive-check") != "n":
         if mode == "always" and stated.get("archive-mode-check") != "n":
             return (

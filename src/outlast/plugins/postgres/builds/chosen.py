@@ -8,6 +8,7 @@ from typing import Final
 from outlast.clusters.system_registry import system
 from outlast.config.cluster import ClusterSpec
 from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, find
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.systems.builds import own_program
 
 PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries")
@@ -32,6 +33,6 @@ def postgres_of(spec: ClusterSpec) -> PostgresInstall:
 
 def preloaded_libraries(spec: ClusterSpec) -> list[str]:
     """Return the names of the libraries that a cluster's servers preload, without directories."""
-    lists = [str(spec.postgresql.parameters.get(setting, "")) for setting in PRELOADS]
+    lists = [str(POSTGRESQL.of(spec).parameters.get(setting, "")) for setting in PRELOADS]
     names = (Path(name.strip().strip("\"'")).name for name in ",".join(lists).split(","))
     return [name for name in names if name]

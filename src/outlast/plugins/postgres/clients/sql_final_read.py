@@ -16,6 +16,7 @@ from outlast.errors import ClusterError
 from outlast.history.history import NO_TABLE, FinalRead, NodeContent
 from outlast.history.op import I64
 from outlast.pace import scaled, scaled_deadline_ns
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.settings import text
 from outlast.plugins.postgres.servers.views import Connection, server_view, timeline_starts
 from outlast.plugins.postgres.workloads.soak_rows import ROWS
@@ -87,7 +88,7 @@ class SqlFinalRead:
                 CATCH_UP_TIMEOUT_S,
                 "commits to be through with their wait for a synchronous standby",
             )
-            if text(cluster.spec.postgresql.parameters.get("synchronous_commit")) == "off":
+            if text(POSTGRESQL.of(cluster.spec).parameters.get("synchronous_commit")) == "off":
                 await connection.execute(_FLUSH)
             began_ns = now_ns()
             shown = await server_view(connection)

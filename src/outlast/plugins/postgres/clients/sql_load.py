@@ -9,7 +9,6 @@ from typing import Final
 import psycopg
 
 from outlast.config import ClusterSpec, NodeSpec, WorkloadSpec
-from outlast.config.cluster import WITHOUT_SERVERS
 from outlast.errors import ClusterError, UnavailableError
 from outlast.pace import scaled
 from outlast.plugins.postgres.clients.client_timeouts import with_timeouts
@@ -32,7 +31,7 @@ runs late when a commit is slow, and then catches up."""
 
 def check_servers(workload: SendsSql, spec: ClusterSpec) -> None:
     """Raise UnavailableError if the system has no PostgreSQL servers. Needs no lab."""
-    if spec.system in WITHOUT_SERVERS:
+    if not spec.traits.has_servers:
         raise _no_servers(workload, spec)
 
 

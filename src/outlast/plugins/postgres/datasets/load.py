@@ -9,12 +9,13 @@ from typing import Final
 import psycopg
 
 from outlast.clock import now_ns, seconds_between
-from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec
+from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError, ConfigError
 from outlast.plugins.postgres.datasets.base import Dataset, RowBatch
 from outlast.plugins.postgres.datasets.ha_test import HaTestDataset
 from outlast.plugins.postgres.datasets.healthcare import HealthcareDataset
 from outlast.plugins.postgres.datasets.shop import ShopDataset
+from outlast.plugins.postgres.section import DATASET
 from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems.base import Cluster, HasServers, Progress
 from outlast.systems.system import check_dataset_rows
@@ -31,14 +32,14 @@ ROWS_MIN: Final = 30
 
 def check_dataset(spec: ClusterSpec) -> None:
     """Raise ConfigError when a spec asks for a dataset where none can be, or for made rows that it has not."""
-    if spec.dataset is not None and spec.system in WITHOUT_SERVERS:
+    if DATASET.of(spec) is not None and not spec.traits.has_servers:
         raise ConfigError(f"{spec.system} has no PostgreSQL servers to hold it", key="dataset")
     check_dataset_rows(spec)
-    if spec.dataset is None or spec.dataset_rows == 0:
+    if DATASET.of(spec) is None or spec.dataset_rows == 0:
         return
     if spec.dataset_rows < ROWS_MIN:
         raise ConfigError(f"must be 0, or {ROWS_MIN} and more", key="dataset_rows")
-    next(DATASETS[spec.dataset].generated(ROWS_MIN, SEED))
+    next(DATASETS[DATASET.of(spec)].generated(ROWS_MIN, SEED))
 
 
 async def load_dataset(cluster: Cluster, progress: Progress) -> int:
@@ -49,10 +50,10 @@ async def load_dataset(cluster: Cluster, progress: Progress) -> int:
     About 0.1 s without made rows; a million of those take under a minute.
     """
     spec = cluster.spec
-    if spec.dataset is None:
+    if DATASET.of(spec) is None:
         return 0
     assert isinstance(cluster, HasServers)
-    dataset = DATASETS[spec.dataset]
+    dataset = DATASETS[DATASET.of(spec)]
     start = now_ns()
     progress(f"loading the dataset {dataset.name}")
     try:

@@ -17,6 +17,7 @@ from outlast.faults.scope import Scope
 from outlast.history.history import JSON
 from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.faults.sql_fault import one_row
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.upgradable import Upgradable
 from outlast.systems.base import Cluster
 from outlast.systems.wait import wait_until_ready
@@ -152,7 +153,7 @@ class LogicalUpgrade(MajorUpgrade):
 
     def refusal(self, spec: ClusterSpec) -> str | None:
         """Needs logical decoding, and a standby to rebuild."""
-        if spec.postgresql.parameters.get("wal_level") != "logical":
+        if POSTGRESQL.of(spec).parameters.get("wal_level") != "logical":
             return "it needs logical decoding: --set postgresql.parameters.wal_level=logical"
         if len(spec.nodes) < (3 if spec.sync == "strict" else 2):
             return "it needs a standby that commits can do without: --set nodes=3"

@@ -8,8 +8,9 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.plugins.postgres.routes.haproxy import config_text
-from outlast.plugins.postgres.routes.haproxy_spec import HaproxySpec
+from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec
 from outlast.plugins.postgres.routes.pgbouncer import pgbouncer_config
+from outlast.plugins.postgres.section import PGBOUNCER_SECTION
 from outlast.systems.base import Role
 from outlast.systems.defaults import DefaultsTable, RenderedSettings, assignments
 
@@ -80,13 +81,16 @@ def rendered_service(spec: ClusterSpec, service: ServiceSpec) -> list[RenderedSe
     """Return the settings of an HAProxy or a PgBouncer; [] for any other service."""
     if service.kind == "pgbouncer":
         section = pgbouncer_config(spec, service, "").partition("[pgbouncer]")[2]
-        return [RenderedSettings(PGBOUNCER, assignments(section), spec.pgbouncer)]
+        return [RenderedSettings(PGBOUNCER, assignments(section), PGBOUNCER_SECTION.of(spec))]
     if service.kind != "haproxy":
         return []
     conf = config_text(spec, service, dict.fromkeys((Role.PRIMARY, Role.STANDBY)), metrics=False)
     usual = asdict(HaproxySpec())
-    changed = [name for name, value in asdict(spec.haproxy).items() if value != usual[name]]
-    checks = {"write_check": spec.haproxy.write_check, "read_check": spec.haproxy.read_check}
+    changed = [name for name, value in asdict(HAPROXY_SECTION.of(spec)).items() if value != usual[name]]
+    checks = {
+        "write_check": HAPROXY_SECTION.of(spec).write_check,
+        "read_check": HAPROXY_SECTION.of(spec).read_check,
+    }
     stated = {*checks, *(_HAPROXY_KEYS.get(name, name.replace("_", " ")) for name in changed)}
     return [RenderedSettings(HAPROXY, dict(_directives(conf)) | checks, stated)]
 

@@ -16,14 +16,14 @@ from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from typing import Final
 
-from outlast.config.cluster import WITHOUT_SERVERS, ClusterSpec, NodeSpec, ServiceSpec, preferred_nodes
+from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec, preferred_nodes
 from outlast.errors import ClusterError
 from outlast.files import last_lines
 from outlast.hosts import certificates
 from outlast.hosts.base import Host, Program, PublishedPort
 from outlast.pace import scaled
 from outlast.plugins.postgres.routes.connection import view
-from outlast.plugins.postgres.routes.haproxy_spec import HaproxySpec
+from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec
 from outlast.plugins.postgres.routes.health import CheckedNode, HealthConfig
 from outlast.plugins.postgres.servers.answering import answers_query
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
@@ -94,7 +94,7 @@ class HaproxyService(Service):
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Needs the program, and PostgreSQL servers to lead to."""
-        if spec.system in WITHOUT_SERVERS:
+        if not spec.traits.has_servers:
             return f"{spec.system} has no PostgreSQL servers to lead to"
         return missing("haproxy", image=spec.image)
 
@@ -196,7 +196,7 @@ def config_text(
 ) -> str:
     """Return haproxy.cfg. checks: what the nodes' manager is asked, by role; None where our own program is asked.
     metrics: whether this HAProxy has its Prometheus exporter."""
-    own = spec.haproxy
+    own = HAPROXY_SECTION.of(spec)
     paths = {Role.PRIMARY: own.write_check, Role.STANDBY: own.read_check}
     verified = f" check-ssl verify required ca-file {certificates.TRUSTED}" if spec.tls else ""
     certificate = f" ssl crt {certificates.HOST_PEM}" if spec.tls else ""

@@ -22,6 +22,7 @@ from outlast.hosts.base import Program, PublishedPort
 from outlast.pace import scaled
 from outlast.plugins.postgres.routes.connection import view
 from outlast.plugins.postgres.routes.haproxy import READ_PORT, WRITE_PORT
+from outlast.plugins.postgres.section import PGBOUNCER_SECTION
 from outlast.plugins.postgres.servers.answering import answers_query
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.settings import text
@@ -80,7 +81,7 @@ class PgbouncerService(Service):
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what the installed PgBouncer refuses of its settings, or None."""
-        own = {name: text(value) for name, value in spec.pgbouncer.items()}
+        own = {name: text(value) for name, value in PGBOUNCER_SECTION.of(spec).items()}
         return next((f"pgbouncer.{name}: {reason}" for name, reason in refusals(own).items()), None)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
@@ -136,7 +137,7 @@ def pgbouncer_config(spec: ClusterSpec, service: ServiceSpec, users: str) -> str
         "log_connections": "0",
         "log_disconnections": "0",
         **(_TLS if spec.tls else {}),
-        **{name: text(value) for name, value in spec.pgbouncer.items()},
+        **{name: text(value) for name, value in PGBOUNCER_SECTION.of(spec).items()},
         "listen_addr": service.address,
         "listen_port": str(CLIENT_PORT),
         "unix_socket_dir": "",

@@ -12,6 +12,8 @@ from outlast.config.cluster import ClusterSpec
 from outlast.plugins.postgres.backups import pgbackrest
 from outlast.plugins.postgres.backups.backup import ARCHIVE_TIMEOUT
 from outlast.plugins.postgres.backups.backup_options import global_options
+from outlast.plugins.postgres.backups.pgbackrest import PGBACKREST_SECTION
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.server import conninfo
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, text
 from outlast.systems.defaults import DefaultsTable, RenderedSettings
@@ -91,7 +93,7 @@ def rendered_server(
     spec: ClusterSpec, parameters: Mapping[str, str], table: DefaultsTable
 ) -> RenderedSettings:
     """Return the settings of a cluster's data nodes. parameters: those that its system renders."""
-    given = spec.postgresql.parameters
+    given = POSTGRESQL.of(spec).parameters
     # A running lab's specification has the archive's parameters among the user's.
     archive = {"archive_mode": "on", "archive_timeout": ARCHIVE_TIMEOUT} if spec.backup else {}
     stated = {name for name, value in given.items() if archive.get(name) != value}
@@ -113,4 +115,4 @@ def standby_connection() -> dict[str, str]:
 
 def rendered_backup(spec: ClusterSpec) -> RenderedSettings:
     """Return the settings of pgBackRest."""
-    return RenderedSettings(PGBACKREST, global_options(spec, Path()), spec.pgbackrest)
+    return RenderedSettings(PGBACKREST, global_options(spec, Path()), PGBACKREST_SECTION.of(spec))

@@ -18,6 +18,7 @@ from outlast.errors import UnavailableError
 from outlast.pace import scaled
 from outlast.plugins.postgres.builds.chosen import PRELOADS, postgres_of, postgres_origin
 from outlast.plugins.postgres.builds.install import BUILD, CONTRIB, Origin, PostgresInstall, installed
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.server import quote
 from outlast.plugins.postgres.servers.settings import server_parameters
 
@@ -44,7 +45,7 @@ def refused_parameters(
     # server_parameters are sound; what a person wrote is in doubt. An image's server will say so when it starts.
     return (
         _refusal(install, tuple(parameters.items()))
-        if spec.postgresql.parameters and not spec.image
+        if POSTGRESQL.of(spec).parameters and not spec.image
         else None
     )
 

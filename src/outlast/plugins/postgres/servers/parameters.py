@@ -11,10 +11,10 @@ import psycopg
 
 from outlast.clusters.lookup import keep_spec
 from outlast.clusters.operation import WHOLE_TIMEOUT_S, one_operator, restart_all
-from outlast.config.cluster import with_parameters
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Program
 from outlast.plugins.postgres.builds.chosen import postgres_of
+from outlast.plugins.postgres.section import with_parameters
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID, cached_seed
 from outlast.plugins.postgres.servers.views import settings_of
 from outlast.systems.base import Cluster, Configurable, HasServers, Progress

@@ -6,6 +6,7 @@ from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.hosts import certificates
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers import access
 from outlast.plugins.postgres.servers.server import NODE_SETTING, SOCKET_DIR
 
@@ -38,7 +39,7 @@ def server_parameters(spec: ClusterSpec) -> dict[str, str]:
         "fsync": "on" if spec.fsync else "off",
         **tls_parameters(spec),
     }
-    own = {name: text(value) for name, value in spec.postgresql.parameters.items()}
+    own = {name: text(value) for name, value in POSTGRESQL.of(spec).parameters.items()}
     if spec.system == "patroni" and "wal_keep_segments" in own:
         # PostgreSQL 13 lost it, and Patroni converts it there; a segment has 16 MB.
         kept = own.pop("wal_keep_segments")
@@ -80,7 +81,7 @@ def own_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
 
 def hba_lines(spec: ClusterSpec) -> list[str]:
     """Return pg_hba.conf: the person's lines first, then passwords for all of the lab and nobody else."""
-    return [*spec.postgresql.pg_hba, *tls_rules(spec), *access.own_rules(spec.subnet)]
+    return [*POSTGRESQL.of(spec).pg_hba, *tls_rules(spec), *access.own_rules(spec.subnet)]
 
 
 def listen_addresses(node: NodeSpec) -> str:

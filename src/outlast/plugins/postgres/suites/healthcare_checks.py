@@ -17,6 +17,7 @@ from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, expect
 from outlast.experiments.suites.toolkit import injected, within_limit
 from outlast.plugins.postgres.datasets.load import DATASETS
+from outlast.plugins.postgres.section import DATASET
 from outlast.plugins.postgres.servers.views import IS_STANDBY
 from outlast.plugins.postgres.suites import queries
 from outlast.plugins.postgres.suites.queries import FAILOVER_S_MAX, ask
@@ -247,7 +248,7 @@ async def partition(stage: Stage) -> Sequence[Finding]:
 
 
 def _needs_clinic(stage: Stage) -> None:
-    if stage.cluster.spec.dataset != "healthcare":
+    if DATASET.of(stage.cluster.spec) != "healthcare":
         raise UnavailableError("it needs the healthcare data: --set dataset=healthcare")
 
 

@@ -16,6 +16,7 @@ from outlast.history.changes import StreamBroke, StreamStarted, read_changes
 from outlast.hosts.base import Host, Process, Program
 from outlast.pace import scaled
 from outlast.plugins.postgres.faults.sql_fault import SqlError, rows
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.settings import text
 from outlast.plugins.postgres.workloads.cdc.follower import THE_SLOT
 from outlast.plugins.postgres.workloads.cdc.names import SLOT
@@ -69,7 +70,7 @@ class CdcLoad:
             await wait_for(self._not_streaming, START_TIMEOUT_S, "the cdc consumer to stream")
         except ClusterError as error:
             raise HarnessError(error.message) from error
-        is_synced = text(cluster.spec.postgresql.parameters.get("sync_replication_slots")) == "on"
+        is_synced = text(POSTGRESQL.of(cluster.spec).parameters.get("sync_replication_slots")) == "on"
         if config.params["failover"] and is_synced:
             await wait_for(self._not_synced, COPY_TIMEOUT_S, f"PostgreSQL to copy the slot {SLOT}")
 

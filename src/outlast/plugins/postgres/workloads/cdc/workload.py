@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from outlast.errors import UnavailableError
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.workloads.append import AppendWorkload
 from outlast.plugins.postgres.workloads.base import SqlWorkload
 from outlast.plugins.postgres.workloads.cdc import CDC
@@ -73,7 +74,7 @@ class CdcWorkload(ConsumedWorkload, AppendWorkload):
 
         if spec.system == "attached":
             raise UnavailableError("the workload cdc would create a replication slot on an attached cluster")
-        if spec.postgresql.parameters.get("wal_level") != "logical":
+        if POSTGRESQL.of(spec).parameters.get("wal_level") != "logical":
             raise UnavailableError(
                 "the workload cdc needs logical decoding",
                 hint="bring the cluster up with --set postgresql.parameters.wal_level=logical",

@@ -1,4 +1,4 @@
-"""What raftlog declares about its cluster files."""
+"""The traits of raftlog."""
 
 from __future__ import annotations
 

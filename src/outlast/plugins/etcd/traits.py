@@ -1,0 +1,9 @@
+"""The traits of etcd."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.traits import SystemTraits
+
+TRAITS: Final = SystemTraits(node_prefix="etcd-node", builds=("etcd",))

@@ -1,0 +1,17 @@
+"""The traits of Patroni."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from outlast.plugins.postgres.traits import SERVER_TRAITS
+
+TRAITS: Final = replace(
+    SERVER_TRAITS,
+    title="Patroni",
+    dcs="etcd",
+    builds=("postgres", "patroni"),
+    has_standby_clusters=True,
+    has_hostnames=True,
+)

@@ -1,0 +1,10 @@
+"""The traits of pg_auto_failover."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from outlast.plugins.postgres.traits import SERVER_TRAITS
+
+TRAITS: Final = replace(SERVER_TRAITS, default_services=("monitor",), builds=("postgres", "pg_autoctl"))

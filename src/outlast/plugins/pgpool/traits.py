@@ -1,0 +1,25 @@
+"""The traits of Pgpool-II."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from outlast.plugins.postgres.traits import SERVER_TRAITS
+
+if TYPE_CHECKING:
+    from outlast.config.cluster import ClusterSpec
+
+
+def _virtual_address(spec: ClusterSpec) -> str | None:
+    from outlast.plugins.pgpool.section import delegate_ip  # here: it imports pydantic
+
+    return delegate_ip(spec)
+
+
+TRAITS: Final = replace(
+    SERVER_TRAITS,
+    routes=("pgpool",),
+    builds=("postgres", "pgpool"),
+    virtual_address=_virtual_address,
+)
