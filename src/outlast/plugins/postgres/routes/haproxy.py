@@ -120,7 +120,7 @@ class HaproxyService(Service):
         if not isinstance(cluster, HasHealthChecks):
             await self._start_health(cluster, host, is_running=True)
         await self._start_haproxy(cluster, service, ("-sf", *old) if old else ())
-        await self._serving(cluster, service)
+        await self._serving(cluster, service, {node.name for node in cluster.spec.nodes})
 
     async def _start_haproxy(self, cluster: Cluster, service: ServiceSpec, more: Sequence[str]) -> None:
         host = cluster.lab.hosts[service.name]
@@ -128,10 +128,12 @@ class HaproxyService(Service):
         argv = [program("haproxy", host.image), "-db", "-f", str(config), *more]
         await host.spawn(Program(PROCESS, argv, self.logs["haproxy"], uid=POSTGRES_UID))
 
-    async def _serving(self, cluster: Cluster, service: ServiceSpec) -> None:
+    async def _serving(self, cluster: Cluster, service: ServiceSpec, nodes: set[str] | None = None) -> None:
         host = cluster.lab.hosts[service.name]
         try:
-            await wait_for(lambda: _unchecked(cluster, service), START_TIMEOUT_S, f"{service.name} to serve")
+            await wait_for(
+                lambda: _unchecked(cluster, service, nodes), START_TIMEOUT_S, f"{service.name} to serve"
+            )
         except ClusterError as error:
             log_end = last_lines(host.folder / self.logs["haproxy"])
             raise ClusterError(error.message + (f"\n{log_end}" if log_end else "")) from error
@@ -289,11 +291,16 @@ async def server_states(cluster: Cluster, service: ServiceSpec) -> dict[tuple[st
     }
 
 
-async def _unchecked(cluster: Cluster, service: ServiceSpec) -> str:
-    """Return "" once every node was checked: until then HAProxy takes each for what is asked for."""
+async def _unchecked(cluster: Cluster, service: ServiceSpec, nodes: set[str] | None) -> str:
+    """Return "" once every node was checked: until then HAProxy takes each for what is asked for.
+
+    nodes: those that it must list. After a reload, the old process answers until the new one has the ports.
+    """
     try:
         states = await server_states(cluster, service)
     except OSError as error:
         return f"its statistics do not answer ({error})"
+    if nodes is not None and {node for _, node in states} != nodes:
+        return "it still lists the nodes from before"
     waiting = [f"{section}/{node}" for (section, node), (_, check) in states.items() if check in _UNKNOWN]
     return f"{', '.join(waiting)} not checked yet" if waiting else ""
