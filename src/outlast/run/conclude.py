@@ -97,7 +97,7 @@ class RunRecord:
     """What was done to a cluster and seen of it until the load had stopped and it was given time to recover.
 
     start_ns, end_ns: of the load, monotonic. complete: whether it ran as long as it should. rejoin_s, trouble: as
-    ``recover`` returns them. routed: the loads over routes of the system's own. lateness: of the tool itself.
+    ``recover`` returns them. routed: the first worker of each workload. lateness: of the tool itself.
     waits: what PostgreSQL's processes were seen to wait for.
     """
 

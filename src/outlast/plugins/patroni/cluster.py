@@ -116,6 +116,11 @@ class PatroniCluster(PatroniServers):
                 reasons[node.name] = "it is tagged nofailover, or has the priority 0"
         return reasons
 
+    def copies_slot(self, slot: str) -> bool:
+        """Return whether a slot is one of Patroni's permanent slots."""
+        slots = PATRONI.of(self.spec).get("slots")
+        return isinstance(slots, dict) and slot in slots
+
     async def is_candidate(self, node: str) -> bool:
         """Return whether a node's own file lets it be promoted. Raises ClusterError."""
         return settings.may_lead(await self._tags(node))

@@ -7,7 +7,7 @@ import signal
 import sys
 from dataclasses import replace
 from pathlib import Path
-from typing import Final
+from typing import Final, Protocol, runtime_checkable
 
 from outlast.config import NodeSpec
 from outlast.errors import ClusterError, HarnessError
@@ -35,6 +35,15 @@ _LOG: Final = f"log/{_NAME}.log"
 _LOG_SNAPSHOT: Final = "SELECT pg_log_standby_snapshot() WHERE NOT pg_is_in_recovery()"
 
 
+@runtime_checkable
+class CopiesSlots(Protocol):
+    """A cluster whose manager can keep a logical replication slot on every node that may be promoted."""
+
+    def copies_slot(self, slot: str) -> bool:
+        """Return whether the manager is configured to keep this slot."""
+        ...
+
+
 class CdcLoad:
     """The consumer's process on a client host. folder: the run's, where it records."""
 
@@ -44,8 +53,7 @@ class CdcLoad:
         self._folder = folder
         self._process: Process | None = None
         self._subscriber: SubscriberServer | None = None
-        slots = cluster.spec.patroni.get("slots") if cluster.spec.system == "patroni" else None
-        self._is_permanent = isinstance(slots, dict) and SLOT in slots
+        self._is_permanent = isinstance(cluster, CopiesSlots) and cluster.copies_slot(SLOT)
 
     async def start(self, module: str, writers: WorkerConfig) -> None:
         """Start its program with the writers' settings and wait until it streams. Raises ClusterError, HarnessError."""

@@ -51,8 +51,7 @@ class DriversWorkload(ProgramWorkload):
     parameters: ClassVar[tuple[Parameter, ...]] = (ONLY, ARGV)
     checkers: ClassVar[tuple[str, ...]] = ("exactly_once", "reconnect")
     is_kit: ClassVar[bool] = True
-    start_timeout_s: ClassVar[float] = 90.0
-    first_ack_timeout_s: ClassVar[float] = start_timeout_s
+    first_ack_timeout_s: ClassVar[float] = 90.0
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError with TLS, and for an attached cluster, whose schema and limits it would ignore."""
