@@ -62,6 +62,13 @@ def test_a_route_that_a_system_cannot_have_skips_its_cell_once() -> None:
     assert "run 2 of 3" not in done.err
 
 
+def test_the_default_systems_are_those_with_postgresql_servers() -> None:
+    # None of them can run a drill of a replicated log, so no lab is started.
+    done = outlast_in_process("matrix", "--drills", "raft-leader-kill", "--profiles", "fast", "--json")
+    assert done.json["systems"] == ["patroni", "pg_auto_failover", "repmgr", "streaming", "pgpool"]
+    assert {cell["verdict"] for cell in done.json["cells"]} == {"skipped"}
+
+
 @pytest.mark.parametrize(
     ("words", "message"),
     [

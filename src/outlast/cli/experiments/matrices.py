@@ -21,14 +21,14 @@ from outlast.cli.options import (
 )
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json
 from outlast.cli.results.stored_runs import write_matrix
-from outlast.clusters.system_registry import SYSTEMS
-from outlast.config import split_overrides
+from outlast.clusters.system_registry import system_names
+from outlast.config import preset_names, split_overrides
+from outlast.config.traits import traits_of
 from outlast.errors import ConfigError
 from outlast.experiments.campaigns.matrix import LAB, MatrixPlan, run_matrix
 from outlast.former_name import is_former_command
 from outlast.report.matrix import print_matrix
 from outlast.report.matrix_report import CellReport
-from outlast.systems.base import HasServers
 
 PROFILES: Final = ("default", "fast")
 FORMER_SYSTEMS: Final = "patroni,pg_auto_failover,streaming,pgpool"
@@ -121,7 +121,7 @@ def _default_systems() -> str:
     """Return the systems that the default drills, which load PostgreSQL, can run on."""
     if is_former_command():
         return FORMER_SYSTEMS
-    return ",".join(name for name, kind in SYSTEMS.items() if issubclass(kind.cluster_type, HasServers))
+    return ",".join(name for name in system_names() if traits_of(name).has_servers and name in preset_names())
 
 
 def _names(text: str, option: str) -> list[str]:

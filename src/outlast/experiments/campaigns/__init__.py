@@ -1,1 +1,1 @@
-"""What runs drills in numbers: drawn from a seed, or on every system."""
+"""Experiments made of many runs: campaigns, matrices, chaos, search, shrink and tune."""

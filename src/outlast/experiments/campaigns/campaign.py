@@ -1,12 +1,11 @@
-"""A campaign: the same drill again and again, several at once, until it is known how often it fails.
+"""A campaign: runs drills many times, several at once, to measure how often they fail.
 
-Runs are begun in rounds, one of each cell a round, so that whatever changes on the machine meanwhile changes it for
-all. A run of the same number has the same seed in every cell. What has ended is on the disk before anything follows
-from it: a campaign that was killed goes on where it was, with no verdict twice and none lost.
+Runs start in rounds, one for each cell, so that a change in the machine's load affects all cells alike. Runs with the
+same number have the same seed. Each result is on disk before it is acted on, so a killed campaign resumes without
+losing or repeating a verdict.
 
-A run that the machine was too busy for is begun again, with one place fewer from then on, TRIES_MAX times at most.
-
-A failure on a reused lab counts like any other, and is then repeated on a fresh lab. The repeat has a row of its own.
+A run for which the machine was overloaded is started again, with one fewer run at a time from then on. A failure on a
+reused lab counts like any other, and is then repeated on a fresh lab. The repeat has a row of its own.
 """
 
 from __future__ import annotations
@@ -177,7 +176,7 @@ class Campaign:
         return [*words, "--seed", str(plan.seed + run.number)]
 
     def _take(self, run: _Run, places: int, end: RunEnd) -> None:
-        """Store what came of a run, or have it begun again. places: when it began; runs starved together cost one."""
+        """Store a run's result, or queue it again. places: at its start, so that one overload costs one place."""
         why = end.disturbed
         again = why and run.tries < self._tries
         if again or end.document.get("verdict") == "pass":

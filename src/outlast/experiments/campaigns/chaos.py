@@ -1,15 +1,14 @@
 """Chaos: drills whose timelines are drawn from a seed.
 
-A scenario is a set of weighted choices. A plan is decided before anything runs: the same scenario, duration, seed and
+A scenario is a set of weighted choices. The plan is made before anything runs: the same scenario, duration, seed and
 cluster file give the same plan, whatever the cluster then does. Its targets are symbolic, or names from the file.
 
-Injections come in waves. Those of a wave overlap; between waves there is time to get over it. What the first of a wave
-has taken down is no target of the second, which could not bite there. No wave begins so late that a failover could not
-end before the drill does, and after the last all is healed and the cluster must be whole.
+Faults come in waves. Those of a wave overlap, and between waves the cluster has time to recover. The second fault of a
+wave avoids what the first took down, where it could not take effect. No wave starts too late for a failover to finish.
+After the last, all faults are healed and the cluster must be healthy.
 
-A scenario draws from those of its choices that the system can suffer, and runs the system's own workload.
-It contains what it is named for: its first wave is drawn from ``namesake``, and one that
-promises a failover holds its fault until somebody else leads, and has a check that somebody does.
+A scenario draws only the choices that apply to the system. Its first wave is drawn from ``namesake``, so that it always
+contains what it is named for. One that promises a failover holds its fault until another node leads, and checks that.
 """
 
 from __future__ import annotations
@@ -101,8 +100,8 @@ ALIASES: Final[Mapping[str, str]] = {"run": "all"}
 def chaos_drill(name: str, duration_s: float, seed: int, cluster: ClusterSpec) -> DrillSpec:
     """Return a scenario's drill: a pure function of its arguments.
 
-    Raises ConfigError for an unknown scenario, UnavailableError for one whose faults this version lacks, or of whose
-    faults the system can suffer none.
+    Raises ConfigError for an unknown scenario, and UnavailableError if one of its faults is not installed or none
+    applies to the system.
     """
     name = ALIASES.get(name, name)
     scenario = SCENARIOS.get(name)
@@ -192,7 +191,7 @@ def fits(choice: Choice, cluster: ClusterSpec) -> bool:
 
 
 def _can_bite(choice: Choice, first: TimelineEntry, cluster: ClusterSpec) -> bool:
-    """Whether there is something left for a second fault to bite while the first lasts."""
+    """Whether a second fault can take effect while the first lasts."""
     if first.fault not in _TAKES_DOWN:
         return True
     if str(first.on).startswith(DCS):

@@ -1,7 +1,7 @@
-"""Where the runs of a campaign are made: on this machine, each a process of its own.
+"""Executors make the runs of a campaign. The local one starts a process for each.
 
-A run is the command that a person would give, so whatever can start a program can be an executor. The kernel tells each
-of the end of its campaign: when that is killed, its runs end as on Ctrl-C and remove their labs.
+A run is an ordinary ``outlast`` command, so anything that can start a program can be an executor. If the campaign is
+killed, the kernel signals its runs, which remove their labs as on Ctrl-C.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ START_GAP_S: Final = 12.0
 REPORT_BYTES_MAX: Final = 1 << 28
 LAST_CHARS: Final = 300
 TRIES_MAX: Final = 3
-"""How often a run is begun at most, while this machine is too busy for it."""
+"""How often a run is started at most, while this machine is overloaded."""
 
 
 class Executor(Protocol):
@@ -148,7 +148,7 @@ def run_end(code: int, out: bytes, errors: bytes, folder: Path) -> RunEnd:
 
 
 async def judged(executor: Executor, words: Sequence[str]) -> Mapping[str, Any] | None:
-    """Return the report of a run, begun again while the machine is too busy; None when it proves nothing to the end.
+    """Return a run's report, starting it again while the machine is overloaded. None if no attempt proves anything.
 
     Raises UnavailableError for what cannot be run.
     """

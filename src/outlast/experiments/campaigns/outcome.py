@@ -1,7 +1,7 @@
-"""What came of one run of a campaign: a row of its table, or the reason to begin the run again.
+"""The result of one run of a campaign: a row of its table, or the reason to start the run again.
 
-A run proves something when it ended with ``pass`` or ``fail``. One that this machine was too busy for, or that came to
-no verdict, proves nothing of the cluster and is begun again.
+A run that ended with ``pass`` or ``fail`` proves something. One on an overloaded machine, or without a verdict, does
+not, and is started again.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from outlast.history.campaigns import CampaignRun
 from outlast.report.suite_report import SKIPPED
 
 REFUSED: Final = 64
-"""How ``outlast`` exits when the same run would be refused again: bad usage or configuration, or not to be had here."""
+"""The exit code of a run that would be refused again: bad usage or configuration, or something unavailable."""
 
 _COPIED: Final = (
     *("outage_s", "rejoin_s", "acked", "acked_lost", "two_writers_s"),
@@ -37,7 +37,7 @@ class RunEnd:
 
     @property
     def disturbed(self) -> str:
-        """Why the run proves nothing of its cluster, and may when it is begun again; "" when it would not."""
+        """Why the run proves nothing although another attempt might; "" otherwise."""
         if "error" in self.document:
             message = self.document["error"]["message"]
             return "" if self.code == REFUSED else f"it came to no verdict: {message}"
@@ -47,7 +47,7 @@ class RunEnd:
 
 
 def row(settings: str, number: int, seed: int, tries: int, end: RunEnd) -> CampaignRun:
-    """Return the row of a run that is not begun again. The other arguments are those of a CampaignRun."""
+    """Return the row of a run's last attempt. The other arguments are those of a CampaignRun."""
     document = end.document
     if "error" in document:
         verdict = SKIPPED if end.code == REFUSED else "invalid"

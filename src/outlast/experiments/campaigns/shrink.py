@@ -53,7 +53,7 @@ class Repeats:
 
 @dataclass(slots=True)
 class Tally:
-    """What came of the runs of one schedule. store: of a run that failed."""
+    """The results of the runs of one schedule. store: of a run that failed."""
 
     failed: int = 0
     runs: int = 0
@@ -240,7 +240,7 @@ class Shrinker:
     async def repeat(
         self, case: Reproducer, runs: int, is_enough: Callable[[Tally], bool] = lambda _tally: False
     ) -> Tally:
-        """Run a case anew so many times, or until that is enough. Raises UnavailableError when it cannot be run."""
+        """Run a case again so many times, or until the result is clear. Raises UnavailableError."""
         tally, file = Tally(), self.folder / "case.yaml"
         file.write_text(case.text())
         while runs and not is_enough(tally):

@@ -1,7 +1,7 @@
-"""What a manager's timing forgives without a needless failover, and what it costs in a real one, by real runs.
+"""Measures which disturbances a manager's timeouts tolerate without a failover, and how long a real outage lasts.
 
-A more patient timing forgives more and makes every outage longer. For each kind of disturbance the boundary is found by
-bisection, a run a step; the outage is that of a run in which the primary loses power.
+Longer timeouts tolerate more and make every outage longer. For each kind of disturbance the boundary is found by
+bisection, with one run for each step. The outage is that of a run in which the primary loses power.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Runs drills on this machine in long-lived processes, which import Outlast once and may keep a lab between runs.
 
-``cli/campaign_worker.py`` is the other end. As with a process a run, the kernel tells each of its campaign's end.
+``cli/campaign_worker.py`` is the other end. The kernel signals each worker when its campaign ends.
 """
 
 from __future__ import annotations

@@ -65,11 +65,11 @@ def expected_of(drill: str, spec: ClusterSpec) -> Expected | None:
 
 
 def judged(member: MemberReport, expected: Expected | None) -> MemberReport:
-    """Return a member's report as its suite tells it: unchanged where nothing is expected, and where it was skipped.
+    """Return a test's report as its suite shows it. It is unchanged if nothing is expected or the test was skipped.
 
-    Where what was expected is all that failed, the verdict is ``pass``, whatever a busy machine kept from being judged
-    beside it; ``expectation`` says why and has the run's own verdict and checks. But where the experiment itself went
-    wrong, what failed may have another cause than the weakness, and the member has that check's verdict. Pure.
+    If only the expected checks failed, the verdict is ``pass``, even where overload kept other checks from being
+    judged. ``expectation`` then holds the reason, and the run's own verdict and checks. If the experiment itself went
+    wrong, the failure may have another cause than the weakness, and the test gets the verdict of that check.
     """
     if expected is None or isinstance(member, SkippedReport):
         return member

@@ -1,4 +1,4 @@
-"""The lab that the members of a suite share."""
+"""The lab that the tests of a suite share."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from outlast.systems.safety import Reservable
 
 
 class SuiteLabs:
-    """Keeps one lab up while those who come want the same cluster and those before have left it whole.
+    """Keeps one lab up for as long as tests want the same cluster and leave it healthy.
 
-    trouble: what went wrong when labs were removed: whatever that is, the verdicts that there are stand.
+    trouble: errors from removing labs. They do not change the verdicts of the tests.
     """
 
     def __init__(self, name: str, request: RunRequest) -> None:
@@ -35,7 +35,7 @@ class SuiteLabs:
         return self._held[1] if self._held is not None else None
 
     async def cluster(self, spec: ClusterSpec) -> Cluster:
-        """Return a whole cluster of spec. Raises UnavailableError, ClusterError, HostError."""
+        """Return a healthy cluster of spec. Raises UnavailableError, ClusterError, HostError."""
         wanted = json.dumps(to_document(spec), sort_keys=True)
         if self._held is not None and self._held[0] == wanted and self._request.lab is None:
             return self._held[1]

@@ -79,11 +79,13 @@ _OWN_CLUSTER: Final = "it needs a cluster with settings of its own, not a lab th
 async def run_suite(
     suite: Suite, request: RunRequest, shown: Callable[[MemberReport], None] = lambda _member: None
 ) -> SuiteReport:
-    """Run a suite and return what came of it.
+    """Run a suite and return its report.
 
-    Raises ConfigError, and MissingExtraError when nothing of it can run without an extra, before anything is made.
-    shown: is given each member's report as soon as it is there. A suite that is cancelled ends early: it returns what
-    there is, with the verdict ``fail``, and its labs are removed.
+    If it is cancelled, it removes its labs and returns the results so far, with the verdict ``fail``. Before anything
+    starts it raises ConfigError, or MissingExtraError if no test can run without an extra.
+
+    Args:
+        shown: Is given each test's report as soon as the test has ended.
     """
     began, started = now_ns(), timestamp()
     of_drill = _on_own_system if suite.own_systems else _member
@@ -161,7 +163,7 @@ def _refuse_without_extras(
 
 @dataclass(frozen=True, slots=True)
 class _Turn:
-    """A member of a suite, in its turn. run: does it and returns its report."""
+    """A test of a suite. run: runs it and returns its report."""
 
     name: str
     title: str
@@ -214,7 +216,7 @@ def _with_fast_forward(members: list[_Member], suite: Suite, request: RunRequest
 
 
 def _on_own_system(name: str, suite: Suite, request: RunRequest) -> _Member:
-    """Return a drill that is about one system; where a person names just that system, it keeps its own preset."""
+    """Return a drill that is about one system. If the user names that system, the drill keeps its own preset."""
     plain = _member(name, suite, RunRequest(seed=request.seed))
     own = plain.spec.system
     asked = _cluster(request, suite, None) if request.system or request.lab else plain.spec
@@ -348,7 +350,7 @@ def skipped_report(name: str, title: str, error: UnavailableError) -> SkippedRep
 
 
 def _excused(findings: Sequence[Finding], lateness: Lateness, begun: int) -> list[Finding]:
-    """Return the findings, those invalid that our own slowness may have made. begun: monotonic ns."""
+    """Return the findings, with those that overload may have caused made invalid. begun: monotonic ns."""
     return [excused(finding, lateness, (), begun) for finding in findings]
 
 

@@ -64,7 +64,7 @@ async def standbys(stage: Stage) -> list[str]:
 
 
 async def whole(stage: Stage, timeout_s: float = WHOLE_TIMEOUT_S) -> float:
-    """Wait until the cluster is whole; returns the seconds it took. Raises ClusterError."""
+    """Wait until the cluster is healthy, and return the seconds that took. Raises ClusterError."""
     return round(await wait_until_whole(stage.cluster, timeout_s), 3)
 
 
