@@ -49,6 +49,7 @@ class Plugin:
     routes: Listing = field(default_factory=dict)
     services: Listing = field(default_factory=dict)
     runtimes: Listing = field(default_factory=dict)
+    adopters: Listing = field(default_factory=dict)
     importers: Listing = field(default_factory=dict)
     attachments: Listing = field(default_factory=dict)
     presets: Listing = field(default_factory=dict)

@@ -21,8 +21,8 @@ from outlast.errors import ClusterError, UnavailableError
 from outlast.history.store import load_run
 from outlast.pace import scaled
 from outlast.plugins.attached.attachment import attach, detach
-from outlast.plugins.attached.cluster import AttachedCluster
 from outlast.plugins.attached.discovery import discover
+from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import prepare_load
 from outlast.plugins.patroni.settings import REST_PORT, REST_USER
 from outlast.plugins.postgres.faults.sql_fault import rows

@@ -190,10 +190,9 @@ def _routes() -> Iterable[str]:
 
 
 def _runtimes() -> Iterable[str]:
-    from outlast.hosts.runtimes import ATTACHED
     from outlast.registry import Registry
 
-    return (name for name in Registry("runtimes") if name != ATTACHED)
+    return iter(Registry("runtimes"))
 
 
 json_option = click.option("as_json", "--json", is_flag=True, help="Print one JSON document.")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from typing import Annotated, Final, Literal
+from typing import Annotated, Final
 
 from pydantic import ValidationInfo
 from pydantic.json_schema import JsonSchemaValue
@@ -14,9 +14,6 @@ from outlast.config.document import did_you_mean, kind_of
 from outlast.config.fields import problem
 from outlast.config.traits import offered
 from outlast.registry import Registry
-
-ATTACHED: Literal["attached"] = "attached"
-"""The system and the runtime of an existing cluster, which Outlast does not bring up."""
 
 OFFLINE: Final = "offline"
 """The validation context of a stored document that will not be run. It may name parts that are not installed."""
@@ -49,11 +46,17 @@ def route_names() -> Iterator[str]:
 
 def _systems() -> Iterator[str]:
     systems: Registry[object] = Registry("systems")
-    yield from (*systems.built_in_names(), ATTACHED)
-    yield from systems
+    adopters: Registry[object] = Registry("adopters")
+    yield from (*systems.built_in_names(), *adopters.built_in_names())
+    yield from (*systems, *adopters)
+
+
+def is_adopted(system: str) -> bool:
+    """Return whether a system stands for existing clusters, which Outlast does not bring up."""
+    return system not in Registry("systems") and system in Registry("adopters")
 
 
 System = Annotated[str, OneOf(_systems)]
-Runtime = Annotated[str, OneOf(lambda: (name for name in Registry("runtimes") if name != ATTACHED))]
+Runtime = Annotated[str, OneOf(lambda: iter(Registry("runtimes")))]
 ServiceKind = Annotated[str, OneOf(lambda: iter(Registry("services")))]
 RouteName = Annotated[str, OneOf(route_names)]

@@ -21,8 +21,7 @@ from outlast.config.addressing import (
     spare_addresses,
 )
 from outlast.config.builds import Buildable, BuildPath, ImageName
-from outlast.config.choices import ATTACHED as ATTACHED
-from outlast.config.choices import Runtime, System
+from outlast.config.choices import Runtime, System, is_adopted
 from outlast.config.choices import ServiceKind as ServiceKind
 from outlast.config.document import kind_of
 from outlast.config.fields import (
@@ -304,7 +303,7 @@ class ClusterSpec(Sectioned):
                 )
             if check := SECTIONS[key].check:
                 check(self)
-        if self.system == ATTACHED:
+        if is_adopted(self.system):
             return  # where its nodes are is not for us to say
         check_addresses(self.subnet, located)
         ports = collect_ports(self.ports, located)

@@ -10,7 +10,8 @@ from typing import Any, TypeVar
 
 from pydantic import JsonValue
 
-from outlast.config.cluster import ATTACHED, ClusterSpec, NodeSpec, ServiceSpec
+from outlast.config.choices import is_adopted
+from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.config.document import parse_document, read_document
 from outlast.config.sections import SECTIONS, SECTIONS_FIELD, SectionValues
 from outlast.config.validate import validate
@@ -36,7 +37,7 @@ def read_stored_cluster(path: Path) -> ClusterSpec:
         return _as_written(json.loads(path.read_bytes()))
     document = read_document(path)
     system = document.data.get("system")
-    if isinstance(system, str) and system != ATTACHED and system not in Registry("systems"):
+    if isinstance(system, str) and not is_adopted(system) and system not in Registry("systems"):
         raise PluginError(f"the system {system} is not installed", hint="install its plugin again")
     return validate(ClusterSpec, document)
 

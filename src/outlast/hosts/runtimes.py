@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from outlast.errors import HostError, UnavailableError
 from outlast.hosts.agent.host import AgentHost
 from outlast.hosts.agent.lab import saved_lab
 from outlast.hosts.base import Ability, Host, Lab
+from outlast.moved import moved_names
 from outlast.registry import Registry
 
 if TYPE_CHECKING:
@@ -19,8 +20,6 @@ if TYPE_CHECKING:
 NETNS: Final = "netns"
 DOCKER: Final = "docker"
 RUNTIMES: Final = (NETNS, DOCKER)
-ATTACHED: Final = "attached"
-"""What labs are made of that we did not make."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,9 +108,11 @@ class Runtime(Protocol):
         ...
 
 
-@runtime_checkable
-class AdoptsClusters(Protocol):
-    """A runtime whose labs are records of clusters that the user runs. Their specs name it as their system."""
+class AdoptsClusters(Runtime, Protocol):
+    """A runtime whose labs are records of clusters that the user runs. Their specs name it as their system.
+
+    A plugin lists it under ``adopters``, so that it is not offered for new labs.
+    """
 
     def require(self, lab: Lab, act: str) -> None:
         """Raise UnavailableError unless the user has allowed an act on the cluster."""
@@ -123,17 +124,17 @@ class AdoptsClusters(Protocol):
 
 
 _RUNTIMES: Final[Registry[Runtime]] = Registry("runtimes")
+_ADOPTERS: Final[Registry[AdoptsClusters]] = Registry("adopters")
 
 
 def runtime(name: str) -> Runtime:
-    """Return a runtime by its name, one of RUNTIMES."""
-    return _RUNTIMES[name]
+    """Return a runtime by its name."""
+    return adopter(name) or _RUNTIMES[name]
 
 
 def adopter(name: str) -> AdoptsClusters | None:
     """Return the runtime of that name if it adopts the user's clusters, else None."""
-    found = _RUNTIMES.get(name)
-    return found if isinstance(found, AdoptsClusters) else None
+    return None if name in _RUNTIMES else _ADOPTERS.get(name)
 
 
 def open_lab(folder: Path) -> OwnLab:
@@ -179,3 +180,7 @@ def image_output(image: str, *argv: str) -> str:
     from outlast.hosts.docker import contents
 
     return contents.output(image, *argv)
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

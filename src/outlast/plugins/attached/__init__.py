@@ -1,8 +1,8 @@
-"""Clusters that are not ours: found by asking, written down, watched, and touched only as far as a person allows."""
+"""The user's own clusters: discovered, recorded as labs, observed, and changed only as far as the user allows."""
 
 from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     traits={"attached": "outlast.plugins.postgres.traits:SERVER_TRAITS"},
-    runtimes={"attached": ".runtime:RUNTIME"},
+    adopters={"attached": ".runtime:RUNTIME"},
 )

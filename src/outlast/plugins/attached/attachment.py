@@ -21,8 +21,7 @@ from outlast.config.writing import yaml_text
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.files import write_atomic
 from outlast.hosts.attached.lab import AttachedLab
-from outlast.plugins.attached.cluster import AttachedCluster
-from outlast.plugins.attached.guarded import attached_cluster
+from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
 from outlast.plugins.attached.machines import HERE
 from outlast.plugins.attached.session import SCHEMA_NOTE, remove_schema, reserved
 from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, LOAD_NAME, AttachedSpec

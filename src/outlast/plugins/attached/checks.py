@@ -8,7 +8,7 @@ from typing import Final
 
 from outlast.clusters.diagnosis import CheckState, Diagnosis
 from outlast.errors import HostError
-from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.machines import Machines
 from outlast.plugins.postgres.servers.foreign_cluster import HIDDEN, ForeignCluster, describe
 from outlast.systems.base import HasLeaderRecord, NodeView
@@ -16,7 +16,7 @@ from outlast.systems.base import HasLeaderRecord, NodeView
 MAY_LOOK: Final = "GRANT pg_monitor TO the user"
 
 
-async def examine_attached(cluster: AttachedCluster) -> list[Diagnosis]:
+async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
     """Return what was found of servers, leadership, replication and settings. No table is read, nothing is written."""
     seen = await cluster.look()
     found = describe(tuple(one.place for one in seen), seen, None)
@@ -36,7 +36,7 @@ async def examine_attached(cluster: AttachedCluster) -> list[Diagnosis]:
     ]
 
 
-async def _machine(cluster: AttachedCluster, node: str) -> Diagnosis:
+async def _machine(cluster: AttachedServers, node: str) -> Diagnosis:
     """Carry an agent to a node's machine, and say what it finds."""
     what, machines = f"machine of {node}", Machines(cluster.attached, cluster.lab.folder, cluster)
     try:
@@ -64,7 +64,7 @@ def _replication(found: ForeignCluster, nodes: Iterable[NodeView]) -> list[Diagn
     ] or [Diagnosis("replication", CheckState.OK, "every standby that answers streams")]
 
 
-async def _leader(cluster: AttachedCluster, found: ForeignCluster) -> Diagnosis:
+async def _leader(cluster: AttachedServers, found: ForeignCluster) -> Diagnosis:
     """Compare who accepts writes with whom the manager wants to."""
     what, manager = "leader", cluster.attached.manager
     if found.primary is None:

@@ -1,7 +1,6 @@
-"""A cluster that is not ours, as all that watches and moves clusters sees it.
+"""The servers of an attached cluster, reached over the network as the user's own role.
 
-Its servers are asked over the network, as the person's own user. What it can be asked to do beyond that is what its
-manager offers and the person has allowed.
+``guarded.py`` builds the cluster that runs use on top of this, with its safety rules and its manager.
 """
 
 from __future__ import annotations
@@ -34,8 +33,8 @@ if TYPE_CHECKING:
 IN_SCHEMA: Final = f"-c search_path={LOAD_NAME}"
 
 
-class AttachedCluster(ProbedServers):
-    """Servers that replicate, whoever manages them. attached: what a person has written of them.
+class AttachedServers(ProbedServers):
+    """Servers that replicate, whoever manages them. attached: what the user has written about them.
 
     Once a session has created the load's schema (has_schema), load_options confine a connection to it, and
     route_options are those of them that the clients' route passes on.

@@ -22,8 +22,8 @@ from outlast.hosts.attached.lab import AttachedLab
 from outlast.hosts.docker import compose
 from outlast.pace import scaled_deadline_ns
 from outlast.plugins.attached.attachment import attach
-from outlast.plugins.attached.cluster import AttachedCluster
 from outlast.plugins.attached.compose import discover_project, passwords
+from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.spec import AttachedSpec, as_name
 from outlast.systems.base import Progress
 from outlast.systems.credentials import PASSFILE

@@ -9,9 +9,8 @@ from outlast.errors import ConfigError
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
 from outlast.plugins.attached.attachment import amended
-from outlast.plugins.attached.cluster import AttachedCluster
 from outlast.plugins.attached.faults.steps import actions_of
-from outlast.plugins.attached.guarded import attached_cluster
+from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
 from outlast.plugins.attached.machines import HERE
 from outlast.plugins.attached.spec import GRANTS
 from outlast.run.plan import PlannedInjection, step_rng

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Lab
-from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.managers import MOVE_TIMEOUT_S, PrimaryManager
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedSpec
 from outlast.systems.base import ClusterView
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from outlast.workloads.config import WorkerConfig
 
 
-class GuardedCluster(AttachedCluster):
+class AttachedCluster(AttachedServers):
     """Does only what the user has allowed, and leaves nothing behind."""
 
     load_schema = LOAD_NAME
@@ -93,8 +93,8 @@ class GuardedCluster(AttachedCluster):
         return await examine_attached(self)
 
 
-class ManagedCluster(GuardedCluster):
-    """One whose manager answers us."""
+class ManagedCluster(AttachedCluster):
+    """An attached cluster whose manager Outlast can ask."""
 
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec, manager: PrimaryManager) -> None:
         super().__init__(lab, spec, attached)
@@ -112,7 +112,7 @@ class ManagedCluster(GuardedCluster):
         return replace(shown, paused=led.paused)
 
     async def leader_record(self) -> str | None:
-        """Return who is to lead, by its manager's word. Raises OSError when it does not answer."""
+        """Return the node that its manager wants to lead. Raises OSError when it does not answer."""
         return (await self._manager.leadership()).leader
 
     async def switchover(self, target: str | None) -> str:
@@ -141,8 +141,8 @@ class ManagedCluster(GuardedCluster):
         raise AssertionError("nobody can allow a failover")
 
 
-def attached_cluster(lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> GuardedCluster:
+def attached_cluster(lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> AttachedCluster:
     """Return the cluster that was attached, with what its manager can do."""
     if attached.attachment is None:
-        return GuardedCluster(lab, spec, attached)
+        return AttachedCluster(lab, spec, attached)
     return ManagedCluster(lab, spec, attached, attached.attachment.manager(attached.access))

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from outlast.errors import UnavailableError
 from outlast.hosts.attached.lab import AttachedLab
 from outlast.hosts.base import Ability, Lab
-from outlast.hosts.runtimes import LabPlan, Runtime
+from outlast.hosts.runtimes import AdoptsClusters, LabPlan
 
 if TYPE_CHECKING:
     from outlast.systems.system import System
@@ -46,4 +46,4 @@ class AttachedRuntime:
         return AttachedSystem()
 
 
-RUNTIME: Final[Runtime] = AttachedRuntime()
+RUNTIME: Final[AdoptsClusters] = AttachedRuntime()

@@ -16,7 +16,7 @@ from outlast.config import DrillSpec
 from outlast.errors import AbortedError, UnavailableError
 from outlast.history.reading import live_counts
 from outlast.pace import scaled
-from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.load_schema import SIZE_BYTES
 from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
 from outlast.plugins.postgres.servers.views import fetch_within, standby_views, within
@@ -62,7 +62,7 @@ def limited(drill: DrillSpec, attached: AttachedSpec) -> DrillSpec:
     return replace(drill, workload=workloads)
 
 
-async def enforce_limits(cluster: AttachedCluster, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
+async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
     """Await work. Once the cluster passes a limit, cancel it, let it heal, and raise AbortedError."""
     tasks = [asyncio.create_task(work), asyncio.create_task(_watch(cluster, recordings))]
     try:
@@ -76,13 +76,13 @@ async def enforce_limits(cluster: AttachedCluster, recordings: Path, work: Corou
     _check_tunnels(cluster)
 
 
-def _check_tunnels(cluster: AttachedCluster) -> None:
+def _check_tunnels(cluster: AttachedServers) -> None:
     for tunnel in cluster.machines.tunnels.values():
         if tunnel.trouble:
             raise AbortedError(f"aborted: {tunnel.trouble}, which is not the cluster's fault")
 
 
-async def _watch(cluster: AttachedCluster, recordings: Path) -> None:
+async def _watch(cluster: AttachedServers, recordings: Path) -> None:
     limits, abort_when = cluster.attached.limits, cluster.attached.abort_when
     while True:
         _check_tunnels(cluster)
@@ -101,7 +101,7 @@ def _hold(key: str, value: float, limit: float | None) -> None:
         raise AbortedError(f"aborted: {key} is {limit:g}, and the run reached {round(value, 3):g}")
 
 
-async def _usage(cluster: AttachedCluster, node: str) -> tuple[float, float]:
+async def _usage(cluster: AttachedServers, node: str) -> tuple[float, float]:
     """Return the size of our schema on a node in MB, and the longest replay lag of its standbys in seconds."""
     with contextlib.suppress(psycopg.Error, OSError):  # nodes that are down are what drills are about
         async with await cluster.connect(node) as connection:

@@ -18,7 +18,7 @@ from outlast.errors import ClusterError, ConfigError, OutlastError, UnavailableE
 from outlast.files import exclusive_lock, write_atomic
 from outlast.pace import scaled
 from outlast.plugins.attached import load_schema
-from outlast.plugins.attached.cluster import IN_SCHEMA, AttachedCluster
+from outlast.plugins.attached.cluster import IN_SCHEMA, AttachedServers
 from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AttachedSpec
 from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
 from outlast.plugins.postgres.servers.sighting import one_line
@@ -34,7 +34,7 @@ SCHEMA_NOTE: Final = "schema-created"
 
 
 @contextlib.asynccontextmanager
-async def session(cluster: AttachedCluster, *, faults: bool) -> AsyncIterator[None]:
+async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[None]:
     """Reserve an attached cluster for a with block and clean up afterwards.
 
     faults: whether agents are started, if any fault is allowed; they first undo what a killed run left.
@@ -53,7 +53,7 @@ async def session(cluster: AttachedCluster, *, faults: bool) -> AsyncIterator[No
 
 
 @contextlib.asynccontextmanager
-async def reserved(cluster: AttachedCluster) -> AsyncIterator[None]:
+async def reserved(cluster: AttachedServers) -> AsyncIterator[None]:
     """Keep this machine's other commands from acting on the cluster. Raises UnavailableError while one does."""
     async with contextlib.AsyncExitStack() as stack:
         try:
@@ -66,7 +66,7 @@ async def reserved(cluster: AttachedCluster) -> AsyncIterator[None]:
         yield
 
 
-async def prepare_load(cluster: AttachedCluster) -> None:
+async def prepare_load(cluster: AttachedServers) -> None:
     """Create the load's schema unless this session has, and make sure that clients end up in it.
 
     Raises UnavailableError when a load is not allowed or not possible, ClusterError without a primary.
@@ -106,7 +106,7 @@ def check_relayed(spec: WorkloadSpec, attached: AttachedSpec) -> None:
             )
 
 
-async def remove_schema(cluster: AttachedCluster, wait_s: float) -> list[str]:
+async def remove_schema(cluster: AttachedServers, wait_s: float) -> list[str]:
     """Drop the schema and role of a load, whichever machine created them, and return what was dropped.
 
     wait_s: how long to wait for a primary. Raises ClusterError, and UnavailableError while a load is running.
@@ -123,7 +123,7 @@ async def remove_schema(cluster: AttachedCluster, wait_s: float) -> list[str]:
     return dropped
 
 
-async def node_names(cluster: AttachedCluster) -> dict[str, str]:
+async def node_names(cluster: AttachedServers) -> dict[str, str]:
     """Return the nodes' names by host:port, and by SERVER_ADDRESS where that tells them apart (behind a balancer)."""
     addresses = {}
     for node in cluster.attached.nodes:
@@ -137,7 +137,7 @@ async def node_names(cluster: AttachedCluster) -> dict[str, str]:
     return names | {f"{node.host}:{node.port}": node.name for node in cluster.attached.nodes}
 
 
-async def _clean_up(cluster: AttachedCluster) -> None:
+async def _clean_up(cluster: AttachedServers) -> None:
     if not (cluster.lab.folder / SCHEMA_NOTE).exists():
         return
     try:
@@ -149,7 +149,7 @@ async def _clean_up(cluster: AttachedCluster) -> None:
         )
 
 
-async def _primary(cluster: AttachedCluster, wait_s: float) -> Connection:
+async def _primary(cluster: AttachedServers, wait_s: float) -> Connection:
     """Connect to the primary, with commits as durable as the cluster makes them. Raises ClusterError, psycopg.Error."""
     name = ""
 
@@ -184,7 +184,7 @@ async def _search_path(dsn: str) -> str:
     return ", ".join(schemas)
 
 
-async def _check_route(cluster: AttachedCluster) -> None:
+async def _check_route(cluster: AttachedServers) -> None:
     """Choose options with which clients see our schema and no other. A pooler may refuse options, or ignore them."""
     reason = ""
     for options in (cluster.load_options, "") if cluster.attached.clients else (cluster.load_options,):

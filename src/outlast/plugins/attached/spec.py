@@ -14,7 +14,7 @@ from typing import Annotated, Final
 from pydantic import BeforeValidator, Field, PlainValidator, model_validator
 from pydantic.dataclasses import dataclass
 
-from outlast.config.cluster import ATTACHED, ClusterSpec, NodeSpec, Sync
+from outlast.config.cluster import ClusterSpec, NodeSpec, Sync
 from outlast.config.document import did_you_mean, kind_of, read_document
 from outlast.config.fields import (
     STRICT,
@@ -40,6 +40,9 @@ from outlast.plugins.attached.managers import (
     ManagerAccess,
     SwitchoverAttachment,
 )
+
+ATTACHED: Final = "attached"
+"""The system and the runtime of an attached cluster."""
 
 ATTACHED_NAME: Final = "attached.json"
 """The file in a lab's folder that holds the AttachedSpec."""

@@ -7,22 +7,21 @@ from collections.abc import Mapping
 from outlast.clusters.system_registry import unknown_system
 from outlast.config.cluster import ClusterSpec
 from outlast.hosts.base import Lab
-from outlast.hosts.runtimes import ATTACHED
-from outlast.plugins.attached.guarded import GuardedCluster, attached_cluster
-from outlast.plugins.attached.spec import attached
+from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
+from outlast.plugins.attached.spec import ATTACHED, attached
 from outlast.systems.base import Progress
 from outlast.systems.system import System
 
 
-class AttachedSystem(System[GuardedCluster]):
+class AttachedSystem(System[AttachedCluster]):
     """Every step of a bring-up raises UnavailableError."""
 
     name = ATTACHED
-    cluster_type = GuardedCluster
+    cluster_type = AttachedCluster
     workload = "append"
     fails_over_slowly = True
 
-    def attach(self, lab: Lab, spec: ClusterSpec) -> GuardedCluster:
+    def attach(self, lab: Lab, spec: ClusterSpec) -> AttachedCluster:
         """Return the cluster that a lab is the record of."""
         return attached_cluster(lab, spec, attached(lab))
 
@@ -38,6 +37,6 @@ class AttachedSystem(System[GuardedCluster]):
         """Refuse."""
         raise unknown_system(self.name)
 
-    async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> GuardedCluster:
+    async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> AttachedCluster:
         """Refuse."""
         raise unknown_system(self.name)

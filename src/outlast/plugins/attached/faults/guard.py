@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from outlast.errors import UnavailableError
 from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.history.history import JSON, Ending
-from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.faults.hooks import ContainerPowerOff, HookFault, is_container_switch
 from outlast.plugins.attached.faults.network import CarriedCut
 from outlast.plugins.attached.faults.processes import CarriedSignal
@@ -21,7 +21,7 @@ class GuardedFault(Fault):
     """A fault on one attached cluster."""
 
     def __init__(self, kind: Fault, cluster: Cluster) -> None:
-        assert isinstance(cluster, AttachedCluster)
+        assert isinstance(cluster, AttachedServers)
         self.name, self.about, self.mechanism = kind.name, kind.about, kind.mechanism
         self.params, self.on, self.lasts = kind.params, kind.on, kind.lasts
         self.scope, self._kind = kind.scope, kind
@@ -94,7 +94,7 @@ class GuardedFault(Fault):
             )
 
 
-def _made_there(kind: Fault, cluster: AttachedCluster) -> Fault:
+def _made_there(kind: Fault, cluster: AttachedServers) -> Fault:
     """Return what injects a fault on this cluster: the fault itself only if it needs no machine."""
     if kind.name in cluster.attached.hooks:
         return HookFault(kind.name, cluster)

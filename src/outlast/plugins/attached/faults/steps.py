@@ -17,7 +17,7 @@ from outlast.history.history import JSON
 from outlast.hosts.attached.carried import Step
 from outlast.net.netlink import NetlinkMessage, encode_batch
 from outlast.net.ruleset import remove_table
-from outlast.plugins.attached.cluster import AttachedCluster
+from outlast.plugins.attached.cluster import AttachedServers
 from outlast.systems.base import Cluster
 
 
@@ -57,7 +57,7 @@ def actions_of(injection: Injection) -> list[MachineAction]:
 class SteppedFault(Fault):
     """A fault of the registry, made by agents on an attached cluster."""
 
-    def __init__(self, name: str, cluster: AttachedCluster) -> None:
+    def __init__(self, name: str, cluster: AttachedServers) -> None:
         self.name = name
         self.cluster, self.attached, self.machines = cluster, cluster.attached, cluster.machines
 

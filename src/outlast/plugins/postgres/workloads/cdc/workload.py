@@ -70,9 +70,10 @@ class CdcWorkload(ConsumedWorkload, AppendWorkload):
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError when the cluster cannot serve the consumer."""
-        from outlast.plugins.postgres.builds.chosen import postgres_of  # here: no worker needs it
+        from outlast.clusters.system_registry import is_external  # here: no worker needs these
+        from outlast.plugins.postgres.builds.chosen import postgres_of
 
-        if spec.system == "attached":
+        if is_external(spec):
             raise UnavailableError("the workload cdc would create a replication slot on an attached cluster")
         if POSTGRESQL.of(spec).parameters.get("wal_level") != "logical":
             raise UnavailableError(

@@ -55,8 +55,10 @@ class DriversWorkload(ProgramWorkload):
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError with TLS, and for an attached cluster, whose schema and limits it would ignore."""
+        from outlast.clusters.system_registry import is_external  # here: no worker needs it
+
         refuse_tls(self, spec)
-        if spec.system == "attached":
+        if is_external(spec):
             raise UnavailableError(
                 "the driver kit does not run on attached clusters",
                 hint="outlast import makes a local copy of the configuration; "
