@@ -83,9 +83,7 @@ async def run_suite(
 
     If it is cancelled, it removes its labs and returns the results so far, with the verdict ``fail``. Before anything
     starts it raises ConfigError, or MissingExtraError if no test can run without an extra.
-
-    Args:
-        shown: Is given each test's report as soon as the test has ended.
+    shown: is given each test's report as soon as the test has ended.
     """
     began, started = now_ns(), timestamp()
     of_drill = _on_own_system if suite.own_systems else _member
