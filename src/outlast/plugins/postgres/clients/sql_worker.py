@@ -19,7 +19,7 @@ from collections import deque
 from collections.abc import Iterator
 from pathlib import Path
 from random import Random
-from typing import Final
+from typing import Final, cast
 
 from psycopg import OperationalError, pq
 
@@ -58,13 +58,13 @@ class SqlWorker:
     """The loop creates no reference cycles, and a collection would show up as latency."""
 
     def __init__(self, config: WorkerConfig) -> None:
-        workload = WORKLOADS.get(config.workload)
-        if not isinstance(workload, SendsSql):
+        if config.workload not in WORKLOADS:
             raise ConfigError(f"no such workload: {config.workload}", key="workload")
         targets = endpoints(config)
+        workload = WORKLOADS[config.workload]
         self._config = config
         self._follows = targets.follows
-        self._statement = workload.statement.encode()
+        self._statement = cast("SendsSql", workload).statement.encode()
         self._paced = workload if isinstance(workload, Paced) else None
         self._pause_ns = int(config.pause_s * NS_PER_S)
         self._timeout_ns = int(config.query_timeout_s * NS_PER_S) or NEVER
