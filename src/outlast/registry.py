@@ -57,11 +57,28 @@ class Plugin:
     drill_formats: Listing = field(default_factory=dict)
     suites: Listing = field(default_factory=dict)
     scenarios: Listing = field(default_factory=dict)
+    programs: Listing = field(default_factory=dict)
+    exporter_probes: Listing = field(default_factory=dict)
+    dashboards: Listing = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         for kind in fields(self):
             if not isinstance(getattr(self, kind.name), Mapping | str):
                 raise TypeError(f"{kind.name} must be a mapping by name, or a glob pattern")
+
+
+class MachineProgram(NamedTuple):
+    """A program that a plugin needs on the machine, as the plugin lists it in ``programs``.
+
+    Attributes:
+        package: The Debian package that holds it.
+        purpose: What cannot be done without it.
+        rank: ``outlast doctor`` lists programs of a lower rank first.
+    """
+
+    package: str
+    purpose: str
+    rank: int = 100
 
 
 class LoadedPlugin(NamedTuple):

@@ -73,8 +73,10 @@ def test_the_wheel_holds_the_packages_whole_and_nothing_else(built: Path) -> Non
     for folder in (
         "web/static",
         "report/html/templates",
-        "monitoring/rules",
-        "monitoring/grafana/dashboards",
+        "plugins/monitoring/rules",
+        "plugins/monitoring/dashboards",
+        "plugins/pgpool/dashboards",
+        "plugins/pgpool/scripts",
     ):
         assert any(name.startswith(f"outlast/{folder}/") for name in held), folder
 

@@ -69,8 +69,8 @@ def test_a_command_that_there_is_not_is_seen() -> None:
 
 
 def test_the_page_on_monitoring_names_every_alert_and_dashboard_metric() -> None:
-    from outlast.plugins.monitoring.exporter.managers.pg_auto_failover import STATE_CODES
     from outlast.plugins.monitoring.prometheus import alerts
+    from outlast.plugins.pg_auto_failover.exporter import STATE_CODES
 
     text = (ROOT / "docs/monitoring.md").read_text()
     assert all(f"`{alert.name}`" in text for alert in alerts())

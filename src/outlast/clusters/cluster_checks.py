@@ -1,30 +1,25 @@
-"""What is wrong with a running cluster, and what to do about it: one function a diagnosis.
-
-Each looks at one thing through the tool's own way into the lab and never changes anything. EXAMINATIONS is the table.
-"""
+"""``outlast doctor --lab``: what is wrong with a running cluster. Its system and services add to these checks."""
 
 from __future__ import annotations
 
-import asyncio
 import shutil
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Mapping
 from pathlib import Path
-from typing import Final
-
-import psycopg
+from typing import TYPE_CHECKING, Final
 
 from outlast.clusters import service_checks
-from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.errors import OutlastError
+from outlast.clusters.diagnosis import CheckState, Diagnosis, Examination, Problem, unseen
+from outlast.clusters.system_registry import system
+from outlast.config.cluster import ClusterSpec
 from outlast.files import last_lines
 from outlast.hosts.residue import take_census
-from outlast.plugins.postgres.backups.archive_checks import archive
-from outlast.plugins.postgres.servers import contents
+from outlast.moved import moved_names
 from outlast.systems.base import (
     Cluster,
     ClusterView,
     HasConsensus,
     HasLogs,
+    HasPrimary,
     HasServers,
     NodeView,
     Promotable,
@@ -32,52 +27,46 @@ from outlast.systems.base import (
 )
 from outlast.systems.maintenance import STATE as MAINTENANCE
 from outlast.systems.safety import ExaminesItself
+from outlast.systems.service import SERVICES
 
-STALL_LOOK_S: Final = 1.0
-STALL_BYTES_MIN: Final = 1024 * 1024
-CATCH_UP_TIMEOUT_S: Final = 5.0
 DISK_BYTES_MIN: Final = 64 * 1024 * 1024
-LOOK_TIMEOUT_S: Final = 10.0
 
-_FOLLOWS: Final = ("streaming", "secondary")
-"""What Patroni and PostgreSQL, and what pg_auto_failover calls a standby that follows."""
 
-_NOT_KNOWN: Final = ("", "unknown", "not known")
-"""What is said of a standby by a manager or a primary that was not reached."""
-
-_STANDBYS: Final = (Role.STANDBY, Role.READ_ONLY)
+STANDBY_ROLES: Final = (Role.STANDBY, Role.READ_ONLY)
 
 
 async def examine(cluster: Cluster) -> list[Diagnosis]:
-    """Return what every examination found, in the table's order.
-
-    One that finds nothing says ok; one that could not look says that, and never ok.
-    """
+    """Return what every examination found. One that finds nothing reports ok, and one that fails reports unseen."""
     if isinstance(cluster, ExaminesItself):
         return await cluster.examine()
     view = await cluster.view()
     diagnoses: list[Diagnosis] = []
-    for name, look in EXAMINATIONS.items():
+    for name, examination in examinations(cluster.spec).items():
         try:
-            wrong = await look(cluster, view)
-        except (psycopg.Error, OSError, TimeoutError, OutlastError) as error:
-            wrong = [
+            problems = await examination(cluster, view)
+        except Exception as error:  # noqa: BLE001 - each system's client has errors of its own
+            problems = [
                 (CheckState.UNSEEN, f"could not look: {str(error).strip()}", "outlast doctor, once more")
             ]
-        diagnoses += [Diagnosis(name, *problem) for problem in wrong] or [
+        diagnoses += [Diagnosis(name, *problem) for problem in problems] or [
             Diagnosis(name, CheckState.OK, "nothing is wrong")
         ]
     return diagnoses
 
 
-Wrong = tuple[CheckState, str, str | None]
+def examinations(spec: ClusterSpec) -> dict[str, Examination]:
+    """Return a cluster's examinations by name. One of its system or of a service replaces the common one."""
+    found = {**EXAMINATIONS, **system(spec.system).examinations}
+    for service in spec.services:
+        found |= SERVICES[service.kind].examinations
+    return {name: examination for name, examination in found.items() if examination is not None}
 
 
-async def _ports(cluster: Cluster, _view: ClusterView) -> list[Wrong]:
+async def _ports(cluster: Cluster, _view: ClusterView) -> list[Problem]:
     """A published port that nobody, or somebody else, listens on."""
     owners = _listeners()
     ours = {pid for pid, _ticks in take_census(cluster.lab.folder).processes}
-    wrong: list[Wrong] = []
+    wrong: list[Problem] = []
     for port in cluster.lab.published.values():
         pids = owners.get(port.port, set())
         if pids & ours:
@@ -90,7 +79,7 @@ async def _ports(cluster: Cluster, _view: ClusterView) -> list[Wrong]:
     return wrong
 
 
-async def _consensus(cluster: Cluster, view: ClusterView) -> list[Wrong]:
+async def _consensus(cluster: Cluster, view: ClusterView) -> list[Problem]:
     """A consensus store without its majority, or with a member that does not answer; a monitor that is away."""
     away = [node.name for node in view.nodes if node.role is Role.MONITOR and not node.healthy]
     if away:
@@ -118,10 +107,12 @@ async def _consensus(cluster: Cluster, view: ClusterView) -> list[Wrong]:
     ]
 
 
-async def _leader(cluster: Cluster, view: ClusterView) -> list[Wrong]:
+async def _leader(cluster: Cluster, view: ClusterView) -> list[Problem]:
     """No node that takes writes, or none that could take over."""
+    if not isinstance(cluster, HasPrimary):
+        return [(CheckState.OK, "does not apply: this system has no primary", None)]
     obstacles = await cluster.obstacles() if isinstance(cluster, Promotable) else {}
-    standbys = [node.name for node in view.nodes if node.role in _STANDBYS]
+    standbys = [node.name for node in view.nodes if node.role in STANDBY_ROLES]
     why = "; ".join(f"{name}: {reason}" for name, reason in obstacles.items()) or "no reason is shown"
     if view.primary is None:
         holder = await _lock_holder(cluster)
@@ -147,11 +138,11 @@ async def _lock_holder(cluster: Cluster) -> str:
     return f"{holder} holds the leader's key" if holder else "the leader's key is free"
 
 
-async def _nodes(cluster: Cluster, view: ClusterView) -> list[Wrong]:
+async def _nodes(cluster: Cluster, view: ClusterView) -> list[Problem]:
     """A node whose host is off, or whose server does not answer: with its own last words."""
-    wrong: list[Wrong] = []
+    wrong: list[Problem] = []
     for node in view.nodes:
-        if node.lsn is not None or (node.role not in (Role.PRIMARY, *_STANDBYS)):
+        if _answers(cluster, node) or (node.role not in (Role.PRIMARY, *STANDBY_ROLES)):
             continue
         if node.state == MAINTENANCE:
             wrong.append(
@@ -176,87 +167,29 @@ async def _nodes(cluster: Cluster, view: ClusterView) -> list[Wrong]:
     return wrong
 
 
-async def _replication(cluster: Cluster, view: ClusterView) -> list[Wrong]:
-    """A standby that runs, and does not stream, has paused, or falls behind without moving."""
-    standbys = [node for node in view.nodes if node.role in _STANDBYS]
+async def standbys_answer(cluster: Cluster, view: ClusterView) -> list[Problem]:
+    """Standbys whose replication cannot be checked, because they or the primary do not answer."""
+    standbys = [node for node in view.nodes if node.role in STANDBY_ROLES]
     if view.primary is None:
-        return [_unseen("no primary that would say who follows", "leader and failover")] if standbys else []
-    running = [node for node in standbys if node.lsn is not None]
-    away = [node.name for node in standbys if node.lsn is None and node.state != MAINTENANCE]
-    await asyncio.sleep(STALL_LOOK_S)
-    later = await cluster.view()
-    wrong: list[Wrong] = [_unseen(f"{', '.join(away)} does not answer", "nodes run")] if away else []
-    for node in running:
-        if stall := await _stall(cluster, node, later.node(node.name)):
-            state, said, remedy = stall
-            wrong.append((state, f"{node.name}: {said}", remedy))
-    return wrong
+        return [unseen("no primary that would say who follows", "leader and failover")] if standbys else []
+    away = [node.name for node in standbys if not _answers(cluster, node) and node.state != MAINTENANCE]
+    return [unseen(f"{', '.join(away)} does not answer", "nodes run")] if away else []
 
 
-def _unseen(why: str, see: str) -> Wrong:
-    """Return that something could not be looked at. see: the examination whose finding that is."""
-    return CheckState.UNSEEN, f"could not look: {why}", f"see {see}"
+def _answers(cluster: Cluster, node: NodeView) -> bool:
+    """Return whether a node's server answers. Only a system with SQL servers must report a position."""
+    return node.lsn is not None or (node.healthy and not isinstance(cluster, HasServers))
 
 
-async def _stall(cluster: Cluster, before: NodeView, now: NodeView) -> Wrong | None:
-    if isinstance(cluster, HasServers):
-        try:
-            connection = await cluster.connect(before.name)
-            async with connection:
-                row = await (
-                    await connection.execute("SELECT pg_is_in_recovery() AND pg_is_wal_replay_paused()")
-                ).fetchone()
-        except (psycopg.Error, OSError, TimeoutError) as error:
-            return _unseen(str(error).strip() or "it does not answer", "nodes run")
-        if row == (True,):
-            return (
-                CheckState.BAD,
-                "replay is paused",
-                f"outlast psql --superuser --node {before.name} -- -c 'select pg_wal_replay_resume()'",
-            )
-    if not isinstance(cluster, HasServers):
-        return None  # a follower of a consensus group streams nothing; who leads is examined elsewhere
-    logs = f"outlast logs {before.name}"
-    if before.state not in _FOLLOWS and now.state not in _FOLLOWS:
-        if now.state in _NOT_KNOWN:
-            return CheckState.UNSEEN, "could not look: whether it streams is not known", logs
-        return CheckState.BAD, f"it does not stream but is {now.state}", logs
-    if (now.lag_bytes or 0) >= STALL_BYTES_MIN and now.lsn == before.lsn:
-        return CheckState.BAD, f"it is {now.lag_bytes} bytes behind and does not move", logs
-    return None
+async def _no_monitoring(_cluster: Cluster, _view: ClusterView) -> list[Problem]:
+    return [(CheckState.OK, "does not apply: this lab has no monitoring", None)]
 
 
-async def _data(cluster: Cluster, view: ClusterView) -> list[Wrong]:
-    """Nodes whose tables do not hold the same as the primary's at one position."""
-    if not isinstance(cluster, HasServers):
-        return []
-    if view.primary is None:
-        return [_unseen("no primary to compare the others with", "leader and failover")]
-    standbys = [node.name for node in view.nodes if node.role in _STANDBYS and node.lsn is not None]
-    try:
-        compared = await contents.compare(
-            lambda node, database: cluster.connect(node, database=database, timeout_s=LOOK_TIMEOUT_S),
-            view.primary,
-            standbys,
-            CATCH_UP_TIMEOUT_S,
-        )
-    except (psycopg.Error, OSError, TimeoutError) as error:
-        return [
-            (
-                CheckState.UNSEEN,
-                f"the tables could not be compared: {str(error).strip()}",
-                "try again while nobody writes",
-            )
-        ]
-    return [
-        (CheckState.BAD, f"{difference.node} holds other rows than {view.primary}: {difference.database}.{table}",
-         f"outlast reseed {difference.node}")
-        for difference in compared
-        for table in difference.tables
-    ]  # fmt: skip
+async def _nothing(_cluster: Cluster, _view: ClusterView) -> list[Problem]:
+    return []
 
 
-async def _disk(cluster: Cluster, _view: ClusterView) -> list[Wrong]:
+async def _disk(cluster: Cluster, _view: ClusterView) -> list[Problem]:
     """A disk without room for more WAL."""
     usage = shutil.disk_usage(cluster.lab.folder)
     if usage.free >= DISK_BYTES_MIN:
@@ -265,17 +198,22 @@ async def _disk(cluster: Cluster, _view: ClusterView) -> list[Wrong]:
     return [(CheckState.BAD, said, "free some; outlast ls runs lists what could go")]
 
 
-EXAMINATIONS: Final[dict[str, Callable[[Cluster, ClusterView], Awaitable[Sequence[Wrong]]]]] = {
+EXAMINATIONS: Final[Mapping[str, Examination | None]] = {
     "port conflict": _ports,
     "consensus store": _consensus,
     "leader and failover": _leader,
     "nodes run": _nodes,
-    "replication": _replication,
-    "same data": _data,
+    "replication": standbys_answer,
+    "same data": None,
     "disk full": _disk,
-    "archive": archive,
-    **service_checks.EXAMINATIONS,
+    "archive": None,
+    "services": service_checks.beside,
+    "dashboard empty": _no_monitoring,
 }
+"""The examinations of every cluster, in the order of the output. None keeps the place for a system's own."""
+
+CONSENSUS_EXAMINATIONS: Final[Mapping[str, Examination]] = {"same data": _nothing, "archive": _nothing}
+"""The output for a consensus group has these two rows too, although it has no tables to compare and no archive."""
 
 
 def _listeners() -> dict[int, set[int]]:
@@ -303,3 +241,7 @@ def _program(pid: int) -> str:
         return Path(f"/proc/{pid}/comm").read_text().strip()
     except OSError:
         return "a process"
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

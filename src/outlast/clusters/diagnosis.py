@@ -1,10 +1,12 @@
-"""What ``outlast doctor`` says of one thing it has looked at."""
+"""The result of one check of ``outlast doctor``."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
+
+from outlast.systems.base import Cluster, ClusterView
 
 
 class CheckState(StrEnum):
@@ -28,6 +30,21 @@ class Diagnosis:
     state: CheckState
     said: str
     remedy: str | None = None
+
+
+Problem = tuple[CheckState, str, str | None]
+"""A diagnosis without the name of its check: the state, what was found, and the remedy."""
+
+Examination = Callable[[Cluster, ClusterView], Awaitable[Sequence[Problem]]]
+"""A read-only check of a running cluster. It returns nothing if all is well."""
+
+MachineCheck = Callable[[], list[Diagnosis]]
+"""A check of something that this machine must have."""
+
+
+def unseen(why: str, see: str) -> Problem:
+    """Return that something could not be checked. see: the examination that reports the reason."""
+    return CheckState.UNSEEN, f"could not look: {why}", f"see {see}"
 
 
 def is_well(diagnoses: Iterable[Diagnosis]) -> bool:

@@ -1,22 +1,15 @@
-"""Would a drill start on this machine? Find out by loading its libraries and running a real one-node cluster."""
+"""Checks that the Python libraries of a drill load on this machine."""
 
 from __future__ import annotations
 
-import secrets
 import subprocess
 import sys
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-import psycopg
-
-from outlast.clusters import lifecycle
 from outlast.clusters.diagnosis import CheckState, Diagnosis
-from outlast.config import load_cluster
-from outlast.errors import OutlastError
+from outlast.moved import moved_names
 from outlast.pace import scaled
-from outlast.systems.base import HasServers
 
-CLUSTER_CHECK: Final = "trial cluster"
 LIBRARIES_CHECK: Final = "libraries"
 _TIMEOUT_S: Final = 30.0
 _DRILL_MODULES: Final = "outlast.cli.experiments.drills, outlast.run.drill, outlast.workloads.worker"
@@ -39,19 +32,5 @@ def try_libraries() -> list[Diagnosis]:
     return [Diagnosis(LIBRARIES_CHECK, CheckState.BAD, f"a drill's libraries do not load: {problem}", remedy)]
 
 
-async def try_cluster() -> Diagnosis:
-    """Start etcd, Patroni and PostgreSQL as a drill does, commit a write, and remove the lab."""
-    name = f"doctor-{secrets.token_hex(3)}"
-    try:
-        spec = load_cluster("patroni", ["nodes=1", "sync=off", "profile=fast"])
-        async with lifecycle.temporary(spec, name, lambda _step: None, keep=False) as up:
-            assert isinstance(up.cluster, HasServers)
-            async with await up.cluster.connect(spec.nodes[0].name, timeout_s=scaled(_TIMEOUT_S)) as session:
-                await session.execute("CREATE TABLE trial AS SELECT 1 AS one")
-                version = session.info.parameter_status("server_version")
-    except OutlastError as error:
-        return Diagnosis(CLUSTER_CHECK, CheckState.BAD, f"did not start: {error.message}", error.hint)
-    except (OSError, psycopg.Error) as error:
-        return Diagnosis(CLUSTER_CHECK, CheckState.BAD, f"failed: {error}")
-    found = f"etcd, Patroni and PostgreSQL {version} started, committed a write and stopped"
-    return Diagnosis(CLUSTER_CHECK, CheckState.OK, found)
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

@@ -1,45 +1,39 @@
-"""Applies the rules that name causes to a run: its system's ``causes.yaml``, PostgreSQL's and that of the proxies."""
+"""Applies a system's log rules to a run, to name the cause of each failed check."""
 
 from __future__ import annotations
 
+import logging
+from collections import ChainMap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
-from importlib.resources import files
-from typing import Final
+from pathlib import Path
 
-from pydantic import TypeAdapter
+from pydantic import TypeAdapter, ValidationError
 
 from outlast.checkers.base import Finding
 from outlast.checkers.causes.diagnosis import Diagnostician
 from outlast.checkers.causes.rules import CauseFile, CauseRule
 from outlast.clock import now_ns
-from outlast.clusters.system_registry import system_names
-from outlast.config.formats.yaml import parse_yaml
-from outlast.config.traits import traits_of
+from outlast.clusters.system_registry import SYSTEMS
+from outlast.config.document import read_document
+from outlast.errors import ConfigError
 from outlast.history.history import JSON, FaultRecord, History, Said
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
 from outlast.run.said import what_was_said
-from outlast.systems.base import Cluster
-
-_PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
+from outlast.systems.base import Cluster, Role
+from outlast.systems.service import SERVICES
 
 
 @cache
 def rules_of(system: str) -> tuple[CauseRule, ...]:
-    """Return the rules for a system in the order in which they are tried; none for a system that Outlast lacks."""
-    if system not in system_names():
-        return ()
-    own = _read("plugins", system)
-    rules = own.rules
-    if traits_of(system).has_servers:
-        rules = (
-            *_read("plugins", "postgres", "routes").rules,
-            *rules,
-            *_read("plugins", "postgres", "servers").rules,
-        )
-    advised = (replace(rule, remedy=own.remedies.get(rule.id, rule.remedy)) for rule in rules)
+    """Return a system's rules in the order in which they are tried; none for a system that is not installed."""
+    files = [_read(path) for path in SYSTEMS[system].log_rules()] if system in SYSTEMS else []
+    remedies = ChainMap(*(dict(file.remedies) for file in files))
+    advised = (
+        replace(rule, remedy=remedies.get(rule.id, rule.remedy)) for file in files for rule in file.rules
+    )
     return tuple(sorted(advised, key=lambda rule: rule.fallback))
 
 
@@ -81,14 +75,21 @@ def _kinds(cluster: Mapping[str, JSON]) -> Iterator[tuple[str, str]]:
         for member in members if isinstance(members, list) else ():
             if isinstance(member, dict):
                 kind = "dcs" if key == "dcs" else str(member.get("kind"))
-                yield str(member.get("name")), "proxy" if kind in _PROXIES else kind
+                is_proxy = key == "services" and kind in SERVICES and SERVICES[kind].role is Role.BALANCER
+                yield str(member.get("name")), "proxy" if is_proxy else kind
 
 
-def _read(*package: str) -> CauseFile:
-    path = files("outlast").joinpath("/".join((*package, "causes.yaml")))
-    if not path.is_file():
-        return CauseFile()
-    return TypeAdapter(CauseFile).validate_python(parse_yaml(path.read_text(encoding="utf-8"))[0])
+def _read(path: Path) -> CauseFile:
+    """Return a file's rules. A broken file is skipped with a warning: rules explain a verdict and never change it."""
+    try:
+        return TypeAdapter(CauseFile).validate_python(read_document(path).data)
+    except ConfigError as error:
+        problem = error.message
+    except ValidationError as error:
+        first = error.errors()[0]
+        problem = f"{path}: {'.'.join(map(str, first['loc']))}: {first['msg']}"
+    logging.getLogger(__name__).warning("warning: log rules are skipped: %s", problem)
+    return CauseFile()
 
 
 def _flattened(settings: Mapping[str, JSON], prefix: str = "") -> Iterator[tuple[str, str]]:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
+import re
 import subprocess
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -13,7 +15,7 @@ from outlast.errors import UnavailableError
 from outlast.hosts.agent.syscalls import PRIVATE_PLACES
 from outlast.moved import moved_names
 from outlast.pace import scaled
-from outlast.systems.programs import ANSWER_TIMEOUT_S, program
+from outlast.systems.programs import ANSWER_TIMEOUT_S, program, self_description
 
 
 def own_program(spec: ClusterSpec, name: str) -> Path | None:
@@ -58,6 +60,21 @@ def build_folders(spec: ClusterSpec) -> list[str]:
             f"hosts have their own {hidden.pop()}", hint="move the build to a folder of its own"
         )
     return folders
+
+
+async def printed_version(label: str, spec: ClusterSpec, name: str) -> dict[str, str]:
+    """Return ``{label: version}`` for the cluster's program of that name; nothing if it is missing or prints none."""
+    try:
+        return await version_at(label, program_of(spec, name), spec.image)
+    except UnavailableError:
+        return {}
+
+
+async def version_at(label: str, path: str, image: str | None) -> dict[str, str]:
+    """Return ``{label: version}`` from a program's ``--version``, or nothing. image: None for this machine."""
+    printed = await asyncio.to_thread(self_description, path, "--version", image)
+    number = re.search(r"\d+\.\d+(\.\d+)*", printed)
+    return {label: number[0]} if number is not None else {}
 
 
 def describe_build(path: Path) -> str:

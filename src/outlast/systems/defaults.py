@@ -1,7 +1,6 @@
 """A program's real defaults, and the comparison with what a lab renders for it.
 
-Each system has a module ``defaults`` with its tables and a function ``rendered``; routes have theirs in
-``plugins/postgres/routes/defaults.py``.
+Systems and services supply both through their method ``rendered_settings``.
 """
 
 from __future__ import annotations
@@ -39,12 +38,14 @@ class DefaultsTable:
         defaults: By setting; "" for one that is unset. A numbered setting (backend_weight0) has no number here.
         failover: The settings that affect a failover, the most important first.
         wiring: A pattern for the names of addresses, paths and logins, which every installation must set.
+        rank: Programs of a lower rank are listed first.
     """
 
     program: str
     defaults: Mapping[str, str]
     failover: tuple[str, ...] = ()
     wiring: str = ""
+    rank: int = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,69 +1,44 @@
-"""Finds the programs that PyPI does not bring: Debian's balancers, managers and monitors.
-
-A new one is a line in ``PROGRAMS``; ``outlast doctor`` lists them, and what needs one asks ``program``.
-"""
+"""Finds the programs that PyPI does not provide. Plugins list them, with their Debian packages, as ``programs``."""
 
 from __future__ import annotations
 
 import os
-import re
 import shutil
 import subprocess
-from collections.abc import Mapping
-from dataclasses import dataclass
-from functools import cache
-from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from outlast.errors import UnavailableError
 from outlast.extras import checkout
 from outlast.hosts.runtimes import image_files, image_output
+from outlast.moved import moved_names
 from outlast.pace import scaled
+from outlast.registry import MachineProgram, Registry
 
 ANSWER_TIMEOUT_S: Final = 10.0
 _PLACES: Final = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/local/bin", "/usr/bin", "/bin")
 """Looked at after PATH: an ordinary user's often lacks the folders in which daemons are."""
 
 
-@dataclass(frozen=True, slots=True)
-class MachineProgram:
-    """A program of the machine. package: Debian's, that holds it. purpose: what cannot be done without it."""
-
-    package: str
-    purpose: str
-
-
-PROGRAMS: Final[Mapping[str, MachineProgram]] = {
-    "haproxy": MachineProgram("haproxy", "routes through HAProxy"),
-    "pgbouncer": MachineProgram("pgbouncer", "routes through PgBouncer"),
-    "pgpool": MachineProgram("pgpool2", "the system pgpool"),
-    "pgbackrest": MachineProgram("pgbackrest", "backups"),
-    "pg_autoctl": MachineProgram("pg-auto-failover-cli", "the system pg_auto_failover"),
-    "repmgr": MachineProgram("repmgr", "the system repmgr"),
-    "prometheus": MachineProgram("prometheus", "monitoring"),
-    "promtool": MachineProgram("prometheus", "tests of alerting rules"),
-    "amtool": MachineProgram("prometheus-alertmanager", "checks of Alertmanager's configuration"),
-    "prometheus-alertmanager": MachineProgram("prometheus-alertmanager", "alerts"),
-    "prometheus-postgres-exporter": MachineProgram("prometheus-postgres-exporter", "PostgreSQL's metrics"),
-    "chromium": MachineProgram("chromium", "tests of the live page"),
-    "kcat": MachineProgram("kcat", "tests with a Kafka client"),
-}
-"""The programs there may be, by name. ``make systems`` installs all of their packages."""
+PROGRAMS: Final[Registry[MachineProgram]] = Registry("programs", MachineProgram)
+"""What ``outlast doctor`` looks for, by name. ``make systems`` installs the packages of the built-in plugins."""
 
 
 def program(name: str, image: str | None = None) -> str:
     """Return the path of a program, in an image or on this machine. Raises UnavailableError naming its package."""
-    package = PROGRAMS[name].package if name in PROGRAMS else name
     if image:
         for file in image_files(image):
             if file.name == name:
                 return str(file)
-        raise UnavailableError(f"image {image} has no {name}", hint=f"Debian's package is {package}")
+        raise UnavailableError(f"image {image} has no {name}", hint=f"Debian's package is {_package(name)}")
     path = os.pathsep.join((os.environ.get("PATH", os.defpath), *_PLACES))
     path_found = shutil.which(name, path=path)
     if path_found is None:
-        raise UnavailableError(f"{name} is not installed", hint=package_hint(package))
+        raise UnavailableError(f"{name} is not installed", hint=package_hint(_package(name)))
     return path_found
+
+
+def _package(name: str) -> str:
+    return PROGRAMS[name].package if name in PROGRAMS else name
 
 
 def missing(*names: str, image: str | None = None) -> str | None:
@@ -80,7 +55,7 @@ def self_description(path: str, flag: str, image: str | None = None) -> str:
     """Return what a program prints for a flag such as ``--version``; "" when it does not run on this machine."""
     if image:
         return image_output(image, path, flag)
-    return _printed(path, flag)
+    return printed_by(path, flag)
 
 
 def package_hint(package: str) -> str:
@@ -89,27 +64,8 @@ def package_hint(package: str) -> str:
     return install if checkout() is None else f"make systems, as root; or {install}"
 
 
-def postgres_package_hint(suffix: str = "", major: int | None = None) -> str:
-    """Return how to install Debian's PostgreSQL, or an extension of it such as ``-repmgr``.
-
-    Args:
-        suffix: What follows the version in the package's name.
-        major: The PostgreSQL version; by default the one that this machine's distribution has.
-    """
-    own = _distribution_major()
-    package = f"postgresql-{major or own or 'VERSION'}{suffix}"
-    return package_hint(package) if major in (None, own) else f"apt-get install {package}"
-
-
-@cache
-def _distribution_major() -> int | None:
-    """Return the PostgreSQL version that apt installs by default; without package lists, the newest installed."""
-    offered = re.findall(r"postgresql-(\d+)", _printed("apt-cache", "depends", "postgresql"))
-    servers = Path("/usr/lib/postgresql").glob("[0-9][0-9]/bin/postgres")
-    return max(map(int, offered or [server.parts[-3] for server in servers]), default=None)
-
-
-def _printed(*argv: str) -> str:
+def printed_by(*argv: str) -> str:
+    """Return what a command prints; "" if it does not run or does not end in time."""
     try:
         done = subprocess.run(
             argv, capture_output=True, text=True, timeout=scaled(ANSWER_TIMEOUT_S), check=False
@@ -117,3 +73,7 @@ def _printed(*argv: str) -> str:
     except (OSError, subprocess.TimeoutExpired):
         return ""
     return done.stdout + done.stderr
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, Protocol, runtime_checkable
 
+from outlast.clusters.diagnosis import Examination
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.history.history import JSON
 from outlast.registry import Registry
 from outlast.systems.base import Cluster, Role
+from outlast.systems.defaults import RenderedSettings
 from outlast.unavailable import MayBeUnavailable
 
 
@@ -27,6 +29,7 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
         page: The path of a page on its main port for the user to open. That port keeps its number if it is free.
         relays_tls: Whether clients reach the nodes' TLS at its address, so that their certificates must name it.
         runs_operator_scripts: Whether scripts on its host act as an operator, so that they need a run's restrictions.
+        examinations: What ``outlast doctor --lab`` checks in a lab that has this service, by the name that it prints.
         monitors: Whether it is part of the monitoring that a suite with ``watched`` gives its clusters.
     """
 
@@ -40,6 +43,7 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
     relays_tls: bool = False
     runs_operator_scripts: bool = False
     monitors: bool = False
+    examinations: Mapping[str, Examination] = {}
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return which of its settings it refuses, or None."""
@@ -55,6 +59,10 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
     @abstractmethod
     async def is_healthy(self, cluster: Cluster, service: ServiceSpec) -> bool:
         """Return whether it serves now."""
+
+    def rendered_settings(self, spec: ClusterSpec, service: ServiceSpec) -> Sequence[RenderedSettings]:
+        """Return the settings that a lab gives it. A report lists those that differ from the defaults."""
+        return ()
 
 
 class SystemService(Service):

@@ -6,15 +6,18 @@ the same time. ``members.py`` has a subclass that does all of it for servers tha
 
 from __future__ import annotations
 
+import inspect
 from abc import ABC, abstractmethod
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Generic, Protocol, TypeVar
 
+from outlast.clusters.diagnosis import Diagnosis, Examination, MachineCheck
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems.base import Cluster, Progress
+from outlast.systems.defaults import RenderedSettings
 from outlast.systems.tuning import Knob
 from outlast.systems.weaknesses import Weakness
 from outlast.unavailable import MayBeUnavailable
@@ -42,6 +45,8 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         pid_files: The pid file of such a tree, below its host's directory.
         target_needs: For a symbolic target that this system offers, what another cluster needs to have it.
         dcs_disk_hint: What to do instead of a disk fault on a member of the DCS, which has no disk.
+        machine_checks: What ``outlast doctor`` checks on this machine. A check that systems share runs once.
+        examinations: What ``outlast doctor --lab`` checks besides the common things, by the name that it prints.
         workload: The workload of ``chaos`` and ``search``. By default, the first that the system's plugin lists.
         weaknesses: What drills are expected to find on it. For each drill, the first that applies counts.
         knob: The timeout that ``tune`` varies. Without one, ``tune`` refuses the system.
@@ -60,6 +65,8 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     weaknesses: tuple[Weakness, ...] = ()
     knob: Knob | None = None
     fails_over_slowly: bool = False
+    machine_checks: Sequence[MachineCheck] = ()
+    examinations: Mapping[str, Examination] = {}
 
     # Before there is a lab
 
@@ -141,6 +148,30 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     async def take_baseline(self, cluster: ClusterT) -> ClusterState:
         """Return the present state of a healthy cluster. Raises ClusterError."""
         raise ClusterError(f"the data of a {cluster.spec.system} cluster cannot be reset")
+
+    # Reports
+
+    def log_rules(self) -> list[Path]:
+        """Return the files of rules that name causes, in order: ``causes.yaml`` beside its class and its bases."""
+        modules = (getattr(inspect.getmodule(base), "__file__", None) for base in type(self).__mro__)
+        paths = dict.fromkeys(Path(module).with_name("causes.yaml") for module in modules if module)
+        return [path for path in paths if path.is_file()]
+
+    def rendered_settings(self, spec: ClusterSpec) -> Sequence[RenderedSettings]:
+        """Return the settings that a lab gives each program. A report lists those that differ from the defaults."""
+        return ()
+
+    def installed_versions(self, spec: ClusterSpec) -> Mapping[str, str]:
+        """Return the versions, by program, that are known without a running cluster."""
+        return {}
+
+    async def reported_versions(self, cluster: ClusterT) -> Mapping[str, str]:
+        """Return the versions that its programs report at the end of a run. Leave out one that does not answer."""
+        return {}
+
+    async def trial(self) -> Diagnosis | None:
+        """Start, use and remove a small cluster for ``outlast doctor``. None if the system has no such check."""
+        return None
 
 
 def check_dataset_rows(spec: ClusterSpec) -> None:

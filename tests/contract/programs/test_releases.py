@@ -8,7 +8,7 @@ from skips import needs
 
 from outlast.config.loader import load_cluster
 from outlast.plugins.pgpool import settings
-from outlast.systems.programs import postgres_package_hint
+from outlast.plugins.postgres.builds.packages import postgres_package_hint
 
 RENAMED = {"socket_dir", "unix_socket_directories", "delegate_IP", "delegate_ip", "logdir", "work_dir"}
 

@@ -13,7 +13,12 @@ from ruamel.yaml import YAML
 
 from outlast.config import load_cluster
 from outlast.errors import UnavailableError
-from outlast.plugins.compose.export.project import SECRET_FILE, SYSTEMS, compose_project, kept_passwords
+from outlast.plugins.compose.export.project import (
+    SECRET_FILE,
+    compose_project,
+    exportable_systems,
+    kept_passwords,
+)
 from outlast.plugins.monitoring.services import with_monitoring
 
 BALANCED = "services=[{name: lb, kind: haproxy, port: 5000}]"
@@ -33,7 +38,7 @@ def test_containers_have_the_names_addresses_and_ports_of_the_cluster_file() -> 
     assert [name for name, container in containers.items() if "build" in container] == ["etcd-primary"]
 
 
-@pytest.mark.parametrize("cluster", SYSTEMS)
+@pytest.mark.parametrize("cluster", exportable_systems())
 def test_passwords_are_new_each_time_and_stand_in_one_file(cluster: str) -> None:
     spec = with_monitoring(load_cluster(cluster), "grafana")
     first, second = compose_project(spec), compose_project(spec)
@@ -44,7 +49,7 @@ def test_passwords_are_new_each_time_and_stand_in_one_file(cluster: str) -> None
     assert not any(password in others for password in passwords)
 
 
-@pytest.mark.parametrize("cluster", SYSTEMS)
+@pytest.mark.parametrize("cluster", exportable_systems())
 def test_containers_are_given_what_their_commands_and_scripts_name(cluster: str) -> None:
     files = compose_project(with_monitoring(load_cluster(cluster), "grafana"))
     scripts = {name: text for name, text in files.items() if name.endswith(".sh")}

@@ -24,7 +24,7 @@ from outlast.config import load_cluster
 from outlast.errors import UnavailableError
 from outlast.hosts.agent.lab import remove_tree
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.systems.base import NodeView, Role
+from outlast.systems.base import ClusterView, NodeView, Role
 from raftlog.testing.ports import free_ports
 
 LONG = "x" * 5000
@@ -159,7 +159,8 @@ class _Followers:
 
 async def test_a_follower_of_a_consensus_group_is_no_stalled_standby() -> None:
     now = NodeView("n2", Role.STANDBY, "172.28.0.12", 9092, None, "follower", True)
-    assert await cluster_checks._stall(_Followers(), now, now) is None  # type: ignore[arg-type]
+    view = ClusterView(True, "n1", (now,))
+    assert await cluster_checks.standbys_answer(_Followers(), view) == []  # type: ignore[arg-type]
 
 
 def _never(_path: Path) -> None:

@@ -7,10 +7,14 @@ from typing import Any
 
 import pytest
 
-from outlast.clusters import cluster_checks, machine_checks, service_checks
-from outlast.clusters.cluster_checks import EXAMINATIONS, examine
+from outlast.clusters import cluster_checks, machine_checks
+from outlast.clusters.cluster_checks import examine
 from outlast.clusters.diagnosis import CheckState, Diagnosis, is_well
+from outlast.config import load_cluster
 from outlast.config.cluster import ServiceSpec
+from outlast.plugins.monitoring.doctor import dashboards
+from outlast.plugins.monitoring.services import with_monitoring
+from outlast.plugins.postgres import doctor
 from outlast.systems.base import ClusterView, NodeView, Role
 
 
@@ -22,6 +26,7 @@ class _Servers:
     """A cluster whose servers do not answer, or do. paused: whether replay is."""
 
     def __init__(self, view: ClusterView, *, answers: bool = False) -> None:
+        self.spec = load_cluster("streaming")
         self._view = view
         self._answers = answers
 
@@ -49,11 +54,13 @@ class _Session:
 
 @pytest.fixture(autouse=True)
 def _no_pause(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(cluster_checks, "STALL_LOOK_S", 0.0)
+    monkeypatch.setattr(doctor, "STALL_LOOK_S", 0.0)
 
 
 async def states(cluster: _Servers, check: str) -> list[CheckState]:
-    return [state for state, _said, _remedy in await EXAMINATIONS[check](cluster, await cluster.view())]  # type: ignore[arg-type]
+    return [
+        state for state, _said, _remedy in await doctor.EXAMINATIONS[check](cluster, await cluster.view())
+    ]  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("check", ["replication", "same data"])
@@ -84,7 +91,7 @@ async def test_an_examination_that_fails_has_found_nothing_well(monkeypatch: pyt
     async def fails(_cluster: object, _view: object) -> list[Any]:
         raise OSError("no route to host")
 
-    monkeypatch.setattr(cluster_checks, "EXAMINATIONS", {"archive": fails})
+    monkeypatch.setattr(cluster_checks, "examinations", lambda _spec: {"archive": fails})
     (found,) = await examine(_Servers(ClusterView(True, None, ())))  # type: ignore[arg-type]
     assert (found.state, found.said) == (CheckState.UNSEEN, "could not look: no route to host")
     assert not is_well([found])
@@ -95,7 +102,7 @@ async def test_dashboards_are_not_well_while_prometheus_is_off() -> None:
     service = ServiceSpec(name="prometheus", kind="prometheus")
     lab = SimpleNamespace(hosts={"prometheus": SimpleNamespace(is_on=False)})
     cluster: Any = SimpleNamespace(spec=SimpleNamespace(services=(service,)), lab=lab)
-    ((state, said, remedy),) = await service_checks.dashboards(cluster, ClusterView(True, None, ()))
+    ((state, said, remedy),) = await dashboards(cluster, ClusterView(True, None, ()))
     assert (state, remedy) == (CheckState.BAD, "outlast heal")
     assert "is off" in said
 
@@ -119,3 +126,14 @@ def test_it_says_what_works_on_this_kind_of_machine(
     assert (found.check, found.state) == ("platform", state)
     assert words in found.said
     assert state is CheckState.OK or found.remedy
+
+
+@pytest.mark.parametrize("system", ["patroni", "streaming", "etcd", "raftlog"])
+def test_every_built_in_system_has_the_same_rows(system: str) -> None:
+    assert list(cluster_checks.examinations(with_monitoring(load_cluster(system)))) == list(
+        cluster_checks.EXAMINATIONS
+    )
+
+
+def test_prometheus_brings_the_examination_of_dashboards() -> None:
+    assert cluster_checks.examinations(with_monitoring(load_cluster("etcd")))["dashboard empty"] is dashboards

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from outlast.clusters.exports import configurations
+from outlast.clusters.exports import config_files
 from outlast.config import ClusterSpec, load_cluster
 from outlast.errors import UnavailableError
 from outlast.plugins.patroni import settings as patroni
@@ -47,9 +47,9 @@ CLUSTERS = {
 
 def again(spec: ClusterSpec, folder: Path) -> ClusterSpec:
     """Write a cluster's files and import them."""
-    for name, text in configurations(spec).items():
+    for name, text in config_files(spec).items():
         (folder / name).write_text(text)
-    return import_files([str(folder / name) for name in configurations(spec)], ThisMachine()).spec
+    return import_files([str(folder / name) for name in config_files(spec)], ThisMachine()).spec
 
 
 @pytest.mark.parametrize("name", CLUSTERS)
@@ -97,7 +97,7 @@ def test_pgpool_s_file_comes_back_as_the_same_settings(tmp_path: Path) -> None:
 def test_patroni_reads_the_words_that_the_lab_gives_it() -> None:
     """Patroni's parser is one of YAML 1.1, in which on and off are true and false."""
     spec = CLUSTERS["plain"]
-    text = configurations(spec)["pg-node-1.patroni.yml"]
+    text = config_files(spec)["pg-node-1.patroni.yml"]
     document = import_module("yaml").safe_load(text)
     assert document["bootstrap"]["dcs"] == patroni.dynamic_document(spec, patroni.timing(spec))
     assert document["watchdog"] == {"mode": "off"}
@@ -105,10 +105,10 @@ def test_patroni_reads_the_words_that_the_lab_gives_it() -> None:
 
 def test_no_file_holds_a_password() -> None:
     for spec in CLUSTERS.values():
-        for text in configurations(spec).values():
+        for text in config_files(spec).values():
             assert "password:" not in text and "password =" not in text
 
 
 def test_a_cluster_without_such_files_is_refused_with_what_has_them() -> None:
     with pytest.raises(UnavailableError, match="streaming has no file"):
-        configurations(load_cluster("streaming"))
+        config_files(load_cluster("streaming"))

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 
-from outlast.clusters.exports import configurations
+from outlast.clusters.exports import config_files
 from outlast.clusters.system_registry import system
 from outlast.config import load_cluster, stored_cluster, to_document
 from outlast.errors import ConfigError
@@ -75,7 +75,7 @@ def test_an_option_that_the_chosen_etcd_lacks_is_refused(tmp_path: Path) -> None
 def test_exports_carry_etcds_options() -> None:
     spec = load_cluster("patroni", [QUOTA])
     assert "--quota-backend-bytes=65536" in compose_project(spec)["docker-compose.yml"]
-    assert "ETCD_QUOTA_BACKEND_BYTES=65536\n" in configurations(spec)["etcd.env"]
+    assert "ETCD_QUOTA_BACKEND_BYTES=65536\n" in config_files(spec)["etcd.env"]
 
 
 @pytest.mark.parametrize(

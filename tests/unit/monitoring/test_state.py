@@ -11,10 +11,11 @@ from outlast.history.live import Live, LiveFault
 from outlast.pace import scaled
 from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
 from outlast.plugins.monitoring.exporter.main import note_alerts
-from outlast.plugins.monitoring.exporter.managers.pg_auto_failover import STATE_CODES, manager_sample
 from outlast.plugins.monitoring.exporter.metrics import exposition
+from outlast.plugins.monitoring.exporter.probes import EXPORTER_PROBES
 from outlast.plugins.monitoring.exporter.sample import NodeSample, StandbySample
 from outlast.plugins.monitoring.exporter.state import LabSamples, ManagerSample, MemberSample, StoreSample
+from outlast.plugins.pg_auto_failover.exporter import STATE_CODES, manager_sample
 
 S = 1_000_000_000
 SAMPLE = NodeSample(False, 1, 1000, False, (), (), 3, 0, 0, 0, 10, 0, 0, 5, 0, 0, 0, 100)
@@ -179,8 +180,10 @@ def test_what_is_no_message_of_alertmanager_is_refused() -> None:
 
 def test_the_exporter_imports_little() -> None:
     """It runs beside a cluster all the time: what only the tool needs would be memory for nothing."""
+    exporter = "outlast.plugins.monitoring.exporter"
+    probes = "".join(f"{exporter}.probes.probes_of({system!r}); " for system in EXPORTER_PROBES)
     done = subprocess.run(
-        [sys.executable, "-c", "import outlast.plugins.monitoring.exporter.main, sys; print(*sys.modules)"],
+        [sys.executable, "-c", f"import {exporter}.main, sys; {probes}print(*sys.modules)"],
         capture_output=True,
         text=True,
         check=True,

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from outlast.clusters.exports import configurations
+from outlast.clusters.exports import config_files
 from outlast.config import load_cluster
 from outlast.errors import ConfigError, UnavailableError
 from outlast.plugins.compose.export.project import compose_project
@@ -62,7 +62,7 @@ def test_what_cannot_be_combined_is_refused_before_there_is_a_lab(
     ("preset", "sets"), [("pgpool-watchdog", []), ("pgpool", ["pgpool.primary_lease=5"])]
 )
 def test_what_needs_the_agents_is_not_exported(preset: str, sets: list[str]) -> None:
-    for export in (configurations, compose_project):
+    for export in (config_files, compose_project):
         with pytest.raises(UnavailableError, match="cannot be exported"):
             export(load_cluster(preset, sets))
 

@@ -7,11 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from outlast.clusters import exports
 from outlast.config.loader import load_cluster
 from outlast.errors import UnavailableError
 from outlast.plugins.pg_auto_failover import keeper
-from outlast.plugins.pgpool import command, orders, releases, settings
+from outlast.plugins.pgpool import command, export, orders, releases, settings
 from outlast.plugins.pgpool.system import SYSTEM
 from outlast.plugins.streaming.leadership import Leadership, Record
 
@@ -44,8 +43,8 @@ def test_pgpool_gets_the_names_of_its_release(tmp_path: Path, version: str, expe
 
 def test_an_export_has_the_names_of_the_pgpool_that_will_read_it(tmp_path: Path) -> None:
     spec = load_cluster("pgpool", [pgpool_build(tmp_path, "4.6.1")])
-    assert names(exports.pgpool_conf(spec, {})) == {"unix_socket_directories", "logdir"}
-    assert names(exports.pgpool_conf(spec, {}, releases.OLDEST)) == {"socket_dir", "logdir"}
+    assert names(export.pgpool_conf(spec, {})) == {"unix_socket_directories", "logdir"}
+    assert names(export.pgpool_conf(spec, {}, releases.OLDEST)) == {"socket_dir", "logdir"}
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,6 @@ import click
 
 from outlast.cli.options import json_option
 from outlast.cli.output import print_json, say
-from outlast.plugins.monitoring.grafana.export import write_all
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
@@ -22,6 +21,8 @@ if TYPE_CHECKING:
 @json_option
 def dashboards(folder: Path, url: str, as_json: bool) -> None:
     """Write the Grafana dashboards and the provisioning files that load them below FOLDER."""
+    from outlast.plugins.monitoring.grafana.export import write_all  # here: it reads every plugin's list
+
     written = write_all(folder, url)
     if as_json:
         paths: list[JSON] = [str(path) for path in written]

@@ -102,10 +102,10 @@ def export_config(
     source: str | None, lab: str | None, folder: str | None, sets: Sequence[str], *, as_json: bool
 ) -> None:
     """Write a patroni.yml of each node, haproxy.cfg, pgbouncer.ini or pgpool.conf of a cluster, without passwords."""
-    from outlast.clusters.exports import configurations  # a history needs no cluster
+    from outlast.clusters.exports import config_files  # a history needs no cluster
 
     spec = _cluster_of(source, lab, sets)
-    files = configurations(spec)
+    files = config_files(spec)
     for name, text in files.items() if folder is not None else ():
         write_file(str(Path(str(folder)) / name), text)
         ERR.print(literal_text(f"written: {Path(str(folder)) / name}"))

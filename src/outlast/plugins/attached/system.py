@@ -10,6 +10,7 @@ from outlast.hosts.base import Lab
 from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
 from outlast.plugins.attached.spec import ATTACHED, attached
 from outlast.systems.base import Progress
+from outlast.systems.on_demand import on_demand
 from outlast.systems.system import System
 
 
@@ -20,6 +21,7 @@ class AttachedSystem(System[AttachedCluster]):
     cluster_type = AttachedCluster
     workload = "append"
     fails_over_slowly = True
+    reported_versions = on_demand("outlast.plugins.postgres.builds.running_version:running_version")
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> AttachedCluster:
         """Return the cluster that a lab is the record of."""

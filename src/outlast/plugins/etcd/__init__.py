@@ -12,4 +12,5 @@ PLUGIN = Plugin(
     clients={"log/etcd": ".client:LOG_CLIENT", "kv/etcd": ".client:KV_CLIENT"},
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",
+    exporter_probes={"etcd": ".exporter:PROBES"},
 )

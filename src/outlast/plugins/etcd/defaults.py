@@ -38,6 +38,6 @@ def rendered_members(spec: ClusterSpec, members: int, environment: Mapping[str, 
     return RenderedSettings(ETCD, {**member_options(spec, members), **environment}, stated)
 
 
-def rendered(spec: ClusterSpec, _major: int) -> list[RenderedSettings]:
+def rendered(spec: ClusterSpec, _major: int = 0) -> list[RenderedSettings]:
     """Return the settings of the system etcd."""
     return [rendered_members(spec, len(spec.nodes), {})]

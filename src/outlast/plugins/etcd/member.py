@@ -33,7 +33,7 @@ from outlast.plugins.etcd.section import (
     stated_timing_ms,
 )
 from outlast.systems import programs
-from outlast.systems.builds import own_program
+from outlast.systems.builds import own_program, version_at
 from outlast.systems.http import Answer, Secured, request
 
 CLIENT_PORT: Final = 2379
@@ -138,6 +138,16 @@ def etcd_program(which: str = "any", image: str | None = None) -> str:
 def etcd_of(spec: ClusterSpec) -> str:
     """Return the etcd program of a cluster. Raises UnavailableError."""
     return str(own_program(spec, "etcd") or etcd_program(chosen_etcd(ETCD.of(spec)), spec.image))
+
+
+async def etcd_version(spec: ClusterSpec) -> dict[str, str]:
+    """Return the version of a cluster's etcd as an entry of a run's versions, or nothing."""
+    try:
+        return await version_at(
+            "etcd", etcd_of(spec), spec.image if chosen_etcd(ETCD.of(spec)) == "machine" else None
+        )
+    except UnavailableError:
+        return {}
 
 
 def _machine_path() -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec
@@ -10,6 +11,7 @@ from outlast.plugins.etcd import member
 from outlast.plugins.etcd.cluster import EtcdCluster
 from outlast.plugins.etcd.weaknesses import WEAKNESSES
 from outlast.systems.members import MemberSystem
+from outlast.systems.on_demand import on_demand
 
 
 class EtcdSystem(MemberSystem[EtcdCluster]):
@@ -19,6 +21,11 @@ class EtcdSystem(MemberSystem[EtcdCluster]):
     cluster_type = EtcdCluster
     workload = "log"
     weaknesses = WEAKNESSES
+    rendered_settings = on_demand(".defaults:rendered")
+    examinations = on_demand("outlast.clusters.cluster_checks:CONSENSUS_EXAMINATIONS")
+    config_files = on_demand(".export:config_files")
+    monitoring = on_demand(".monitoring:MONITORING")
+    machine_checks = on_demand(".doctor:MACHINE_CHECKS")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
@@ -31,6 +38,10 @@ class EtcdSystem(MemberSystem[EtcdCluster]):
         except UnavailableError as error:
             return f"{error.message}; {error.hint}"
         return self.illegal(spec)
+
+    async def reported_versions(self, cluster: EtcdCluster) -> Mapping[str, str]:
+        """Return the version of etcd."""
+        return await member.etcd_version(cluster.spec)
 
 
 SYSTEM: Final = EtcdSystem()

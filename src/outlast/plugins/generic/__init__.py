@@ -1,6 +1,6 @@
 """What works with any system: faults of processes, hosts, networks, disks and clocks; runtimes; the track record."""
 
-from outlast.registry import Plugin
+from outlast.registry import MachineProgram, Plugin
 
 _DURABILITY = "outlast.checkers.durability.checks:CHECKS"
 _AVAILABILITY = "outlast.checkers.availability.checks:CHECKS"
@@ -106,4 +106,5 @@ PLUGIN = Plugin(
         "health": ".scenarios:HEALTH",
     },
     suites="suites/*.yaml",
+    programs={"chromium": MachineProgram("chromium", "tests of the live page")},
 )

@@ -1,6 +1,6 @@
 """Clients and workloads of the Kafka protocol."""
 
-from outlast.registry import Plugin
+from outlast.registry import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     workloads={
@@ -15,4 +15,5 @@ PLUGIN = Plugin(
         "log-transactions/kafka": ".factories:TRANSACTIONS",
         "log-churn/kafka": ".factories:CHURN",
     },
+    programs={"kcat": MachineProgram("kcat", "tests with a Kafka client")},
 )

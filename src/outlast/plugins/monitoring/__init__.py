@@ -1,6 +1,6 @@
 """Watching a lab with the tools that people have: an exporter, Prometheus, Alertmanager, dashboards."""
 
-from outlast.registry import Plugin
+from outlast.registry import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     services={
@@ -8,5 +8,22 @@ PLUGIN = Plugin(
         "prometheus": ".services:PrometheusService",
         "alertmanager": ".services:AlertmanagerService",
         "grafana": ".services:GrafanaService",
+    },
+    programs={
+        "prometheus": MachineProgram("prometheus", "monitoring", rank=50),
+        "promtool": MachineProgram("prometheus", "tests of alerting rules", rank=50),
+        "amtool": MachineProgram(
+            "prometheus-alertmanager", "checks of Alertmanager's configuration", rank=50
+        ),
+        "prometheus-alertmanager": MachineProgram("prometheus-alertmanager", "alerts", rank=50),
+        "prometheus-postgres-exporter": MachineProgram(
+            "prometheus-postgres-exporter", "PostgreSQL's metrics", rank=50
+        ),
+    },
+    dashboards={
+        "cluster": ".grafana.boards.cluster:BOARD",
+        "read-write-load": ".grafana.boards.read_write:BOARD",
+        "balancer": ".grafana.boards.balancer:BOARD",
+        "drill": ".grafana.boards.drill:BOARD",
     },
 )

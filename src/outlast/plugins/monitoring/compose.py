@@ -10,7 +10,7 @@ from typing import Final
 
 import outlast
 from outlast.config.cluster import ClusterSpec, ServiceSpec
-from outlast.errors import HarnessError
+from outlast.errors import HarnessError, UnavailableError
 from outlast.plugins.compose.export.parts import (
     CONFIG,
     HOME,
@@ -22,11 +22,12 @@ from outlast.plugins.compose.export.parts import (
 )
 from outlast.plugins.monitoring import alertmanager, prometheus
 from outlast.plugins.monitoring.exporter import config
+from outlast.plugins.monitoring.exporter.probes import EXPORTER_PROBES
 from outlast.plugins.monitoring.exporter_service import ROLE, config_for
 from outlast.plugins.monitoring.grafana.export import DASHBOARDS_FOLDER, PROVISIONING_FOLDER, provisioned
 from outlast.plugins.monitoring.jobs import jobs, receiver
 from outlast.plugins.monitoring.services import watcher
-from outlast.plugins.pg_auto_failover.settings import MONITOR_USER
+from outlast.registry import built_in_plugins
 from outlast.systems.credentials import PASSFILE
 
 PASSWORDS: Final = {ROLE: "MONITOR_PASSWORD"}
@@ -39,20 +40,23 @@ _FOREIGN_JOBS: Final = ("postgres",)
 
 _MODULES: Final = """
 import sys, outlast.plugins.monitoring.exporter.main
+outlast.plugins.monitoring.exporter.probes.probes_of(sys.argv[1])
 print(*(module.__file__ for module in sys.modules.values() if getattr(module, "__file__", None)), sep="\\n")
 """
 
 
 def parts(spec: ClusterSpec, passwords: Mapping[str, str]) -> Parts:
     """Return what the cluster's services of monitoring bring. passwords: all of the cluster's."""
-    passwords = {role: name for role, name in passwords.items() if role in (ROLE, spec.user, MONITOR_USER)}
     found = {kind: watcher(spec, kind) for kind in ("exporter", "prometheus", "alertmanager", "grafana")}
     containers: dict[str, Container] = {}
     files: dict[str, str] = {}
     packages: list[str] = []
     if (exporter := found["exporter"]) is not None:
+        told = config_for(spec, spec.name, exporter.address, Path(HOME) / f".{PASSFILE}")
+        users = (ROLE, spec.user, *told.probe_users)
+        passwords = {role: name for role, name in passwords.items() if role in users}
         containers[exporter.name] = _exporter(exporter, passwords)
-        files |= _exporter_files(spec, exporter, passwords)
+        files |= _exporter_files(told, passwords)
         packages += ["python3-psycopg", "python3-prometheus-client"]
     manager = found["alertmanager"]
     if (server := found["prometheus"]) is not None:
@@ -90,21 +94,28 @@ def _exporter(service: ServiceSpec, passwords: Mapping[str, str]) -> Container:
     }
 
 
-def _exporter_files(spec: ClusterSpec, service: ServiceSpec, passwords: Mapping[str, str]) -> dict[str, str]:
+def _exporter_files(told: config.ExporterConfig, passwords: Mapping[str, str]) -> dict[str, str]:
     """Return the exporter itself, those modules of ours that it imports, with what it is told."""
     root = Path(outlast.__file__).parent.parent
-    told = config_for(spec, spec.name, service.address, Path(HOME) / f".{PASSFILE}")
+    modules = _modules(root, told.system)
     return {
-        "config/exporter.sh": script("exporter.sh"),
+        "config/exporter.sh": script("exporter.sh", __package__),
         "config/exporter.passwords.sh": password_script(passwords),
         f"config/{config.FILE}": told.to_json().decode(),
-        **{f"config/exporter/{module.relative_to(root)}": module.read_text() for module in _modules(root)},
+        **{f"config/exporter/{module.relative_to(root)}": module.read_text() for module in modules},
     }
 
 
-def _modules(root: Path) -> list[Path]:
+def _modules(root: Path, system: str) -> list[Path]:
     """Return the files below root that the exporter imports. Asked of a Python of its own: this one has more."""
-    done = subprocess.run([sys.executable, "-c", _MODULES], capture_output=True, text=True, check=False)
+    if (owner := EXPORTER_PROBES.plugin_of(system)) is not None and owner not in built_in_plugins():
+        raise UnavailableError(
+            f"a compose project cannot have the exporter's probes of the plugin {owner.name}",
+            hint="export the cluster without an exporter",
+        )
+    done = subprocess.run(
+        [sys.executable, "-c", _MODULES, system], capture_output=True, text=True, check=False
+    )
     if done.returncode != 0:
         raise HarnessError(f"the exporter cannot be imported: {done.stderr.strip()}")
     places = map(Path, done.stdout.splitlines())

@@ -9,18 +9,14 @@ from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.history.live import POINTER
 from outlast.hosts.base import Host, Program
-from outlast.plugins.etcd.member import CLIENT_PORT
 from outlast.plugins.monitoring import postgres_exporter
 from outlast.plugins.monitoring.exporter import config
 from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
-from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
-from outlast.plugins.pg_auto_failover.settings import MONITOR_USER
-from outlast.plugins.pgpool.settings import MAIN_PORT
+from outlast.plugins.monitoring.system_monitoring import monitoring_of
 from outlast.plugins.postgres.servers.bootstrap import literal
 from outlast.plugins.postgres.servers.scram import verifier
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-from outlast.plugins.raftlog.settings import ADMIN_PORT
 from outlast.systems import credentials
 from outlast.systems.base import Cluster, HasPrimary, HasServers
 from outlast.systems.programs import missing
@@ -36,17 +32,14 @@ async def start(cluster: Cluster, host: Host, running: set[str]) -> None:
     """Start what does not run. The first time the role is made, which needs a primary; raises ClusterError without."""
     spec = cluster.spec
     has_servers = isinstance(cluster, HasServers) and spec.traits.has_servers
+    told = config_for(spec, cluster.lab.name, host.address, host.folder / credentials.PASSFILE)
     if not (host.folder / credentials.PASSFILE).exists():
         password = await _make_role(cluster) if has_servers else ""
         lines = [f"*:*:*:{ROLE}:{password}"]
-        if spec.system == "pgpool":
-            lines.append(f"*:*:*:{spec.user}:{cluster.credentials.password(spec.user)}")
-        if MONITOR_USER in cluster.credentials.passwords:
-            lines.append(f"*:*:*:{MONITOR_USER}:{cluster.credentials.password(MONITOR_USER)}")
+        lines += [f"*:*:*:{user}:{cluster.credentials.password(user)}" for user in told.probe_users]
         await host.put(credentials.PASSFILE, "".join(f"{line}\n" for line in lines).encode())
         await host.put(postgres_exporter.PASSWORD_FILE, password.encode())
         await host.put(POINTER, b"")  # asks runs to say here where they are
-    told = config_for(spec, cluster.lab.name, host.address, host.folder / credentials.PASSFILE)
     if PROCESS not in running:
         path = await host.put(config.FILE, told.to_json())
         argv = ["outlast.plugins.monitoring.exporter.main:main", str(path)]
@@ -59,12 +52,7 @@ async def start(cluster: Cluster, host: Host, running: set[str]) -> None:
 
 def config_for(spec: ClusterSpec, lab: str, address: str, passfile: Path) -> ExporterConfig:
     """Return what the exporter of a cluster is told. lab: its name in the figures; passfile: its own password."""
-    monitor = next((service for service in spec.services if service.kind == "monitor"), None)
-    pool = next((service for service in spec.services if service.kind == "pgpool"), None)
-    members, port = (spec.nodes, CLIENT_PORT) if spec.system == "etcd" else (spec.dcs, CLIENT_PORT)
-    if spec.system == "raftlog":
-        members, port = spec.nodes, ADMIN_PORT
-    return ExporterConfig(
+    common = ExporterConfig(
         lab=lab,
         system=spec.system,
         scope=spec.name,
@@ -74,19 +62,18 @@ def config_for(spec: ClusterSpec, lab: str, address: str, passfile: Path) -> Exp
         if spec.traits.has_servers
         else (),
         candidates=tuple(node.name for node in spec.nodes if node.role != "read-only" and node.priority != 0),
-        dcs=tuple(ExporterTarget(node.name, node.address, port) for node in members),
-        monitor=ExporterTarget(monitor.name, monitor.address, POSTGRES_PORT) if monitor else None,
-        monitor_database=MONITOR_DATABASE,
-        monitor_user=MONITOR_USER,
-        balancer=ExporterTarget(pool.name, spec.virtual_address() or pool.address, MAIN_PORT)
-        if pool
-        else None,
+        dcs=(),
+        monitor=None,
+        monitor_database="",
+        monitor_user="",
+        balancer=None,
         balancer_user=spec.user,
         database=spec.database,
         user=ROLE,
         passfile=str(passfile),
         sync=spec.sync,
     )
+    return monitoring_of(spec).exporter_config(spec, common)
 
 
 async def _make_role(cluster: Cluster) -> str:

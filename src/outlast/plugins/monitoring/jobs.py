@@ -2,27 +2,20 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.former_name import program_name
-from outlast.plugins.etcd.member import CLIENT_PORT
+from outlast.moved import moved_names
 from outlast.plugins.monitoring import postgres_exporter
 from outlast.plugins.monitoring.exporter.config import PORT as EXPORTER_PORT
 from outlast.plugins.monitoring.prometheus import SLOW_SCRAPE_S, ScrapeJob
-from outlast.plugins.patroni.settings import REST_PORT
+from outlast.plugins.monitoring.system_monitoring import monitoring_of
 from outlast.plugins.postgres.routes.haproxy import STATS_PORT, has_metrics
-from outlast.plugins.raftlog.settings import ADMIN_PORT
 from outlast.systems.programs import missing
-
-PATRONI_SCRAPE_S: Final = 5
-"""Its REST API is answered by the process that keeps the leader's lock: it is not to be kept busy."""
 
 _POSTGRES_METRICS: Final = "(outlast|holdfast)_pg_.*|pg_up|pg_exporter_last_scrape_.*"
 _HAPROXY_METRICS: Final = "haproxy_(server|backend)_.*"
-_ETCD_METRICS: Final = (
-    "etcd_server_.*|etcd_disk_.*_(sum|count)|etcd_mvcc_db_.*|etcd_network_peer_sent_failures_total"
-)
 
 
 def jobs(spec: ClusterSpec) -> list[ScrapeJob]:
@@ -45,21 +38,14 @@ def jobs(spec: ClusterSpec) -> list[ScrapeJob]:
         }
         if balancers:
             scraped.append(ScrapeJob("haproxy", balancers, keep=_HAPROXY_METRICS))
-    members = spec.nodes if spec.system == "etcd" else spec.dcs
-    if members:
-        targets = {f"{node.address}:{CLIENT_PORT}": {"member": node.name} for node in members}
-        scraped.append(ScrapeJob("etcd", targets, SLOW_SCRAPE_S, _ETCD_METRICS))
-    if spec.system == "patroni":
-        managers = {f"{node.address}:{REST_PORT}": {"node": node.name} for node in spec.nodes}
-        scraped.append(ScrapeJob("patroni", managers, PATRONI_SCRAPE_S))
-    if spec.system == "raftlog":
-        scraped.append(
-            ScrapeJob("raftlog", {f"{node.address}:{ADMIN_PORT}": {"node": node.name} for node in spec.nodes})
-        )
-    return scraped
+    return [*scraped, *monitoring_of(spec).jobs(spec)]
 
 
 def receiver(spec: ClusterSpec) -> str | None:
     """Return the URL that Alertmanager tells of every alert, None without an exporter."""
     address = next((service.address for service in spec.services if service.kind == "exporter"), None)
     return f"http://{address}:{EXPORTER_PORT}/alerts" if address else None
+
+
+if not TYPE_CHECKING:
+    __getattr__ = moved_names(__name__)

@@ -16,6 +16,7 @@ from outlast.plugins.monitoring.exporter.alert_log import ALERTS_FILE, AlertLog
 from outlast.plugins.monitoring.jobs import jobs, receiver
 from outlast.systems import http
 from outlast.systems.base import Cluster, Role
+from outlast.systems.on_demand import on_demand
 from outlast.systems.programs import missing
 from outlast.systems.service import Service, with_kinds
 from outlast.systems.wait import wait_for
@@ -125,6 +126,7 @@ class PrometheusService(_HttpService):
     logs: Mapping[str, str] = {"prometheus": prometheus.LOG}
     path = "/-/ready"
     programs = (prometheus.PROGRAM,)
+    examinations = on_demand(".doctor:EXAMINATIONS")
 
     async def launch(self, cluster: Cluster, host: Host, running: set[str]) -> None:
         """Start Prometheus; it asks what the spec has."""

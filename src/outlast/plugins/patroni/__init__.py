@@ -15,4 +15,5 @@ PLUGIN = Plugin(
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",
+    exporter_probes={"patroni": ".exporter:PROBES"},
 )

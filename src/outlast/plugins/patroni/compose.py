@@ -6,13 +6,13 @@ import dataclasses
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.clusters.exports import ETCD_FILE, configurations
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.plugins.compose.export.parts import (
     CONFIG,
     DATA,
     DCS_DATA,
     POSTGRES_MAJOR,
+    ComposeExport,
     Container,
     Parts,
     container,
@@ -21,8 +21,10 @@ from outlast.plugins.compose.export.parts import (
     script,
     server,
 )
+from outlast.plugins.etcd.export import ETCD_FILE
 from outlast.plugins.etcd.member import CLIENT_PORT, PEER_PORT
 from outlast.plugins.etcd.section import ETCD, etcd_options
+from outlast.plugins.patroni.export import configurations
 from outlast.plugins.postgres.routes.haproxy import HaproxyService
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 
@@ -61,7 +63,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
             **{service.name: _haproxy(service, len(balancers)) for service in balancers},
         },
         files={
-            "config/create-database.sh": script("create-database.sh"),
+            "config/create-database.sh": script("create-database.sh", __package__),
             "config/server.sql": roles_sql(roles, (), spec),
             **{f"config/{name}": text for name, text in configs.items() if name != ETCD_FILE},
         },
@@ -103,3 +105,6 @@ def _haproxy(service: ServiceSpec, count: int) -> Container:
         target: service.port if not purpose else None for purpose, target in HaproxyService.ports.items()
     }
     return container(service, ["haproxy", "-db", "-f", f"{CONFIG}/{prefix}haproxy.cfg"], ports)
+
+
+EXPORT: Final = ComposeExport(parts, "haproxy")

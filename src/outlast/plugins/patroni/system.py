@@ -43,7 +43,9 @@ from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR,
 from outlast.plugins.postgres.system import PostgresSystem
 from outlast.systems import credentials, http
 from outlast.systems.base import Progress
+from outlast.systems.builds import printed_version
 from outlast.systems.hostnames import illegal_hostnames
+from outlast.systems.on_demand import on_demand
 from outlast.systems.system import publish
 from outlast.systems.wait import wait_for, wait_for_with_logs
 
@@ -91,6 +93,13 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
     dcs_disk_hint = (
         "to make etcd run out of space, set its quota: cluster: {etcd: {quota-backend-bytes: 98304}}"
     )
+    rendered_programs = on_demand(".defaults:rendered")
+    config_files = on_demand(".export:config_files")
+    compose = on_demand(".compose:EXPORT")
+    monitoring = on_demand(".monitoring:MONITORING")
+    machine_checks = on_demand(".doctor:MACHINE_CHECKS")
+    trial = on_demand(".doctor:try_cluster")
+    health_check = staticmethod(settings.health_check)
 
     def __init__(self, timeouts: PatroniTimeouts = TIMEOUTS) -> None:
         self._timeouts = timeouts
@@ -335,6 +344,22 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         await wait_for_with_logs(
             refused, self._timeouts.replica_s, f"Patroni to take its timing {wanted}", cluster, [leader.name]
         )
+
+    def installed_versions(self, spec: ClusterSpec) -> Mapping[str, str]:
+        """Add the version of the installed Patroni, unless the user's build runs instead."""
+        from importlib.metadata import PackageNotFoundError, version  # here: slow to import
+
+        found = dict(super().installed_versions(spec))
+        if self.name not in spec.bin:
+            with contextlib.suppress(PackageNotFoundError):
+                found["Patroni"] = version("patroni")
+        return found
+
+    async def reported_versions(self, cluster: PatroniCluster) -> Mapping[str, str]:
+        """Add the versions of the user's build of Patroni, and of etcd."""
+        spec = cluster.spec
+        built = await printed_version("Patroni", spec, "patroni") if self.name in spec.bin else {}
+        return {**await super().reported_versions(cluster), **built, **await etcd.etcd_version(spec)}
 
 
 SYSTEM: Final = PatroniSystem()

@@ -1,6 +1,6 @@
 """PostgreSQL under pg_auto_failover: a monitor that decides, and a keeper beside each server that obeys."""
 
-from outlast.registry import Plugin
+from outlast.registry import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     systems={"pg_auto_failover": ".system:SYSTEM"},
@@ -12,4 +12,7 @@ PLUGIN = Plugin(
     drills="drills/*/*.yaml",
     drill_formats={".pgaf": ".pgaf.runner:load_run"},
     suites="suites/*.yaml",
+    programs={"pg_autoctl": MachineProgram("pg-auto-failover-cli", "the system pg_auto_failover", rank=40)},
+    exporter_probes={"pg_auto_failover": ".exporter:PROBES"},
+    dashboards={"pg-auto-failover": ".dashboard:BOARD"},
 )

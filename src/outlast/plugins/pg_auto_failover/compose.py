@@ -12,6 +12,7 @@ from outlast.plugins.compose.export.parts import (
     DATA,
     POSTGRES_MAJOR,
     SUPERUSER_PASSWORD,
+    ComposeExport,
     Parts,
     lines,
     password_script,
@@ -46,7 +47,8 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         containers[node.name] = server(node, words, {POSTGRES_PORT: node.port}, passwords)
     texts = {
         "passwords.sh": password_script(passwords),
-        **{name: script(name) for name in ("create-cluster.sh", "monitor.sh", "keeper.sh")},
+        "create-cluster.sh": script("create-cluster.sh"),
+        **{name: script(name, __package__) for name in ("monitor.sh", "keeper.sh")},
         "monitor.sql": roles_sql(of_monitor),
         "monitor.conf": server_conf(settings.monitor_parameters(spec)) + settings.monitor_conf(spec),
         "monitor.pg_hba.conf": lines(settings.monitor_hba_lines(spec)),
@@ -61,3 +63,6 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         passwords,
         ("pg-auto-failover-cli", f"postgresql-{POSTGRES_MAJOR}-auto-failover"),
     )
+
+
+EXPORT: Final = ComposeExport(parts, "monitor")

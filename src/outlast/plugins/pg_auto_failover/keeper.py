@@ -15,11 +15,11 @@ from outlast.plugins.pg_auto_failover import fast_forward_fix, settings
 from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS
 from outlast.plugins.postgres.builds.chosen import postgres_origin
 from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, installed
+from outlast.plugins.postgres.builds.packages import postgres_package_hint
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID, SUPERUSER
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.systems.builds import program_of
 from outlast.systems.credentials import PASSFILE
-from outlast.systems.programs import postgres_package_hint
 
 PROCESS: Final = "pg_autoctl"
 LOG: Final = "log/pg_autoctl.log"

@@ -33,7 +33,8 @@ from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR
 from outlast.plugins.postgres.system import PostgresSystem
 from outlast.systems import credentials
 from outlast.systems.base import Progress, Role
-from outlast.systems.builds import program_of
+from outlast.systems.builds import printed_version, program_of
+from outlast.systems.on_demand import on_demand
 from outlast.systems.service import SystemService
 from outlast.systems.system import publish
 from outlast.systems.wait import wait_for_with_logs
@@ -63,6 +64,9 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
     other_builds = ("pg_autoctl",)
     needs_extension = True
     target_needs: Mapping[str, str] = {"monitor": "a monitor: --system pg_auto_failover"}
+    rendered_programs = on_demand(".defaults:rendered")
+    compose = on_demand(".compose:EXPORT")
+    monitoring = on_demand(".monitoring:MONITORING")
 
     def __init__(self, timeouts: KeeperTimeouts = TIMEOUTS) -> None:
         self._timeouts = timeouts
@@ -75,7 +79,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         """Return why this machine can't run spec, None when it can."""
         try:
             program_of(spec, keeper.PROCESS)
-            keeper.find(spec.version, postgres_origin(spec))
+            self.postgres(spec)
         except UnavailableError as error:
             return f"{error.message} ({error.hint})"
         return self.illegal(spec)
@@ -91,7 +95,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> PgAutoFailoverCluster:
         """Put the cluster on a fresh lab and return once its first node takes writes."""
-        install = keeper.find(spec.version, postgres_origin(spec))
+        install = self.postgres(spec)
         users = (SUPERUSER, REPLICATOR, settings.REPLICATOR, settings.MONITOR_USER, spec.user)
         passwords = credentials.generate(lab.folder, users)
         cluster = PgAutoFailoverCluster(lab, spec, passwords)
@@ -217,6 +221,15 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
 
     async def _missing(self, cluster: PgAutoFailoverCluster) -> str:
         return (await cluster.view()).missing
+
+    def postgres(self, spec: ClusterSpec) -> PostgresInstall:
+        """Return a PostgreSQL that has the extension."""
+        return keeper.find(spec.version, postgres_origin(spec))
+
+    async def reported_versions(self, cluster: PgAutoFailoverCluster) -> Mapping[str, str]:
+        """Add the version of pg_auto_failover."""
+        own = await printed_version("pg_auto_failover", cluster.spec, "pg_autoctl")
+        return {**await super().reported_versions(cluster), **own}
 
 
 class MonitorService(SystemService):

@@ -3,7 +3,7 @@
 client ─▶ pgpool ─▶ servers            pgpool's failover command ─▶ an agent on each node ─▶ PostgreSQL
 """
 
-from outlast.registry import Plugin
+from outlast.registry import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     systems={"pgpool": ".system:SYSTEM"},
@@ -16,4 +16,7 @@ PLUGIN = Plugin(
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",
+    programs={"pgpool": MachineProgram("pgpool2", "the system pgpool", rank=20)},
+    exporter_probes={"pgpool": ".exporter:PROBES"},
+    dashboards={"pgpool": ".dashboard:BOARD"},
 )

@@ -29,6 +29,8 @@ from outlast.plugins.streaming.replication import ReplicationCluster
 from outlast.plugins.streaming.system import StreamingSystem, start_servers, users
 from outlast.systems import credentials, http
 from outlast.systems.base import Progress, Role
+from outlast.systems.builds import printed_version
+from outlast.systems.on_demand import on_demand
 from outlast.systems.programs import missing
 from outlast.systems.service import SystemService
 from outlast.systems.system import publish
@@ -51,6 +53,10 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
     target_needs: Mapping[str, str] = dict.fromkeys(
         (WATCHDOG_LEADER, WATCHDOG_STANDBY), "Pgpool-II's watchdog: --system pgpool-watchdog"
     )
+    rendered_programs = on_demand(".defaults:rendered")
+    config_files = on_demand(".export:config_files")
+    compose = on_demand(".compose:EXPORT")
+    monitoring = on_demand(".monitoring:MONITORING")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
@@ -135,6 +141,11 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
             for host in cluster.balancers.hosts:
                 unmet = partial(_rest_missing, cluster.lab, host)
                 await wait_for_with_logs(unmet, REST_TIMEOUT_S, "the REST API", cluster, [host.name])
+
+    async def reported_versions(self, cluster: ReplicationCluster) -> Mapping[str, str]:
+        """Add the version of Pgpool-II."""
+        own = await printed_version("Pgpool-II", cluster.spec, "pgpool")
+        return {**await super().reported_versions(cluster), **own}
 
 
 def _illegal_watchdog(spec: ClusterSpec) -> str | None:

@@ -1,6 +1,6 @@
 """PostgreSQL, whoever manages it: servers, clients, workloads, faults, routes, backups, datasets and drills."""
 
-from outlast.registry import Plugin
+from outlast.registry import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     sections={
@@ -81,4 +81,9 @@ PLUGIN = Plugin(
     },
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",
+    programs={
+        "haproxy": MachineProgram("haproxy", "routes through HAProxy", rank=10),
+        "pgbouncer": MachineProgram("pgbouncer", "routes through PgBouncer", rank=10),
+        "pgbackrest": MachineProgram("pgbackrest", "backups", rank=30),
+    },
 )

@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.plugins.postgres.backups import backup
 from outlast.plugins.postgres.builds.chosen import postgres_of
+from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.builds.provisioning import provide_postgres
+from outlast.plugins.postgres.builds.running_version import running_version
 from outlast.plugins.postgres.datasets.load import check_dataset, load_dataset
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.server_group import POSTGRES, POSTMASTER
 from outlast.plugins.postgres.servers.wal_disk import volume_name
 from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
+from outlast.report.postgresql_version import RAN
 from outlast.systems.base import Progress
+from outlast.systems.defaults import RenderedSettings
+from outlast.systems.on_demand import on_demand
 from outlast.systems.system import ClusterState, ClusterT, System
 from outlast.systems.weaknesses import Weakness
 
@@ -33,6 +39,8 @@ class PostgresSystem(System[ClusterT]):
     weaknesses: tuple[Weakness, ...] = SERVER_WEAKNESSES
     parent_processes: Mapping[str, str] = {POSTMASTER: POSTGRES}
     pid_files: Mapping[str, str] = {POSTGRES: "data/postmaster.pid"}
+    machine_checks = on_demand(".doctor:MACHINE_CHECKS")
+    examinations = on_demand(".doctor:EXAMINATIONS")
 
     def check(self, spec: ClusterSpec) -> None:
         """Refuse rows that the dataset cannot generate."""
@@ -83,3 +91,34 @@ class PostgresSystem(System[ClusterT]):
         from outlast.plugins.postgres.servers.baseline import take_baseline  # here: only a kept lab needs it
 
         return await take_baseline(cluster)
+
+    def postgres(self, spec: ClusterSpec) -> PostgresInstall:
+        """Return the PostgreSQL that the cluster runs. Raises UnavailableError."""
+        return postgres_of(spec)
+
+    def log_rules(self) -> list[Path]:
+        """Try the proxies' rules before the manager's, and PostgreSQL's last."""
+        here = Path(__file__).parent
+        return [here / "routes/causes.yaml", *super().log_rules(), here / "servers/causes.yaml"]
+
+    def rendered_settings(self, spec: ClusterSpec) -> Sequence[RenderedSettings]:
+        """Return the settings of the manager, its servers and pgBackRest."""
+        from outlast.plugins.postgres.servers.defaults import rendered_backup  # here: only a run needs it
+
+        major = int(re.split(r"\D", self.installed_versions(spec).get(RAN, "0"))[0])
+        return [*self.rendered_programs(spec, major), *([rendered_backup(spec)] if spec.backup else [])]
+
+    def rendered_programs(self, spec: ClusterSpec, major: int) -> Sequence[RenderedSettings]:
+        """Return the settings of the manager and its servers, which run this major version."""
+        return ()
+
+    def installed_versions(self, spec: ClusterSpec) -> Mapping[str, str]:
+        """Return the version of PostgreSQL, which stands if no primary is left to ask."""
+        try:
+            return {RAN: self.postgres(spec).version}
+        except UnavailableError:
+            return {}
+
+    async def reported_versions(self, cluster: ClusterT) -> Mapping[str, str]:
+        """Return the primary's version."""
+        return await running_version(cluster)

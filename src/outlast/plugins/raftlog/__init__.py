@@ -9,4 +9,6 @@ PLUGIN = Plugin(
     clients={"kv/raftlog": ".client:KV_CLIENT"},
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",
+    exporter_probes={"raftlog": ".exporter:PROBES"},
+    dashboards={"raft": ".dashboard:BOARD"},
 )

@@ -16,7 +16,7 @@ RAFTLOG: Final = DefaultsTable(
 )
 
 
-def rendered(spec: ClusterSpec, _major: int) -> list[RenderedSettings]:
+def rendered(spec: ClusterSpec, _major: int = 0) -> list[RenderedSettings]:
     """Return the settings of a member."""
     conf = settings.config(spec, spec.primary(), {node.name: 0 for node in spec.nodes})
     values = {name: value.strip('"') for name, value in assignments(conf).items()}

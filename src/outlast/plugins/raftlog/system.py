@@ -10,6 +10,7 @@ from outlast.config.cluster import ClusterSpec
 from outlast.plugins.raftlog import settings
 from outlast.plugins.raftlog.cluster import RaftlogCluster
 from outlast.systems.members import MemberSystem
+from outlast.systems.on_demand import on_demand
 from outlast.systems.system import no_tls
 
 PRELOAD: Final = (
@@ -29,6 +30,9 @@ class RaftlogSystem(MemberSystem[RaftlogCluster]):
     cluster_type = RaftlogCluster
     workload = "log"
     preload = PRELOAD
+    rendered_settings = on_demand(".defaults:rendered")
+    examinations = on_demand("outlast.clusters.cluster_checks:CONSENSUS_EXAMINATIONS")
+    monitoring = on_demand(".monitoring:MONITORING")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""

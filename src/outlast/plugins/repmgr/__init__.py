@@ -1,6 +1,6 @@
 """PostgreSQL under repmgr and its daemon, repmgrd."""
 
-from outlast.registry import Plugin
+from outlast.registry import MachineProgram, Plugin
 
 PLUGIN = Plugin(
     systems={"repmgr": ".system:SYSTEM"},
@@ -10,4 +10,5 @@ PLUGIN = Plugin(
     attachments={"repmgr": ".attachment:RepmgrAttachment"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
+    programs={"repmgr": MachineProgram("repmgr", "the system repmgr", rank=40)},
 )

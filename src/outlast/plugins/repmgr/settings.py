@@ -18,13 +18,13 @@ from outlast.config.document import did_you_mean
 from outlast.errors import UnavailableError
 from outlast.plugins.postgres.builds.chosen import postgres_origin
 from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, installed
+from outlast.plugins.postgres.builds.packages import postgres_package_hint
 from outlast.plugins.postgres.servers import settings as servers
 from outlast.plugins.postgres.servers.server import NODE_SETTING, quote
 from outlast.plugins.repmgr.section import REPMGR
 from outlast.plugins.streaming.promotion import synchronous_standby_names
 from outlast.plugins.streaming.settings import eligible
 from outlast.systems.base import OutageModel
-from outlast.systems.programs import postgres_package_hint
 
 Member = NodeSpec | ServiceSpec
 """A node or the witness."""

@@ -15,6 +15,7 @@ from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
 from outlast.plugins.postgres.builds.chosen import postgres_origin
+from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming, password
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.seed import SUPERUSER, initdb, run_single_user
@@ -27,6 +28,8 @@ from outlast.plugins.repmgr.tuning import KNOB
 from outlast.plugins.repmgr.weaknesses import WEAKNESSES
 from outlast.systems import credentials
 from outlast.systems.base import Progress, Role
+from outlast.systems.builds import printed_version
+from outlast.systems.on_demand import on_demand
 from outlast.systems.service import SystemService
 from outlast.systems.system import publish
 from outlast.systems.wait import wait_for, wait_for_with_logs
@@ -42,6 +45,7 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
     knob = KNOB
     weaknesses = WEAKNESSES
     needs_extension = True
+    rendered_programs = on_demand(".defaults:rendered")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
@@ -50,7 +54,7 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Return why this machine can't run spec, None when it can."""
         try:
-            settings.find(spec.version, postgres_origin(spec))
+            self.postgres(spec)
         except UnavailableError as error:
             return f"{error.message} ({error.hint})"
         return self.illegal(spec)
@@ -95,6 +99,15 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
             return (await cluster.view()).missing
 
         await wait_for_with_logs(missing, TIMEOUT_S, "the cluster to be whole", cluster, names)
+
+    def postgres(self, spec: ClusterSpec) -> PostgresInstall:
+        """Return a PostgreSQL that has the extension."""
+        return settings.find(spec.version, postgres_origin(spec))
+
+    async def reported_versions(self, cluster: RepmgrCluster) -> Mapping[str, str]:
+        """Add the version of repmgr."""
+        own = await printed_version("repmgr", cluster.spec, "repmgr")
+        return {**await super().reported_versions(cluster), **own}
 
 
 def _own_database(cluster: RepmgrCluster) -> list[str]:

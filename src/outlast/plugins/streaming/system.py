@@ -22,6 +22,7 @@ from outlast.plugins.streaming.leadership import Record
 from outlast.plugins.streaming.replication import ReplicationCluster
 from outlast.systems import credentials
 from outlast.systems.base import Progress
+from outlast.systems.on_demand import on_demand
 from outlast.systems.system import no_watchdog, publish
 from outlast.systems.wait import wait_for, wait_until_ready
 
@@ -34,6 +35,8 @@ class StreamingSystem(PostgresSystem[StreamingCluster]):
 
     name = "streaming"
     cluster_type = StreamingCluster
+    rendered_programs = on_demand(".defaults:rendered")
+    compose = on_demand(".compose:EXPORT")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from importlib.resources import files
-from typing import Final, TypeAlias
+from typing import Final, Protocol, TypeAlias, runtime_checkable
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.plugins.monitoring.exporter_service import ROLE
@@ -43,6 +43,26 @@ class Parts:
     files: Mapping[str, str]
     passwords: Mapping[str, str] = field(default_factory=dict)
     packages: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class ComposeExport:
+    """How a system is written as a Compose project.
+
+    Attributes:
+        parts: Returns its parts, with a container for each node. It gets the password variables of further roles.
+        service: The kind of service that its parts include.
+    """
+
+    parts: Callable[[ClusterSpec, Mapping[str, str]], Parts]
+    service: str | None = None
+
+
+@runtime_checkable
+class HasComposeExport(Protocol):
+    """A system that ``outlast export compose`` can write."""
+
+    compose: ComposeExport
 
 
 def container(
@@ -87,9 +107,9 @@ def healthcheck(*command: str) -> dict[str, object]:
     return {"test": ["CMD", *command], "interval": "5s"}
 
 
-def script(name: str) -> str:
-    """Return a shell script of this room."""
-    return (files("outlast.plugins.compose.export") / "scripts" / name).read_text()
+def script(name: str, package: str = __package__) -> str:
+    """Return a shell script from the directory ``scripts`` of a package."""
+    return (files(package) / "scripts" / name).read_text()
 
 
 def roles_sql(passwords: Mapping[str, str], more: Sequence[str] = (), spec: ClusterSpec | None = None) -> str:

@@ -8,26 +8,21 @@ Source: Compose file reference (docs.docker.com/reference/compose-file), service
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Mapping
 from typing import Final
 
 from outlast.clusters.exports import yaml_text
+from outlast.clusters.system_registry import SYSTEMS
 from outlast.config.cluster import MONITORING_KINDS, ClusterSpec
 from outlast.errors import UnavailableError
-from outlast.plugins.compose.export.parts import DATA, DCS_DATA, IMAGE, POSTGRES_MAJOR, Parts, lines
+from outlast.plugins.compose.export.parts import (
+    DATA,
+    DCS_DATA,
+    IMAGE,
+    POSTGRES_MAJOR,
+    HasComposeExport,
+    lines,
+)
 from outlast.plugins.monitoring import compose as monitoring
-from outlast.plugins.patroni import compose as patroni
-from outlast.plugins.pg_auto_failover import compose as pg_auto_failover
-from outlast.plugins.pgpool import compose as pgpool
-
-SYSTEMS: Final[Mapping[str, Callable[[ClusterSpec, Mapping[str, str]], Parts]]] = {
-    "patroni": patroni.parts,
-    "pg_auto_failover": pg_auto_failover.parts,
-    "pgpool": pgpool.parts,
-    "streaming": pgpool.parts,
-}
-SERVICES: Final = {"patroni": "haproxy", "pg_auto_failover": "monitor", "pgpool": "pgpool"}
-"""The kind of service that a system's project has, besides monitoring."""
 
 SECRET_FILE: Final = ".env"
 APP_PASSWORD: Final = "APP_PASSWORD"
@@ -48,15 +43,20 @@ USER postgres
 
 def compose_project(spec: ClusterSpec) -> dict[str, str]:
     """Return a project's files by name, new passwords among them. Raises UnavailableError for what it cannot hold."""
-    if (refusal := _refusal(spec)) is not None:
+    kind = SYSTEMS.get(spec.system)
+    if not isinstance(kind, HasComposeExport):
+        raise UnavailableError(
+            f"a compose project is written for {', '.join(exportable_systems())}, not for {spec.system}"
+        )
+    if (refusal := _refusal(spec, kind.compose.service)) is not None:
         raise refusal
     watched = any(service.kind == "exporter" for service in spec.services)
     roles = {spec.user: APP_PASSWORD, **(monitoring.PASSWORDS if watched else {})}
-    system = SYSTEMS[spec.system](spec, roles)
+    system = kind.compose.parts(spec, roles)
     watchers = monitoring.parts(spec, system.passwords)
     containers = {**system.containers, **watchers.containers}
     for node in spec.nodes:
-        own = containers[node.name]["environment"]
+        own = containers[node.name].setdefault("environment", {})
         assert isinstance(own, dict)
         own |= spec.environment
     ours = [name for name, container in containers.items() if container["image"] == IMAGE]
@@ -82,6 +82,11 @@ def compose_project(spec: ClusterSpec) -> dict[str, str]:
     }
 
 
+def exportable_systems() -> list[str]:
+    """Return the names of the systems that can be written as a project, sorted."""
+    return sorted(name for name, kind in SYSTEMS.items() if isinstance(kind, HasComposeExport))
+
+
 def kept_passwords(old: str, new: str) -> str:
     """Return the passwords that a project has, and of new ones those that it lacks. Both are texts of its ``.env``."""
     names = {line.partition("=")[0] for line in old.splitlines()}
@@ -95,12 +100,8 @@ def _named_volumes(mounts: object) -> list[str]:
     ]
 
 
-def _refusal(spec: ClusterSpec) -> UnavailableError | None:
-    if spec.system not in SYSTEMS:
-        return UnavailableError(
-            f"a compose project is written for {', '.join(SYSTEMS)}, not for {spec.system}"
-        )
-    own = SERVICES.get(spec.system)
+def _refusal(spec: ClusterSpec, own: str | None) -> UnavailableError | None:
+    """Return why a project cannot hold the cluster, or None. own: the kind of service that its system writes."""
     others = [service for service in spec.services if service.kind not in (own, *MONITORING_KINDS)]
     if others:
         has = f"{own} and monitoring" if own else "monitoring"

@@ -54,6 +54,12 @@ class ExporterConfig:
     sample_s: float = SAMPLE_S
     former_names: bool = field(default_factory=is_former_command)
 
+    @property
+    def probe_users(self) -> list[str]:
+        """The roles besides its own whose passwords the exporter needs."""
+        logins = ((self.balancer, self.balancer_user), (self.monitor, self.monitor_user))
+        return [user for target, user in logins if target is not None]
+
     def to_json(self) -> bytes:
         """Return it as the exporter's file holds it."""
         return json.dumps(asdict(self), indent=1).encode()

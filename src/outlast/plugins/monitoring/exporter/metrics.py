@@ -13,6 +13,7 @@ from prometheus_client.metrics_core import Metric
 from prometheus_client.registry import Collector
 
 from outlast.clock import now_ns, seconds_between
+from outlast.plugins.monitoring.exporter.probes import probes_of
 from outlast.plugins.monitoring.exporter.sample import NodeSample
 from outlast.plugins.monitoring.exporter.state import LabSamples, NodeSamples
 
@@ -174,18 +175,9 @@ def _managers(state: LabSamples) -> Iterator[Metric]:
                  (((name,), sample.is_up) for name, sample in said))  # fmt: skip
     yield _gauge("outlast_manager_state", "1, by the manager's word for the node", ("node", "state"),
                  (((name, sample.state), 1) for name, sample in said))  # fmt: skip
-    if state.config.system == "pgpool":
-        yield _counter(
-            "outlast_balancer_selects",
-            "queries that the balancer has sent to the node",
-            node,
-            (((name,), sample.selects) for name, sample in said),
-        )
-    if state.config.system == "pg_auto_failover":
-        yield _gauge("pg_auto_failover_node_state_health_code", "monitor's view: -1 unknown, 0 bad, 1 good", node,
-                     (((name,), sample.health) for name, sample in said))  # fmt: skip
-        yield _gauge("pg_auto_failover_node_state_reported_state_code", "state that the node reported, as a code", node,
-                     (((name,), sample.state_code) for name, sample in said))  # fmt: skip
+    for metric in probes_of(state.config.system).metrics:
+        rows = (((name,), getattr(sample, metric.field)) for name, sample in said)
+        yield (_counter if metric.is_counter else _gauge)(metric.name, metric.about, node, rows)
 
 
 def _store(state: LabSamples) -> Iterator[Metric]:

@@ -16,25 +16,13 @@ import psycopg
 from outlast.clock import now_ns, seconds_between
 from outlast.history.live import read_live
 from outlast.plugins.monitoring.exporter.config import ExporterConfig
-from outlast.plugins.monitoring.exporter.managers.base import ManagerProbe
-from outlast.plugins.monitoring.exporter.managers.patroni import PatroniProbe
-from outlast.plugins.monitoring.exporter.managers.pg_auto_failover import PgAutoFailoverProbe
-from outlast.plugins.monitoring.exporter.managers.pgpool import PgpoolProbe
+from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, StoreProbe, probes_of
 from outlast.plugins.monitoring.exporter.sample import QUERY, sample_of
 from outlast.plugins.monitoring.exporter.state import LabSamples, NodeSamples
-from outlast.plugins.monitoring.exporter.stores import STORES, Look
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 from outlast.units import NS_PER_S
 
-LOOK_TIMEOUT_S: Final = 1.0
 WHY_CHARS_MAX: Final = 160
-
-_MANAGERS: Final[dict[str, Callable[[ExporterConfig], ManagerProbe]]] = {
-    "patroni": PatroniProbe,
-    "pg_auto_failover": PgAutoFailoverProbe,
-    "pgpool": PgpoolProbe,
-}
-"""By system. A system without one has no manager that the exporter could ask."""
 
 
 class Sampler:
@@ -44,8 +32,8 @@ class Sampler:
         self.state = LabSamples(config)
         self._config = config
         self._folder = folder
-        make = _MANAGERS.get(config.system)
-        self._manager = make(config) if make else None
+        self._probes = probes_of(config.system)
+        self._manager = self._probes.manager(config) if self._probes.manager else None
 
     async def run(self) -> None:
         """Sample until cancelled."""
@@ -54,7 +42,7 @@ class Sampler:
                 group.create_task(self._watch(node))
             if self._manager is not None:
                 group.create_task(self._every_round(self._look_at_managers))
-            if self._config.dcs and (look := STORES.get(self._config.system)) is not None:
+            if self._config.dcs and (look := self._probes.store) is not None:
                 group.create_task(self._every_round(lambda: self._look_at_store(look)))
             group.create_task(self._every_round(self._look_at_run))
 
@@ -99,7 +87,7 @@ class Sampler:
         assert self._manager is not None
         self.state.managers = await self._manager.sample()
 
-    async def _look_at_store(self, look: Look) -> None:
+    async def _look_at_store(self, look: StoreProbe) -> None:
         self.state.store = await look(self._config.dcs)
 
     async def _look_at_run(self) -> None:

@@ -7,7 +7,6 @@ and the catalogue together.
 from __future__ import annotations
 
 import json
-from pathlib import Path
 from typing import Any, Final
 
 from grafana_foundation_sdk.builders import dashboard as make
@@ -16,10 +15,9 @@ from grafana_foundation_sdk.builders import stat as stat_panel
 from grafana_foundation_sdk.cog.encoder import JSONEncoder
 from grafana_foundation_sdk.models.dashboard import DataSourceRef
 
-from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS, FAULT_QUERY
+from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS, FAULT_QUERY, json_path
 from outlast.plugins.monitoring.grafana.model import Dashboard, DashboardPanel
 
-FOLDER: Final = Path(__file__).parent / "dashboards"
 SOURCE: Final = DataSourceRef(type_val="prometheus", uid="${datasource}")
 HEIGHTS: Final = {"stat": 4, "timeseries": 8, "state-timeline": 6, "table": 8}
 COLUMNS: Final = 24
@@ -80,9 +78,10 @@ def _faults() -> dict[str, Any]:
 
 def main() -> None:
     """Write every dashboard to its file."""
-    FOLDER.mkdir(exist_ok=True)
     for dashboard in DASHBOARDS:
-        (FOLDER / f"{dashboard.file}.json").write_text(grafana_json(dashboard))
+        path = json_path(dashboard.file)
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(grafana_json(dashboard))
 
 
 if __name__ == "__main__":

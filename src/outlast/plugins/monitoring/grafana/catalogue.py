@@ -1,34 +1,25 @@
-"""The dashboards there are. ``build`` makes Grafana's JSON of them.
-
-A new one is a file in ``boards``, a line here, and one run of ``python -m outlast.plugins.monitoring.grafana.build``.
-Every
-query is run by the tests on a Prometheus that watches a real cluster, and must bring something.
-"""
+"""The dashboards that plugins list. ``build`` makes Grafana's JSON of them."""
 
 from __future__ import annotations
 
+from importlib.resources import files
+from pathlib import Path
 from typing import Final
 
-from outlast.plugins.monitoring.grafana.boards import (
-    balancer,
-    cluster,
-    drill,
-    pg_auto_failover,
-    pgpool,
-    raft,
-    read_write,
-)
+from outlast.errors import UnavailableError
+from outlast.plugins.monitoring.grafana.model import Dashboard
+from outlast.registry import Registry
 
-DASHBOARDS: Final = (
-    cluster.BOARD,
-    read_write.BOARD,
-    pg_auto_failover.BOARD,
-    balancer.BOARD,
-    pgpool.BOARD,
-    raft.BOARD,
-    drill.BOARD,
-)
-"""All dashboards."""
+_LISTED: Final[Registry[Dashboard]] = Registry("dashboards", Dashboard)
+
+DASHBOARDS: Final = tuple(sorted(_LISTED.values(), key=lambda board: board.rank))
 
 FAULT_QUERY: Final = "outlast_drill_fault_active"
-"""Brings a series for each fault that is active: its stretches are shown as annotations."""
+"""Has a series for each active fault, which dashboards show as annotations."""
+
+
+def json_path(file: str) -> Path:
+    """Return where a dashboard's JSON is: in the directory ``dashboards`` of the plugin that lists it."""
+    if (owner := _LISTED.plugin_of(file)) is None:
+        raise UnavailableError(f"no plugin lists a dashboard called {file}", hint="outlast ls dashboards")
+    return Path(str(files(owner.package))) / "dashboards" / f"{file}.json"

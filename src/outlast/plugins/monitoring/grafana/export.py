@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import json
-from importlib.resources import files
 from pathlib import Path
 from typing import Final
 
 from outlast.errors import UnavailableError
 from outlast.former_name import program_name
-from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS
+from outlast.plugins.monitoring.grafana.catalogue import DASHBOARDS, json_path
 
 DASHBOARDS_FOLDER: Final = "dashboards"
 PROVISIONING_FOLDER: Final = "provisioning"
@@ -17,7 +16,13 @@ PROVISIONING_FOLDER: Final = "provisioning"
 
 def dashboard_json(file: str) -> str:
     """Return a shipped dashboard, by its file's name without .json."""
-    return (files("outlast.plugins.monitoring.grafana") / "dashboards" / f"{file}.json").read_text()
+    try:
+        return json_path(file).read_text()
+    except OSError as error:
+        raise UnavailableError(
+            f"cannot read the dashboard {error.filename}: {error.strerror}",
+            hint="python -m outlast.plugins.monitoring.grafana.build writes it",
+        ) from error
 
 
 def provisioned(place: str, prometheus_url: str) -> dict[str, str]:

@@ -39,7 +39,14 @@ class DashboardRow:
 
 @dataclass(frozen=True, slots=True)
 class Dashboard:
-    """One dashboard. file: its name without .json. system: whose cluster fills it. faults: shown as annotations."""
+    """One dashboard.
+
+    Attributes:
+        file: The name under which its plugin lists it. Its JSON is ``dashboards/FILE.json`` in that plugin.
+        system: The system whose cluster fills it.
+        faults: Whether faults are shown as annotations.
+        rank: Dashboards of a lower rank are listed first.
+    """
 
     file: str
     uid: str
@@ -48,6 +55,7 @@ class Dashboard:
     system: str
     rows: tuple[DashboardRow, ...]
     faults: bool = True
+    rank: int = 100
 
     def panels(self) -> tuple[DashboardPanel, ...]:
         """Return all panels in order."""

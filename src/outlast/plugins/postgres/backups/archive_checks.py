@@ -7,7 +7,7 @@ from typing import Final
 
 import psycopg
 
-from outlast.clusters.diagnosis import CheckState
+from outlast.clusters.diagnosis import CheckState, Problem
 from outlast.errors import OutlastError
 from outlast.plugins.postgres.backups.backup import Repository
 from outlast.systems.base import Cluster, ClusterView, HasServers
@@ -21,10 +21,8 @@ FROM pg_stat_archiver WHERE current_setting('archive_mode') <> 'off'
 _SEGMENT: Final = re.compile("[0-9A-F]{24}")
 """Not the history of a timeline, a part of a segment or the note of a backup, which are archived too."""
 
-Wrong = tuple[CheckState, str, str | None]
 
-
-async def archive(cluster: Cluster, view: ClusterView) -> list[Wrong]:
+async def archive(cluster: Cluster, view: ClusterView) -> list[Problem]:
     """A primary that cannot archive; an archive without what its server believes to be there; no backup yet."""
     if view.primary is None or not isinstance(cluster, HasServers):
         return []

@@ -25,10 +25,11 @@ from outlast.plugins.postgres.backups.backup_options import global_section, refu
 from outlast.plugins.postgres.builds.chosen import postgres_of, postgres_origin
 from outlast.plugins.postgres.builds.install import find, installed
 from outlast.plugins.postgres.section import POSTGRESQL
+from outlast.plugins.postgres.builds.packages import postgres_package_hint
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID, SUPERUSER
 from outlast.plugins.postgres.servers.server import PostgresServer, quote
 from outlast.systems.base import Cluster, HasPrimary
-from outlast.systems.programs import postgres_package_hint, program, self_description
+from outlast.systems.programs import program, self_description
 from outlast.systems.wait import wait_for
 
 PROGRAM: Final = "pgbackrest"

@@ -77,13 +77,14 @@ PGBOUNCER: Final = DefaultsTable(
 )
 
 
-def rendered_service(spec: ClusterSpec, service: ServiceSpec) -> list[RenderedSettings]:
-    """Return the settings of an HAProxy or a PgBouncer; [] for any other service."""
-    if service.kind == "pgbouncer":
-        section = pgbouncer_config(spec, service, "").partition("[pgbouncer]")[2]
-        return [RenderedSettings(PGBOUNCER, assignments(section), PGBOUNCER_SECTION.of(spec))]
-    if service.kind != "haproxy":
-        return []
+def rendered_pgbouncer(spec: ClusterSpec, service: ServiceSpec) -> list[RenderedSettings]:
+    """Return the settings of a PgBouncer."""
+    section = pgbouncer_config(spec, service, "").partition("[pgbouncer]")[2]
+    return [RenderedSettings(PGBOUNCER, assignments(section), PGBOUNCER_SECTION.of(spec))]
+
+
+def rendered_haproxy(spec: ClusterSpec, service: ServiceSpec) -> list[RenderedSettings]:
+    """Return the settings of an HAProxy."""
     conf = config_text(spec, service, dict.fromkeys((Role.PRIMARY, Role.STANDBY)), metrics=False)
     usual = asdict(HaproxySpec())
     changed = [name for name, value in asdict(HAPROXY_SECTION.of(spec)).items() if value != usual[name]]

@@ -32,6 +32,7 @@ from outlast.routes.base import services_of
 from outlast.systems import http
 from outlast.systems.base import Cluster, HasHealthChecks, HealthCheck, Role, RouteView
 from outlast.systems.credentials import PASSFILE
+from outlast.systems.on_demand import on_demand
 from outlast.systems.programs import missing, program, self_description
 from outlast.systems.service import Service
 from outlast.systems.wait import wait_for
@@ -87,6 +88,8 @@ class HaproxyService(Service):
     processes: tuple[str, ...] = (HEALTH_PROCESS, PROCESS)
     logs: Mapping[str, str] = {"haproxy": "log/haproxy.log", "health": "log/health.log"}
     relays_tls = True
+    rendered_settings = on_demand(".defaults:rendered_haproxy")
+    config_files = on_demand(".export:haproxy_files")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what the installed HAProxy refuses of its settings, or None."""

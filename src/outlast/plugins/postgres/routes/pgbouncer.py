@@ -28,6 +28,7 @@ from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.settings import text
 from outlast.routes.base import services_of
 from outlast.systems.base import Cluster, Role, RouteView
+from outlast.systems.on_demand import on_demand
 from outlast.systems.programs import missing, program
 from outlast.systems.service import Service
 from outlast.systems.wait import wait_for
@@ -78,6 +79,8 @@ class PgbouncerService(Service):
     ports: Mapping[str, int] = {"": CLIENT_PORT}
     processes: tuple[str, ...] = (PROCESS,)
     logs: Mapping[str, str] = {"pgbouncer": "log/pgbouncer.log"}
+    rendered_settings = on_demand(".defaults:rendered_pgbouncer")
+    config_files = on_demand(".export:pgbouncer_files")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what the installed PgBouncer refuses of its settings, or None."""

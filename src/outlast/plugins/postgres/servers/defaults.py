@@ -76,6 +76,7 @@ PGBACKREST: Final = DefaultsTable(
     "pgBackRest",
     {**pgbackrest.OPTIONS, "log-level-console": "warn", "log-level-file": "info", "log-level-stderr": "warn"},
     wiring="(repo1|lock|spool)-path",
+    rank=1,
 )
 
 

@@ -73,4 +73,5 @@ BOARD: Final = Dashboard(
             ),
         ),
     ),
+    rank=40,
 )

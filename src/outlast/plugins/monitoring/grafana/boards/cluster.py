@@ -106,4 +106,5 @@ BOARD: Final = Dashboard(
             ),
         ),
     ),
+    rank=10,
 )

@@ -86,4 +86,5 @@ BOARD: Final = Dashboard(
             ),
         ),
     ),
+    rank=70,
 )

@@ -87,4 +87,5 @@ BOARD: Final = Dashboard(
             ),
         ),
     ),
+    rank=20,
 )

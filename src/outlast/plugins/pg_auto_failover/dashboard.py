@@ -62,4 +62,5 @@ BOARD: Final = Dashboard(
             ),
         ),
     ),
+    rank=30,
 )

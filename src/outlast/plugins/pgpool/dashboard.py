@@ -41,4 +41,5 @@ BOARD: Final = Dashboard(
             ),
         ),
     ),
+    rank=50,
 )

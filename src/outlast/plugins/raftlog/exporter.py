@@ -1,19 +1,15 @@
-"""Consensus stores as the exporter sees them: a function a system, asked once a round."""
+"""raftlog as the exporter sees it, over its admin API."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Sequence
 from typing import Final
 
-from outlast.plugins.monitoring.exporter import etcd
 from outlast.plugins.monitoring.exporter.config import ExporterTarget
+from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, SystemProbes
 from outlast.plugins.monitoring.exporter.state import MemberSample, StoreSample
 from outlast.systems import http
-
-LOOK_TIMEOUT_S: Final = 1.0
-
-Look = Callable[[Sequence[ExporterTarget]], Awaitable[StoreSample]]
 
 
 async def look_at_raftlog(members: Sequence[ExporterTarget]) -> StoreSample:
@@ -55,9 +51,4 @@ async def _can_read(member: ExporterTarget) -> bool:
     return answer.status in (200, 404)
 
 
-STORES: Final[Mapping[str, Look]] = {
-    "patroni": etcd.look,
-    "etcd": etcd.look,
-    "raftlog": look_at_raftlog,
-}
-"""By system."""
+PROBES: Final = SystemProbes(store=look_at_raftlog)

@@ -124,4 +124,5 @@ BOARD: Final = Dashboard(
             ),
         ),
     ),
+    rank=60,
 )

@@ -8,10 +8,10 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from outlast.plugins.monitoring.exporter.config import ExporterTarget
+from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, SystemProbes
 from outlast.plugins.monitoring.exporter.state import MemberSample, StoreSample
 from outlast.systems import http
 
-LOOK_TIMEOUT_S: Final = 1.0
 _NOBODY: Final = MemberSample(is_up=False)
 
 
@@ -85,3 +85,6 @@ async def _status(member: ExporterTarget) -> MemberSample:
         term=int(body.get("raftTerm", 0)),
         index=int(body.get("raftIndex", 0)),
     )
+
+
+PROBES: Final = SystemProbes(store=look)

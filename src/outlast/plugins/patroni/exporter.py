@@ -7,9 +7,9 @@ import json
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.plugins.monitoring.exporter import etcd
+from outlast.plugins.etcd import exporter as etcd
 from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
-from outlast.plugins.monitoring.exporter.managers.base import LOOK_TIMEOUT_S
+from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, SystemProbes
 from outlast.plugins.monitoring.exporter.state import ManagerSample
 from outlast.systems import http
 
@@ -62,3 +62,6 @@ def _parsed(text: str | None) -> dict[str, object]:
     except ValueError:
         return {}
     return value if isinstance(value, dict) else {}
+
+
+PROBES: Final = SystemProbes(PatroniProbe, etcd.look)

@@ -13,7 +13,7 @@ from typing import Final
 import psycopg
 
 from outlast.plugins.monitoring.exporter.config import ExporterConfig
-from outlast.plugins.monitoring.exporter.managers.base import LOOK_TIMEOUT_S
+from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, ManagerMetric, SystemProbes
 from outlast.plugins.monitoring.exporter.state import ManagerSample
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
@@ -105,3 +105,16 @@ def manager_sample(state: str, health: int, priority: int, silent_s: float) -> M
         health=health,
         state_code=STATE_CODES.get(state, UNKNOWN),
     )
+
+
+_METRICS: Final = (
+    ManagerMetric(
+        "pg_auto_failover_node_state_health_code", "monitor's view: -1 unknown, 0 bad, 1 good", "health"
+    ),
+    ManagerMetric(
+        "pg_auto_failover_node_state_reported_state_code",
+        "state that the node reported, as a code",
+        "state_code",
+    ),
+)
+PROBES: Final = SystemProbes(PgAutoFailoverProbe, metrics=_METRICS)

@@ -9,7 +9,7 @@ from typing import Final
 import psycopg
 
 from outlast.plugins.monitoring.exporter.config import ExporterConfig
-from outlast.plugins.monitoring.exporter.managers.base import LOOK_TIMEOUT_S
+from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, ManagerMetric, SystemProbes
 from outlast.plugins.monitoring.exporter.state import ManagerSample
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
@@ -67,3 +67,9 @@ def backend_sample(status: str, role: str, selects: int) -> ManagerSample:
         can_promote=status in _UP and role == "standby",
         selects=selects,
     )
+
+
+_SELECTS: Final = ManagerMetric(
+    "outlast_balancer_selects", "queries that the balancer has sent to the node", "selects", is_counter=True
+)
+PROBES: Final = SystemProbes(PgpoolProbe, metrics=(_SELECTS,))

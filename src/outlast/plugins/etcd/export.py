@@ -1,0 +1,19 @@
+"""etcd's options for the user's own machines."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.etcd.section import ETCD, etcd_options
+
+ETCD_FILE: Final = "etcd.env"
+
+
+def config_files(spec: ClusterSpec) -> dict[str, str]:
+    """Return the options that the user has set as an environment file; nothing if there are none."""
+    options = etcd_options(ETCD.of(spec))
+    variables = "".join(f"ETCD_{name.upper().replace('-', '_')}={value}\n" for name, value in options.items())
+    return (
+        {ETCD_FILE: f"# Add these to the environment of every etcd member.\n{variables}"} if options else {}
+    )

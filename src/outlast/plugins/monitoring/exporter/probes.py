@@ -1,0 +1,54 @@
+"""How the exporter asks a system's manager and consensus store. A plugin lists its probes under the system's name.
+
+The exporter also runs in exported Compose projects, so a module with probes may import only the standard library,
+psycopg and modules of Outlast that need nothing else.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final, Protocol
+
+from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast.plugins.monitoring.exporter.state import ManagerSample, StoreSample
+from outlast.registry import Registry
+
+LOOK_TIMEOUT_S: Final = 1.0
+
+StoreProbe = Callable[[Sequence[ExporterTarget]], Awaitable[StoreSample]]
+
+
+class ManagerProbe(Protocol):
+    """Asks a system's manager once a round. A manager that does not answer gives a sample, not an error."""
+
+    async def sample(self) -> Mapping[str, ManagerSample]:
+        """Return what the manager reports about each node, within LOOK_TIMEOUT_S."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class ManagerMetric:
+    """A metric by node that only one system has. field: the attribute of ManagerSample that holds its value."""
+
+    name: str
+    about: str
+    field: str
+    is_counter: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class SystemProbes:
+    """What the exporter can ask of a system besides its PostgreSQL servers."""
+
+    manager: Callable[[ExporterConfig], ManagerProbe] | None = None
+    store: StoreProbe | None = None
+    metrics: tuple[ManagerMetric, ...] = ()
+
+
+EXPORTER_PROBES: Final[Registry[SystemProbes]] = Registry("exporter_probes", SystemProbes)
+
+
+def probes_of(system: str) -> SystemProbes:
+    """Return a system's probes, which are empty if its plugin lists none."""
+    return EXPORTER_PROBES.get(system, SystemProbes())

@@ -1,0 +1,38 @@
+"""What a system tells Prometheus and the exporter about its members."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Protocol, runtime_checkable
+
+from outlast.clusters.system_registry import system
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.monitoring.exporter.config import ExporterConfig
+from outlast.plugins.monitoring.prometheus import ScrapeJob
+
+
+@dataclass(frozen=True, slots=True)
+class SystemMonitoring:
+    """How a system is monitored.
+
+    Attributes:
+        jobs: Returns the members that serve metrics of their own.
+        exporter_config: Adds the members that the system's probes ask to the exporter's configuration.
+    """
+
+    jobs: Callable[[ClusterSpec], Sequence[ScrapeJob]] = lambda _spec: ()
+    exporter_config: Callable[[ClusterSpec, ExporterConfig], ExporterConfig] = lambda _spec, config: config
+
+
+@runtime_checkable
+class Monitored(Protocol):
+    """A system with more to monitor than its PostgreSQL servers and the running drill."""
+
+    monitoring: SystemMonitoring
+
+
+def monitoring_of(spec: ClusterSpec) -> SystemMonitoring:
+    """Return how a cluster's system is monitored. The default adds nothing."""
+    kind = system(spec.system)
+    return kind.monitoring if isinstance(kind, Monitored) else SystemMonitoring()

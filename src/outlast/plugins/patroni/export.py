@@ -1,0 +1,65 @@
+"""patroni.yml for the user's own machines: directories are Debian's, and passwords come from the environment."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.clusters import exports
+from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.plugins.etcd import export as etcd
+from outlast.plugins.etcd.member import CLIENT_PORT
+from outlast.plugins.patroni import settings
+from outlast.plugins.patroni.section import PATRONI
+from outlast.plugins.postgres.servers.seed import SUPERUSER
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines
+
+DATA_DIR: Final = "/var/lib/postgresql/data"
+_PASSWORDS: Final = "PATRONI_SUPERUSER_PASSWORD, PATRONI_REPLICATION_PASSWORD and PATRONI_RESTAPI_PASSWORD"
+
+
+def config_files(spec: ClusterSpec, defaults: Mapping[str, object] | None = None) -> dict[str, str]:
+    """Return each node's patroni.yml, and etcd's options. defaults: for keys that the cluster does not set."""
+    files = {f"{node.name}.patroni.yml": _patroni_yml(spec, node, defaults or {}) for node in spec.nodes}
+    return files | etcd.config_files(spec)
+
+
+def configurations(
+    spec: ClusterSpec, patroni_defaults: Mapping[str, object] | None = None, *, metrics: bool = False
+) -> dict[str, str]:
+    """Return all files of a cluster and its services, with other defaults in each patroni.yml."""
+    files = exports.config_files(spec, metrics=metrics)
+    return files | config_files(spec, patroni_defaults) if spec.system == "patroni" else files
+
+
+def _patroni_yml(spec: ClusterSpec, node: NodeSpec, defaults: Mapping[str, object]) -> str:
+    document: dict[str, object] = {
+        "scope": spec.name,
+        "name": node.name,
+        "restapi": {
+            "listen": f"{node.address}:{settings.REST_PORT}",
+            "connect_address": f"{node.address}:{settings.REST_PORT}",
+            "authentication": {"username": settings.REST_USER},
+        },
+        "etcd3": {"hosts": [f"{member.address}:{CLIENT_PORT}" for member in spec.dcs]},
+        "bootstrap": {
+            "dcs": settings.dynamic_document(spec, settings.timing(spec)),
+            "initdb": [{"encoding": "UTF8"}, "data-checksums" if spec.checksums else "no-data-checksums"],
+            "pg_hba": hba_lines(spec),
+        },
+        "postgresql": {
+            "listen": f"{node.address},127.0.0.1:{POSTGRES_PORT}",
+            "connect_address": f"{node.address}:{POSTGRES_PORT}",
+            "data_dir": DATA_DIR,
+            "authentication": {"superuser": {"username": SUPERUSER}, "replication": {"username": REPLICATOR}},
+        },
+        "watchdog": {"mode": "required" if spec.watchdog else "off"},
+        "tags": settings.member_tags(node),
+    }
+    if spec.version is not None:
+        document = settings.merge(
+            document, {"postgresql": {"bin_dir": f"/usr/lib/postgresql/{spec.version}/bin"}}
+        )
+    own = {key: value for key, value in PATRONI.of(spec).items() if key not in settings.DYNAMIC_KEYS}
+    head = f"# The node {node.name} of {spec.name}. Passwords come from the environment: {_PASSWORDS}."
+    return f"{head}\n{exports.yaml_text(settings.merge(settings.merge(document, defaults), own))}"

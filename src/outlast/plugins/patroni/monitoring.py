@@ -1,0 +1,22 @@
+"""Where Prometheus and the exporter find Patroni and its etcd."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.etcd.monitoring import members_job, with_members
+from outlast.plugins.monitoring.prometheus import ScrapeJob
+from outlast.plugins.monitoring.system_monitoring import SystemMonitoring
+from outlast.plugins.patroni.settings import REST_PORT
+
+PATRONI_SCRAPE_S: Final = 5
+"""The process that holds the leader lock also serves the REST API, so it must not be kept busy."""
+
+
+def _jobs(spec: ClusterSpec) -> list[ScrapeJob]:
+    managers = {f"{node.address}:{REST_PORT}": {"node": node.name} for node in spec.nodes}
+    return [members_job(spec.dcs), ScrapeJob("patroni", managers, PATRONI_SCRAPE_S)]
+
+
+MONITORING: Final = SystemMonitoring(_jobs, lambda spec, config: with_members(config, spec.dcs))

@@ -1,0 +1,22 @@
+"""Where the exporter finds the monitor, and how it logs in."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast.plugins.monitoring.system_monitoring import SystemMonitoring
+from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE
+from outlast.plugins.pg_auto_failover.settings import MONITOR_USER, monitor
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+
+
+def _with_monitor(spec: ClusterSpec, config: ExporterConfig) -> ExporterConfig:
+    service = monitor(spec)
+    target = ExporterTarget(service.name, service.address, POSTGRES_PORT)
+    return replace(config, monitor=target, monitor_database=MONITOR_DATABASE, monitor_user=MONITOR_USER)
+
+
+MONITORING: Final = SystemMonitoring(exporter_config=_with_monitor)

@@ -1,0 +1,21 @@
+"""Where the exporter finds Pgpool-II."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast.plugins.monitoring.system_monitoring import SystemMonitoring
+from outlast.plugins.pgpool.settings import MAIN_PORT, balancers
+
+
+def _with_balancer(spec: ClusterSpec, config: ExporterConfig) -> ExporterConfig:
+    targets = (
+        ExporterTarget(one.name, spec.virtual_address() or one.address, MAIN_PORT) for one in balancers(spec)
+    )
+    return replace(config, balancer=next(targets, None))
+
+
+MONITORING: Final = SystemMonitoring(exporter_config=_with_balancer)

@@ -1,0 +1,116 @@
+"""What ``outlast doctor`` checks of PostgreSQL: its installations, and a cluster's replication, data and archive."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+import psycopg
+
+from outlast.clusters.cluster_checks import STANDBY_ROLES, standbys_answer
+from outlast.clusters.diagnosis import CheckState, Diagnosis, Problem, unseen
+from outlast.plugins.postgres.backups.archive_checks import archive
+from outlast.plugins.postgres.builds.install import installed
+from outlast.plugins.postgres.builds.packages import postgres_package_hint
+from outlast.plugins.postgres.servers import contents
+from outlast.systems.base import (
+    Cluster,
+    ClusterView,
+    HasServers,
+    NodeView,
+)
+
+STALL_LOOK_S: Final = 1.0
+STALL_BYTES_MIN: Final = 1024 * 1024
+CATCH_UP_TIMEOUT_S: Final = 5.0
+LOOK_TIMEOUT_S: Final = 10.0
+
+_FOLLOWS: Final = ("streaming", "secondary")
+"""What Patroni and PostgreSQL, and what pg_auto_failover calls a standby that follows."""
+
+_NOT_KNOWN: Final = ("", "unknown", "not known")
+"""What is said of a standby by a manager or a primary that was not reached."""
+
+
+def check_postgres() -> list[Diagnosis]:
+    """Return the installed versions of PostgreSQL."""
+    diagnoses = [
+        Diagnosis("postgresql", CheckState.OK, f"{install.version} ({install.source}, {install.bin_dir})")
+        for install in installed()
+    ]
+    remedy = f"outlast install postgresql 17; or {postgres_package_hint()}"
+    return diagnoses or [Diagnosis("postgresql", CheckState.BAD, "none was found", remedy)]
+
+
+async def _replication(cluster: Cluster, view: ClusterView) -> list[Problem]:
+    """A standby that runs, and does not stream, has paused, or falls behind without moving."""
+    problems = await standbys_answer(cluster, view)
+    if view.primary is None or not isinstance(cluster, HasServers):
+        return problems
+    await asyncio.sleep(STALL_LOOK_S)
+    later = await cluster.view()
+    for node in view.nodes:
+        is_running = node.role in STANDBY_ROLES and node.lsn is not None
+        if is_running and (stall := await _stall(cluster, node, later.node(node.name))):
+            state, found, remedy = stall
+            problems.append((state, f"{node.name}: {found}", remedy))
+    return problems
+
+
+async def _stall(cluster: HasServers, before: NodeView, now: NodeView) -> Problem | None:
+    try:
+        connection = await cluster.connect(before.name)
+        async with connection:
+            row = await (
+                await connection.execute("SELECT pg_is_in_recovery() AND pg_is_wal_replay_paused()")
+            ).fetchone()
+    except (psycopg.Error, OSError, TimeoutError) as error:
+        return unseen(str(error).strip() or "it does not answer", "nodes run")
+    if row == (True,):
+        return (
+            CheckState.BAD,
+            "replay is paused",
+            f"outlast psql --superuser --node {before.name} -- -c 'select pg_wal_replay_resume()'",
+        )
+    logs = f"outlast logs {before.name}"
+    if before.state not in _FOLLOWS and now.state not in _FOLLOWS:
+        if now.state in _NOT_KNOWN:
+            return CheckState.UNSEEN, "could not look: whether it streams is not known", logs
+        return CheckState.BAD, f"it does not stream but is {now.state}", logs
+    if (now.lag_bytes or 0) >= STALL_BYTES_MIN and now.lsn == before.lsn:
+        return CheckState.BAD, f"it is {now.lag_bytes} bytes behind and does not move", logs
+    return None
+
+
+async def _data(cluster: Cluster, view: ClusterView) -> list[Problem]:
+    """Nodes whose tables do not hold the same as the primary's at one position."""
+    if not isinstance(cluster, HasServers):
+        return []
+    if view.primary is None:
+        return [unseen("no primary to compare the others with", "leader and failover")]
+    standbys = [node.name for node in view.nodes if node.role in STANDBY_ROLES and node.lsn is not None]
+    try:
+        compared = await contents.compare(
+            lambda node, database: cluster.connect(node, database=database, timeout_s=LOOK_TIMEOUT_S),
+            view.primary,
+            standbys,
+            CATCH_UP_TIMEOUT_S,
+        )
+    except (psycopg.Error, OSError, TimeoutError) as error:
+        return [
+            (
+                CheckState.UNSEEN,
+                f"the tables could not be compared: {str(error).strip()}",
+                "try again while nobody writes",
+            )
+        ]
+    return [
+        (CheckState.BAD, f"{difference.node} holds other rows than {view.primary}: {difference.database}.{table}",
+         f"outlast reseed {difference.node}")
+        for difference in compared
+        for table in difference.tables
+    ]  # fmt: skip
+
+
+MACHINE_CHECKS: Final = (check_postgres,)
+EXAMINATIONS: Final = {"replication": _replication, "same data": _data, "archive": archive}

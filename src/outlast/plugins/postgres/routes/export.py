@@ -1,0 +1,33 @@
+"""haproxy.cfg and pgbouncer.ini for the user's own machines."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.clusters.system_registry import system
+from outlast.config.cluster import ClusterSpec, ServiceSpec
+from outlast.plugins.postgres.routes.haproxy import config_text
+from outlast.plugins.postgres.routes.pgbouncer import pgbouncer_config
+from outlast.systems.base import HasHealthChecks, Role
+
+USERLIST: Final = "/etc/pgbouncer/userlist.txt"
+_NO_HEALTH_CHECK: Final = (
+    "# The nodes are asked at ports of 127.0.0.1, where a lab has a program that tells a primary from a standby:\n"
+    "# put one of yours there.\n"
+)
+
+
+def haproxy_files(spec: ClusterSpec, service: ServiceSpec, *, metrics: bool) -> dict[str, str]:
+    """Return haproxy.cfg, with the system's health checks if it has any."""
+    kind = system(spec.system)
+    health_check = kind.health_check if isinstance(kind, HasHealthChecks) else None
+    checks = {role: health_check(role) if health_check else None for role in (Role.PRIMARY, Role.STANDBY)}
+    note = "" if health_check else _NO_HEALTH_CHECK
+    return {"haproxy.cfg": note + config_text(spec, service, checks, metrics=metrics)}
+
+
+def pgbouncer_files(spec: ClusterSpec, service: ServiceSpec, *, metrics: bool) -> dict[str, str]:
+    """Return pgbouncer.ini. PgBouncer has no endpoint for Prometheus."""
+    return {
+        "pgbouncer.ini": f"; Passwords of the users: {USERLIST}.\n{pgbouncer_config(spec, service, USERLIST)}"
+    }

@@ -1,0 +1,27 @@
+"""Where Prometheus and the exporter find the members of a raftlog."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast.plugins.monitoring.prometheus import ScrapeJob
+from outlast.plugins.monitoring.system_monitoring import SystemMonitoring
+from outlast.plugins.raftlog.settings import ADMIN_PORT
+
+
+def _jobs(spec: ClusterSpec) -> list[ScrapeJob]:
+    return [
+        ScrapeJob("raftlog", {f"{node.address}:{ADMIN_PORT}": {"node": node.name} for node in spec.nodes})
+    ]
+
+
+def _with_members(spec: ClusterSpec, config: ExporterConfig) -> ExporterConfig:
+    return replace(
+        config, dcs=tuple(ExporterTarget(node.name, node.address, ADMIN_PORT) for node in spec.nodes)
+    )
+
+
+MONITORING: Final = SystemMonitoring(_jobs, _with_members)
