@@ -5,11 +5,13 @@ tests/contract/faults/test_every_kind_of_target.py injects accepted pairs of eac
 
 from __future__ import annotations
 
+from typing import get_args
+
 import pytest
 
-from outlast.clusters.system_registry import SYSTEMS
 from outlast.clusters.unstarted import PlannedLab, unstarted
 from outlast.config import SYMBOLIC_TARGETS, load_cluster
+from outlast.clusters.system_registry import SYSTEMS
 from outlast.errors import UnavailableError
 from outlast.faults.aim import check_injection
 from outlast.faults.base import with_defaults
