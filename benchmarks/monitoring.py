@@ -17,10 +17,9 @@ from benchmarks.idle import SETTLE_S
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters import lifecycle, lookup
 from outlast.config import load_cluster
-from outlast.config.cluster import MONITORING_KINDS
 from outlast.hosts.residue import take_census
 from outlast.plugins.monitoring.exporter_service import ROLE
-from outlast.plugins.monitoring.services import with_monitoring
+from outlast.plugins.monitoring.services import MONITORING_KINDS, with_monitoring
 
 NODES = "six-node"
 ANSWERS = 30

@@ -21,6 +21,8 @@ from weakref import WeakKeyDictionary
 
 import pytest
 
+from outlast.plugins import DEFAULT_SYSTEM
+
 if TYPE_CHECKING:
     from outlast.api import Cluster, Limits, OwnCluster
 
@@ -75,11 +77,11 @@ _SHOWN: Final[WeakKeyDictionary[pytest.Item, tuple[int, int]]] = WeakKeyDictiona
 class ClusterRequest:
     """A cluster as a test asks for it. settings: as JSON, so that equal requests are equal."""
 
-    what: str = "patroni"
+    what: str = DEFAULT_SYSTEM
     settings: str = "{}"
 
     @classmethod
-    def of(cls, what: str = "patroni", scope: str | None = None, **settings: Any) -> ClusterRequest:
+    def of(cls, what: str = DEFAULT_SYSTEM, scope: str | None = None, **settings: Any) -> ClusterRequest:
         """Return what the arguments of the marker say."""
         return cls(what, json.dumps(settings, sort_keys=True))
 
@@ -323,7 +325,7 @@ def _wanted(given: object, config: pytest.Config) -> ClusterRequest:
             f"{FIXTURE} takes a preset's name or a dict of its marker's arguments, got {given!r}"
         )
     settings = list(config.getini("ha_cluster"))
-    what = settings.pop(0) if settings and "=" not in settings[0] else "patroni"
+    what = settings.pop(0) if settings and "=" not in settings[0] else DEFAULT_SYSTEM
     return ClusterRequest.of(what, **dict(_setting(word, "ha_cluster") for word in settings))
 
 

@@ -15,6 +15,7 @@ from outlast.clusters import lookup
 from outlast.config import load_cluster
 from outlast.errors import ConfigError
 from outlast.history.fast_forward import FAST_FORWARD
+from outlast.plugins import DEFAULT_SYSTEM
 from outlast.routes.registry import with_route
 
 NAME_BYTES: Final = 3
@@ -22,7 +23,7 @@ STEM_MAX: Final = 30
 
 
 def cluster(
-    what: str = "patroni",
+    what: str = DEFAULT_SYSTEM,
     *,
     lab: str | None = None,
     dsn: str | None = None,

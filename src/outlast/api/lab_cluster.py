@@ -347,7 +347,7 @@ class OwnCluster(ClusterHandle):
             title=f"A test with the load {workload}",
             workload={workload: spec},
             duration_s=LONGEST_S,
-            route=route,  # type: ignore[arg-type]
+            route=route,
             checks=dict(limits or {}),
             settle_s=self.limits.ready_s,
             recovery_s=self.limits.ready_s,

@@ -1,13 +1,13 @@
-"""What a person writes, made into frozen, validated values.
+"""Turns cluster and drill files into frozen, validated values.
 
     preset or file ─▶ document ─▶ with --set ─▶ validated ─▶ ClusterSpec, DrillSpec
 
-`document` reads text under limits and remembers lines; `overrides` sets single keys; `validate` turns a
-document into a model, or into one ConfigError that names file, key and line; `cluster` and `drill` are the
-models, `loader` is the way in.
+``loader`` is the entry point. ``document`` parses text and remembers lines, ``overrides`` applies ``--set``, and
+``validate`` returns a model or one ConfigError with file, key and line. ``cluster`` and ``drill`` are the models.
+Plugins extend them through ``sections``, ``traits`` and ``choices``.
 
-Each name is imported when it is first asked for (PEP 562): a command that only looks at a lab needs the model of
-a cluster, and neither YAML nor drills. __init__.pyi says the same to type checkers.
+Each name is imported on first use (PEP 562), because a command that only reads a lab needs neither YAML nor drills.
+``__init__.pyi`` lists the same names for type checkers.
 """
 
 from importlib import import_module

@@ -19,9 +19,9 @@ def buildable() -> Iterator[str]:
 
 
 def _buildable(value: object) -> str:
-    if value not in buildable():
+    if not isinstance(value, str) or value not in buildable():
         raise ValueError(f"must be one of {', '.join(dict.fromkeys(buildable()))}")
-    return str(value)
+    return value
 
 
 def _absolute(path: str) -> str:

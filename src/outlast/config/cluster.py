@@ -50,13 +50,9 @@ from outlast.errors import PluginError
 from outlast.moved import moved_names
 from outlast.registry import default_system
 
-WITHOUT_SERVERS = ("etcd", "raftlog")
-"""Systems whose nodes are not PostgreSQL servers."""
 Role = Literal["primary", "standby", "read-only"]
 Sync = Literal["off", "on", "strict", "quorum"]
 Profile = Literal["default", "fast"]
-MONITORING_KINDS: tuple[ServiceKind, ...] = ("exporter", "prometheus", "alertmanager", "grafana")
-"""Services that watch the cluster and are no part of it."""
 
 NODES_MAX = 32
 DCS_MAX = 7
@@ -261,7 +257,7 @@ class ClusterSpec(Sectioned):
         default=0,
         description="further rows made for the dataset in all, the same ones always; healthcare alone",
     )
-    sections: SectionsField = Field(default=None, exclude=True)
+    sections: SectionsField = Field(default_factory=dict, exclude=True)
     environment: Mapping[str, Line] = Field(
         default_factory=dict, repr=False, description="environment variables of the manager's processes"
     )

@@ -46,7 +46,8 @@ SectionsField = Annotated[Mapping[str, object], PlainValidator(_validated)]
 
 
 def _json_schema(section: ClusterSection[Any], handler: GetJsonSchemaHandler) -> JsonSchemaValue:
-    schema = handler(TypeAdapter(section.annotation or section.default).core_schema)
+    annotation: Any = section.annotation or section.model
+    schema = handler(TypeAdapter(annotation).core_schema)
     default = section.to_json(section.default())
     stated = (
         {} if isinstance(default, dict) else {"default": default}

@@ -13,7 +13,7 @@ from pydantic import JsonValue
 from outlast.config.choices import is_adopted
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.config.document import parse_document, read_document
-from outlast.config.sections import SECTIONS, SECTIONS_FIELD, SectionValues
+from outlast.config.sections import SECTIONS, SECTIONS_FIELD, SectionValues, settings_class
 from outlast.config.validate import validate
 from outlast.config.zones import LinkSpec
 from outlast.errors import PluginError
@@ -22,9 +22,20 @@ from outlast.registry import Registry
 T = TypeVar("T")
 
 
+@settings_class
+class _StoredNodes:
+    nodes: tuple[NodeSpec, ...]
+
+
 def stored_cluster(document: Mapping[str, JsonValue], file: str) -> ClusterSpec:
     """Return the cluster of a stored document, as to_document wrote it. Raises ConfigError naming file."""
     return validate(ClusterSpec, parse_document(json.dumps(document), file=file, suffix=".json"))
+
+
+def stored_nodes(document: Mapping[str, JsonValue], file: str) -> tuple[NodeSpec, ...]:
+    """Return the nodes of a stored cluster, whose system need not be installed. Raises ConfigError naming file."""
+    nodes = parse_document(json.dumps({"nodes": document.get("nodes")}), file=file, suffix=".json")
+    return validate(_StoredNodes, nodes).nodes
 
 
 def read_stored_cluster(path: Path) -> ClusterSpec:

@@ -47,7 +47,7 @@ def with_route(spec: ClusterSpec, kind: str | None) -> ClusterSpec:
         return spec
     taken = {member.name for member in spec.members()}
     added = tuple(
-        ServiceSpec(name=_free(service, taken), kind=service)  # type: ignore[arg-type]
+        ServiceSpec(name=_free(service, taken), kind=service)
         for service in ROUTES[kind].services
         if not services_of(spec, service)
     )

@@ -23,7 +23,8 @@ from outlast.clock import now_ns, seconds_between, seconds_until, timestamp
 from outlast.clusters.stopped_members import start_stopped
 from outlast.clusters.versions import postgres_version, versions
 from outlast.clusters.wholeness import wait_until_whole
-from outlast.config import DrillSpec, stored_cluster, to_document
+from outlast.config import DrillSpec, to_document
+from outlast.config.stored import stored_nodes
 from outlast.errors import ClusterError
 from outlast.history.changes import read_changes
 from outlast.history.differences import DIFFERENCES
@@ -265,7 +266,7 @@ def judge_again(
     relink_s = float(str(document.notes.get("relink_s", 0.0)))  # runs of older versions have none
     ranks: Mapping[str, int] = {}
     if drill.checks.get("by_priority", False):
-        ranks = priorities(stored_cluster(document.cluster, f"the cluster of {document.name}"))
+        ranks = priorities(stored_nodes(document.cluster, f"the cluster of {document.name}"))
     terms = Terms(drill, model_s, len(document.plan), ranks, relink_s)
     findings = [_run_until(checker, history, deadline) for checker in make_checkers(terms)]
     findings += unjudged_limits(drill.checks, [finding.name for finding in findings])

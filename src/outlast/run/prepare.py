@@ -8,11 +8,11 @@ Each is done once; what comes after is handed the result.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from outlast.checkers.base import Checker
-from outlast.config import ClusterSpec, DrillSpec
+from outlast.config import ClusterSpec, DrillSpec, NodeSpec
 from outlast.config.document import did_you_mean, dotted
 from outlast.config.drill import check_targets
 from outlast.config.until import until_conflict
@@ -149,14 +149,12 @@ def prepared_again(prepared: PreparedDrill, cluster: Cluster) -> PreparedDrill:
 def cluster_checkers(drill: DrillSpec, planned: int, cluster: Cluster) -> tuple[Checker, ...]:
     """Return the checkers of a drill on a cluster. planned: injections in its plan."""
     model = cluster.model
-    terms = Terms(drill, model.outage_s, planned, priorities(cluster.spec), model.relink_s)
+    terms = Terms(drill, model.outage_s, planned, priorities(cluster.spec.nodes), model.relink_s)
     return make_checkers(terms)
 
 
-def priorities(spec: ClusterSpec) -> Mapping[str, int]:
+def priorities(nodes: Iterable[NodeSpec]) -> Mapping[str, int]:
     """Return the priorities for promotion by node; read-only nodes are never promoted."""
     return {
-        node.name: node.priority
-        for node in spec.nodes
-        if node.role != "read-only" and node.priority is not None
+        node.name: node.priority for node in nodes if node.role != "read-only" and node.priority is not None
     }

@@ -23,6 +23,8 @@ from outlast.systems.wait import wait_for
 
 READY_TIMEOUT_S: Final = 20.0
 LOOK_TIMEOUT_S: Final = 2.0
+MONITORING_KINDS: Final = ("exporter", "prometheus", "alertmanager", "grafana")
+"""Services that watch a cluster and are not part of it."""
 NEEDED: Final[tuple[ServiceKind, ...]] = ("exporter", "prometheus", "alertmanager")
 
 

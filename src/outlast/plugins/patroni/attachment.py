@@ -21,6 +21,7 @@ from outlast.plugins.attached.managers import (
 )
 from outlast.plugins.attached.spec import as_name
 from outlast.plugins.patroni.rest import REST_PORT, MoveRefusedError, PatroniApi
+from outlast.plugins.patroni.section import PATRONI
 from outlast.systems import http
 
 SAID_CHARS_MAX: Final = 200
@@ -63,7 +64,7 @@ class PatroniAttachment(SwitchoverAttachment):
         found.manager, found.name = self.name, str(names.get("scope") or cluster.field("scope") or "")
         pace = {key: config.field(key) for key in ("ttl", "loop_wait")}
         known = {key: value for key, value in pace.items() if isinstance(value, int)}
-        found.outage_s = outage_model(ClusterSpec(system="patroni", patroni=known)).outage_s
+        found.outage_s = outage_model(PATRONI.replace(ClusterSpec(system="patroni"), known)).outage_s
 
     async def ask_host(self, address: str, found: Discovered) -> None:
         """Ask over plain HTTP, which is the default, and what Zalando's operator sets up."""

@@ -24,7 +24,7 @@ from outlast.plugins.attached.managers import (
 )
 from outlast.plugins.attached.spec import as_name
 from outlast.plugins.pg_auto_failover.monitor import WRITES, Monitor
-from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE, MONITOR_DEFAULTS
+from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
 from outlast.plugins.pg_auto_failover.settings import FORMATION, GROUP, outage_model
 from outlast.plugins.postgres.servers.sighting import servers_of
 from outlast.plugins.postgres.servers.views import Connection
@@ -62,7 +62,7 @@ class MonitorAttachment(SwitchoverAttachment):
             ) from error
         found.members = [ListedMember(*row) for row in rows]
         found.manager, found.monitor, found.name = self.name, source, found.name or "pg-auto-failover"
-        spec = ClusterSpec(system="pg_auto_failover", pg_auto_failover=pace)
+        spec = PG_AUTO_FAILOVER.replace(ClusterSpec(system="pg_auto_failover"), pace)
         found.outage_s = outage_model(spec).outage_s
 
     def missing(self, access: ManagerAccess) -> str | None:

@@ -12,7 +12,7 @@ from typing import Final
 
 from outlast.clusters.exports import yaml_text
 from outlast.clusters.system_registry import SYSTEMS
-from outlast.config.cluster import MONITORING_KINDS, ClusterSpec
+from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.plugins.compose.export.parts import (
     DATA,
@@ -23,6 +23,7 @@ from outlast.plugins.compose.export.parts import (
     lines,
 )
 from outlast.plugins.monitoring import compose as monitoring
+from outlast.plugins.monitoring.services import MONITORING_KINDS
 
 SECRET_FILE: Final = ".env"
 APP_PASSWORD: Final = "APP_PASSWORD"

@@ -23,7 +23,7 @@ from outlast.systems.system import check_dataset_rows
 DATASETS: Final[dict[str, Dataset]] = {
     dataset.name: dataset for dataset in (HealthcareDataset(), ShopDataset(), HaTestDataset())
 }
-"""The datasets there are. A new one is a file in this folder, a line here, and its name in the spec."""
+"""The datasets there are. A new one is a file in this folder, a line here, and its name in ``section.py``."""
 
 SEED: Final = 1
 STATEMENT_TIMEOUT_S: Final = 3600.0
@@ -32,14 +32,15 @@ ROWS_MIN: Final = 30
 
 def check_dataset(spec: ClusterSpec) -> None:
     """Raise ConfigError when a spec asks for a dataset where none can be, or for made rows that it has not."""
-    if DATASET.of(spec) is not None and not spec.traits.has_servers:
+    name = DATASET.of(spec)
+    if name is not None and not spec.traits.has_servers:
         raise ConfigError(f"{spec.system} has no PostgreSQL servers to hold it", key="dataset")
     check_dataset_rows(spec)
-    if DATASET.of(spec) is None or spec.dataset_rows == 0:
+    if name is None or spec.dataset_rows == 0:
         return
     if spec.dataset_rows < ROWS_MIN:
         raise ConfigError(f"must be 0, or {ROWS_MIN} and more", key="dataset_rows")
-    next(DATASETS[DATASET.of(spec)].generated(ROWS_MIN, SEED))
+    next(DATASETS[name].generated(ROWS_MIN, SEED))
 
 
 async def load_dataset(cluster: Cluster, progress: Progress) -> int:
@@ -50,10 +51,10 @@ async def load_dataset(cluster: Cluster, progress: Progress) -> int:
     About 0.1 s without made rows; a million of those take under a minute.
     """
     spec = cluster.spec
-    if DATASET.of(spec) is None:
+    if (name := DATASET.of(spec)) is None:
         return 0
     assert isinstance(cluster, HasServers)
-    dataset = DATASETS[DATASET.of(spec)]
+    dataset = DATASETS[name]
     start = now_ns()
     progress(f"loading the dataset {dataset.name}")
     try:
