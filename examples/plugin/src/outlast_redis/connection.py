@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager
+from typing import Any, cast
 
 from redis import RedisError
 from redis.asyncio import Redis
@@ -44,3 +45,8 @@ async def connected(host: str, port: int, password: str, timeout_s: float) -> As
     with as_os_error():
         async with client(host, port, password, timeout_s) as redis:
             yield redis
+
+
+async def group_state(sentinel: Redis) -> dict[str, Any]:
+    """Return what a Sentinel knows about the primary."""
+    return cast("dict[str, Any]", await sentinel.sentinel_master(GROUP))

@@ -21,7 +21,7 @@ from outlast.sdk import (
     program,
     scaled,
 )
-from outlast_redis.connection import GROUP, REDIS_PORT, SENTINEL_PORT, USER, connected
+from outlast_redis.connection import GROUP, REDIS_PORT, SENTINEL_PORT, USER, connected, group_state
 from outlast_redis.settings import SECTION, timeouts_s
 
 SERVER, SENTINEL = "redis-server", "redis-sentinel"
@@ -74,7 +74,7 @@ class RedisCluster(MemberCluster):
         """Return the epoch in which this address became the primary, and why Sentinel could not fail over now."""
         try:
             async with self.client(f"{node.name}/sentinel") as sentinel:
-                group = await sentinel.sentinel_master(GROUP)
+                group = await group_state(sentinel)
         except OSError:
             return 0, "its Sentinel does not answer"
         if group["ip"] != primary:
@@ -97,7 +97,8 @@ class RedisCluster(MemberCluster):
         try:
             async with self.client(node) as redis:
                 offset = (await redis.info("replication"))["master_repl_offset"]
-                digest, keys = await redis.execute_command("DEBUG", "DIGEST"), await redis.dbsize()
+                digest = await redis.execute_command("DEBUG", "DIGEST")  # type: ignore[no-untyped-call]
+                keys = await redis.dbsize()
         except OSError:
             return None
         return NodeContent(node, offset, {"db0": digest}, {"db0": keys}) if offset >= position else None

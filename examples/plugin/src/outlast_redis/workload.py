@@ -23,7 +23,15 @@ from outlast.sdk import (
     addresses_of,
     numbered_invocations,
 )
-from outlast_redis.connection import GROUP, REDIS_PORT, SENTINEL_PORT, USER, as_os_error, client, connected
+from outlast_redis.connection import (
+    REDIS_PORT,
+    SENTINEL_PORT,
+    USER,
+    as_os_error,
+    client,
+    connected,
+    group_state,
+)
 
 
 class ListWorkload(RoutedWorkload):
@@ -89,7 +97,7 @@ async def find_primary(config: WorkerConfig) -> str:
     for host, _port in addresses_of(config.dsn):
         with suppress(OSError):
             async with connected(host, SENTINEL_PORT, config.password(USER), 0.5) as sentinel:
-                return str((await sentinel.sentinel_master(GROUP))["ip"])
+                return str((await group_state(sentinel))["ip"])
     raise ConnectionError("no Sentinel answers")
 
 
