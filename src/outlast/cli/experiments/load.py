@@ -183,7 +183,7 @@ async def _load_lab(spec: WorkloadSpec, options: LoadOptions, request: RunReques
         title=f"Load: {spec.name}, and no fault",
         workload={spec.name: spec},
         duration_s=options.duration,
-        route=options.route,  # type: ignore[arg-type]
+        route=options.route,
     )
     async with in_use(lookup.attach(options.lab, "load"), faults=False) as cluster:
         return await run_drill(cluster, prepare_drill(plan_drill(drill, cluster.spec), cluster), request)

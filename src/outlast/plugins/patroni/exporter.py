@@ -8,12 +8,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.plugins.etcd import exporter as etcd
-from outlast.plugins.monitoring.exporter.config import ExporterConfig, ExporterTarget
+from outlast.plugins.monitoring.exporter.config import ExporterConfig
 from outlast.plugins.monitoring.exporter.probes import LOOK_TIMEOUT_S, SystemProbes
 from outlast.plugins.monitoring.exporter.state import ManagerSample
-from outlast.systems import http
-
-REST_PORT: Final = 8008
+from outlast.plugins.patroni.rest import REST_PORT, PatroniApi
 
 
 class PatroniProbe:
@@ -25,8 +23,9 @@ class PatroniProbe:
     async def sample(self) -> Mapping[str, ManagerSample]:
         """Return what is known of each node's agent."""
         config = self._config
+        apis = [PatroniApi(node.name, (node.address, REST_PORT)) for node in config.nodes]
         alive, stored = await asyncio.gather(
-            asyncio.gather(*(_is_alive(node) for node in config.nodes)),
+            asyncio.gather(*(api.is_alive(LOOK_TIMEOUT_S) for api in apis)),
             etcd.get_prefix(config.dcs, f"/service/{config.scope}/", LOOK_TIMEOUT_S),
         )
         keys = stored or {}
@@ -43,17 +42,6 @@ class PatroniProbe:
             state = str(member.get("state") or ("unknown" if stored is None else "no member"))
             samples[node.name] = ManagerSample(is_alive, state, can)
         return samples
-
-
-async def _is_alive(node: ExporterTarget) -> bool:
-    """Ask the agent's liveness check: the cheapest of its answers, no query behind it."""
-    try:
-        answer = await http.request(
-            None, (node.address, REST_PORT), "GET", "/liveness", timeout_s=LOOK_TIMEOUT_S
-        )
-    except OSError:
-        return False
-    return answer.status == 200
 
 
 def _parsed(text: str | None) -> dict[str, object]:
