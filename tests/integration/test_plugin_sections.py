@@ -8,6 +8,11 @@ import sys
 
 import pytest
 
+from outlast.cli import main
+from outlast.config import ClusterSpec, DrillSpec, to_document
+from outlast.history.history import History
+from outlast.history.sketch import sketch
+from outlast.history.store import RunDocument, save_run
 from outlast.pace import scaled
 
 FILES = {
@@ -148,3 +153,18 @@ def test_stored_documents_outlive_the_plugin(evaluate, tmp_path):
     assert route == "direct"
     assert "'store' is not a setting of a cluster" in rerun
     assert lab == "the system store is not installed (install its plugin again)"
+
+
+@pytest.mark.parametrize("command", ["check", "report"])
+def test_a_stored_run_opens_without_its_plugin(command, tmp_path, capsys):
+    cluster = {**to_document(ClusterSpec()), "system": "store", "store": {"quorum": 3}}
+    drill = to_document(DrillSpec(checks={"by_priority": True}))
+    drill |= {"route": "direct", "cluster": {"preset": "store", "store": {"quorum": 3}}}
+    document = RunDocument(
+        "gone", "store", "fast", 1, "", "", "unknown", cluster=cluster, drill=drill, notes={"model_s": 30}
+    )
+    save_run(tmp_path / "gone", History(sketch("0 does tick")), document)
+    assert main.run([command, str(tmp_path / "gone")]) == 2
+    printed = capsys.readouterr()
+    assert "gone" in printed.out
+    assert "error" not in printed.err

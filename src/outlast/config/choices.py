@@ -19,6 +19,12 @@ OFFLINE: Final = "offline"
 """The validation context of a stored document that will not be run. It may name parts that are not installed."""
 
 
+class _StoredName(str):
+    """A name from an offline document. It stays valid when ``dataclasses.replace`` validates its model again."""
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True, slots=True)
 class OneOf:
     """A pydantic annotation that accepts the names a function yields. It stops reading at the first match."""
@@ -32,8 +38,10 @@ class OneOf:
         return {"enum": list(dict.fromkeys(self.names())), "type": "string"}
 
     def _validate(self, value: object, info: ValidationInfo) -> str:
-        if isinstance(value, str) and (info.context == OFFLINE or value in self.names()):
+        if isinstance(value, str) and (isinstance(value, _StoredName) or value in self.names()):
             return value
+        if isinstance(value, str) and info.context == OFFLINE:
+            return _StoredName(value)
         names = dict.fromkeys(self.names())
         hint = did_you_mean(value, names) if isinstance(value, str) else None
         raise problem(f"must be one of {', '.join(names)}, got {kind_of(value)}", hint=hint)

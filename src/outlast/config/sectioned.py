@@ -69,11 +69,12 @@ class Sectioned:
         __dataclass_fields__: ClassVar[dict[str, Any]]
         __pydantic_fields__: ClassVar[dict[str, FieldInfo]]
         sections: Mapping[str, object]
+    else:  # hidden from type checkers, which would otherwise accept any attribute
 
-    def __getattr__(self, key: str) -> Any:
-        if key != SECTIONS_FIELD and key in self.sections:
-            return self.sections[key]
-        raise AttributeError(f"{type(self).__name__!r} object has no attribute {key!r}")
+        def __getattr__(self, key: str) -> object:
+            if key != SECTIONS_FIELD and key in self.sections:
+                return self.sections[key]
+            raise AttributeError(f"{type(self).__name__!r} object has no attribute {key!r}")
 
     @classmethod
     def has_setting(cls, key: str) -> bool:

@@ -246,7 +246,7 @@ def _check_run(folder: Path, asked: _JudgeOptions, html_file: str | None, as_jso
     history, document = load_run(folder)
     again = document  # a check in code has nothing to be judged by again
     if document.drill:
-        drill = stored_drill(document.drill, str(folder / "run.json"))
+        drill = stored_drill(document.drill, str(folder / "run.json"), offline=True)
         again = judge_again(history, document, drill, deadline, warn)
         if deadline is not None and any(finding["verdict"] == Verdict.UNKNOWN for finding in again.findings):
             warn("not every check was decided, so the stored verdict stays as it was")
