@@ -17,6 +17,8 @@ from outlast.checkers.durability.writes import found_in as found_in
 from outlast.checkers.linearizable.check import Linearizable as Linearizable
 from outlast.checkers.linearizable.models import Model as Model
 from outlast.checkers.models import ModelDefinition as ModelDefinition
+from outlast.clusters.diagnosis import CheckState as CheckState
+from outlast.clusters.diagnosis import Diagnosis as Diagnosis
 from outlast.config.cluster import ClusterSpec as ClusterSpec
 from outlast.config.cluster import NodeSpec as NodeSpec
 from outlast.config.cluster import ServiceSpec as ServiceSpec
@@ -64,6 +66,7 @@ from outlast.hosts.runtimes import LabPlan as LabPlan
 from outlast.hosts.runtimes import OwnLab as OwnLab
 from outlast.hosts.runtimes import Runtime as Runtime
 from outlast.pace import scaled as scaled
+from outlast.registry import MachineProgram as MachineProgram
 from outlast.registry import Plugin as Plugin
 from outlast.routes.base import Route as Route
 from outlast.systems.base import Cluster as Cluster
@@ -94,6 +97,7 @@ from outlast.systems.base import Restartable as Restartable
 from outlast.systems.base import Role as Role
 from outlast.systems.base import RouteView as RouteView
 from outlast.systems.base import Switchable as Switchable
+from outlast.systems.builds import printed_version as printed_version
 from outlast.systems.consensus import ConsensusCluster as ConsensusCluster
 from outlast.systems.credentials import Credentials as Credentials
 from outlast.systems.defaults import DefaultsTable as DefaultsTable
@@ -101,6 +105,7 @@ from outlast.systems.defaults import RenderedSettings as RenderedSettings
 from outlast.systems.members import MemberCluster as MemberCluster
 from outlast.systems.members import MemberLook as MemberLook
 from outlast.systems.members import MemberSystem as MemberSystem
+from outlast.systems.on_demand import on_demand as on_demand
 from outlast.systems.probes import Observable as Observable
 from outlast.systems.probes import ObservationSink as ObservationSink
 from outlast.systems.programs import missing as missing

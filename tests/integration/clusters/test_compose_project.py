@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import stat
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -60,6 +61,23 @@ def test_containers_are_given_what_their_commands_and_scripts_name(cluster: str)
     assert {f"config/{name}" for name in named if name != "exporter"} <= set(files)
     secrets = {line.partition("=")[0] for line in files[SECRET_FILE].splitlines()}
     assert set(re.findall(r"\$\{(\w+)\}", files["docker-compose.yml"])) <= secrets
+
+
+@pytest.mark.parametrize("cluster", ["patroni", "pg_auto_failover", "pgpool"])
+def test_the_exporter_finds_its_probes_among_the_files_of_the_project(cluster: str, tmp_path: Path) -> None:
+    for name, text in compose_project(with_monitoring(load_cluster(cluster))).items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    code = (
+        "from outlast.plugins.monitoring.exporter.main import ExporterConfig, Path, Sampler; import inspect\n"
+        "sampler = Sampler(ExporterConfig.load(Path('../exporter.json')), Path())\n"
+        "print(inspect.getfile(type(sampler._manager)))"
+    )
+    folder = tmp_path / "config/exporter"
+    done = subprocess.run(
+        [sys.executable, "-c", code], cwd=folder, capture_output=True, text=True, check=False
+    )
+    assert done.stdout.strip() == str(folder / f"outlast/plugins/{cluster}/exporter.py"), done.stderr
 
 
 def test_a_project_that_gets_monitoring_later_keeps_its_passwords_and_gets_what_it_lacks() -> None:

@@ -44,7 +44,7 @@ USER postgres
 
 def compose_project(spec: ClusterSpec) -> dict[str, str]:
     """Return a project's files by name, new passwords among them. Raises UnavailableError for what it cannot hold."""
-    kind = SYSTEMS.get(spec.system)
+    kind: object = SYSTEMS.get(spec.system)
     if not isinstance(kind, HasComposeExport):
         raise UnavailableError(
             f"a compose project is written for {', '.join(exportable_systems())}, not for {spec.system}"
