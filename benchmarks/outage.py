@@ -21,7 +21,6 @@ from benchmarks.case import Case
 from outlast.clock import deadline_ns, now_ns
 from outlast.clusters import lifecycle
 from outlast.clusters.service_registry import start_member
-from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec, WorkloadSpec, load_cluster
 from outlast.errors import OutlastError, UnavailableError
 from outlast.history.op import Outcome
@@ -30,6 +29,7 @@ from outlast.hosts.state import runs_folder
 from outlast.routes.registry import with_route
 from outlast.run.load import Load
 from outlast.systems.base import Cluster
+from outlast.systems.registry import system
 from outlast.systems.wait import wait_for, wait_until_ready
 from outlast.units import NS_PER_S
 

@@ -112,7 +112,7 @@ def test_registers_are_linearizable_while_the_leader_is_cut_off(lab: str, tmp_pa
 @pytest.mark.parametrize("choice", ["embedded", "machine"])
 @pytest.mark.parametrize("text", [MINORITIES, REGISTERS], ids=["minorities", "registers"])
 def test_the_same_holds_for_etcd(text: str, choice: str, tmp_path: Path) -> None:
-    from outlast.clusters.system_registry import system
+    from outlast.systems.registry import system
 
     require(system("etcd").unavailable_reason(load_cluster("etcd", [f"etcd={choice}"])))
     outcome = asyncio.run(_on_new_lab(text, "etcd", tmp_path / f"etcd-{choice}.yaml", f"etcd={choice}"))

@@ -17,7 +17,6 @@ from waiting import until_async
 
 from outlast.checkers.too_busy import TOO_BUSY
 from outlast.clusters import lifecycle
-from outlast.clusters.system_registry import system
 from outlast.config import load_cluster
 from outlast.faults.base import with_defaults
 from outlast.faults.registry import fault
@@ -26,6 +25,7 @@ from outlast.hosts.base import Program
 from outlast.plugins.postgres.builds.install import installed
 from outlast.systems.base import Cluster
 from outlast.systems.http import HttpConnection
+from outlast.systems.registry import system
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(400)]
 

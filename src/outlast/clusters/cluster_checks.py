@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 
 from outlast.clusters import service_checks
 from outlast.clusters.diagnosis import CheckState, Diagnosis, Examination, Problem, unseen
-from outlast.clusters.system_registry import system
 from outlast.config.cluster import ClusterSpec
 from outlast.files import last_lines
 from outlast.hosts.residue import take_census
@@ -26,6 +25,7 @@ from outlast.systems.base import (
     Role,
 )
 from outlast.systems.maintenance import STATE as MAINTENANCE
+from outlast.systems.registry import system
 from outlast.systems.safety import ExaminesItself
 from outlast.systems.service import SERVICES
 

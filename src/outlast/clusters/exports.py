@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
 from ruamel.yaml import YAML
 from ruamel.yaml.scalarstring import SingleQuotedScalarString
 
-from outlast.clusters.system_registry import SYSTEMS, system
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.errors import UnavailableError
 from outlast.moved import moved_names
 from outlast.routes.base import services_of
+from outlast.systems.registry import SYSTEMS, system
 from outlast.systems.service import SERVICES
 
 _SWITCHES: Final = ("on", "off", "yes", "no", "y", "n", "true", "false")

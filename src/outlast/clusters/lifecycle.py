@@ -19,7 +19,6 @@ from outlast.clusters.lookup import lab_folder, write_spec
 from outlast.clusters.removal import sweep, take_down
 from outlast.clusters.service_registry import find_service, published_ports, start_services
 from outlast.clusters.spec_refusal import ignored_section, spec_refusal
-from outlast.clusters.system_registry import system
 from outlast.clusters.zone_links import apply_links
 from outlast.config import ClusterSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
@@ -33,6 +32,7 @@ from outlast.hosts.state import labs_folder
 from outlast.systems import credentials
 from outlast.systems.base import Cluster, Progress
 from outlast.systems.builds import build_folders
+from outlast.systems.registry import system
 from outlast.systems.service import SERVICES
 
 

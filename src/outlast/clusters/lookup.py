@@ -128,8 +128,8 @@ def attach(name: str | None, act: str = "") -> Cluster:
 
     Raises ConfigError as the_lab does, UnavailableError when the lab has ended or is not complete yet.
     """
-    from outlast.clusters.system_registry import system
     from outlast.config import read_stored_cluster
+    from outlast.systems.registry import system
 
     lab = open_lab(name, act)
     try:

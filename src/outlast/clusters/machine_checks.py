@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from outlast.clusters import installation, lookup, trial
 from outlast.clusters.diagnosis import CheckState, Diagnosis, MachineCheck, is_well
-from outlast.clusters.system_registry import SYSTEMS
 from outlast.errors import OutlastError, UnavailableError
 from outlast.hosts import runtimes
 from outlast.hosts.runtimes import LabPlan
@@ -21,6 +20,7 @@ from outlast.hosts.state import cache_folder, labs_folder, state_folder
 from outlast.moved import moved_names
 from outlast.net.base import KernelPart
 from outlast.systems.programs import PROGRAMS, package_hint, program
+from outlast.systems.registry import SYSTEMS
 from outlast.systems.system import System
 
 DISK_BYTES_MIN: Final = 2 * 1024**3

@@ -10,11 +10,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from outlast.clusters.system_registry import system
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.errors import ClusterError, OutlastError, UnavailableError
 from outlast.hosts.base import Lab
 from outlast.systems.base import Cluster, ClusterView, HasLogs, Killable, NodeView, Progress, Role
+from outlast.systems.registry import system
 from outlast.systems.service import SERVICES, Refreshable, Service
 from outlast.systems.wait import wait_for
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pkgutil import resolve_name
 
-from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec
 from outlast.config.sections import SECTIONS
 from outlast.routes.registry import refused as refused_routes
+from outlast.systems.registry import system
 
 
 def spec_refusal(spec: ClusterSpec) -> str | None:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from outlast.clusters.service_registry import process_ids, process_names, service_of, start_member
-from outlast.clusters.system_registry import system
 from outlast.systems import maintenance, operator_log
 from outlast.systems.base import Cluster, OperatedByHand
+from outlast.systems.registry import system
 
 
 async def start_stopped(cluster: Cluster, member: str) -> None:

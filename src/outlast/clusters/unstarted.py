@@ -13,13 +13,13 @@ from tempfile import TemporaryDirectory
 from typing import cast
 
 from outlast.clusters.service_registry import absence_reason
-from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec
 from outlast.hosts import runtimes
 from outlast.hosts.base import Ability, Lab, PublishedPort
 from outlast.net.base import Conditions
 from outlast.systems import credentials
 from outlast.systems.base import Cluster
+from outlast.systems.registry import system
 
 
 @dataclass(frozen=True, slots=True)

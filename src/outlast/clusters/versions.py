@@ -7,7 +7,6 @@ import contextlib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from outlast.clusters.system_registry import system
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.former_name import own_versions
@@ -15,6 +14,7 @@ from outlast.moved import moved_names
 from outlast.report.postgresql_version import RAN
 from outlast.systems.base import Cluster
 from outlast.systems.builds import builds_in_use, describe_build, program_of
+from outlast.systems.registry import system
 
 
 async def versions(cluster: Cluster) -> dict[str, str]:

@@ -9,7 +9,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast.clusters.system_registry import SYSTEMS, is_external, system
 from outlast.config import SYMBOLIC_TARGETS, ClusterSpec
 from outlast.config.document import did_you_mean
 from outlast.config.drill import WATCHDOG_STANDBY
@@ -22,6 +21,7 @@ from outlast.faults.scope import Scope
 from outlast.faults.targets import aimed_params
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster, HasConsensus, HasMonitor, Role
+from outlast.systems.registry import SYSTEMS, is_external, system
 from outlast.systems.service import SERVICES
 
 _NOT_THE_LEADER: Final = ("one-standby", "sync-standby", WATCHDOG_STANDBY)

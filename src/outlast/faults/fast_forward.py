@@ -10,7 +10,6 @@ from collections.abc import Iterable
 from typing import Final
 
 from outlast.clock import now_ns
-from outlast.clusters.system_registry import is_external, system
 from outlast.config import ClusterSpec
 from outlast.config.target_lists import split_targets
 from outlast.config.zones import ZONE
@@ -20,6 +19,7 @@ from outlast.history.fast_forward import DetectionSkip
 from outlast.pace import scaled_deadline_ns
 from outlast.systems.base import Cluster
 from outlast.systems.detection import SkipsDetection
+from outlast.systems.registry import is_external, system
 
 STORE_TIMEOUT_S: Final = 5.0
 """Long enough for a store to elect a new leader, if its old one lost power together with the node."""

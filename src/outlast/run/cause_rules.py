@@ -15,7 +15,6 @@ from outlast.checkers.base import Finding
 from outlast.checkers.causes.diagnosis import Diagnostician
 from outlast.checkers.causes.rules import CauseFile, CauseRule
 from outlast.clock import now_ns
-from outlast.clusters.system_registry import SYSTEMS
 from outlast.config.document import read_document
 from outlast.errors import ConfigError
 from outlast.history.history import JSON, FaultRecord, History, Said
@@ -23,6 +22,7 @@ from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
 from outlast.run.said import what_was_said
 from outlast.systems.base import Cluster, Role
+from outlast.systems.registry import SYSTEMS
 from outlast.systems.service import SERVICES
 
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING
 
-from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec
 from outlast.history.differences import SettingDifference
 from outlast.moved import moved_names
 from outlast.run.prepare import PreparedDrill
 from outlast.systems.base import Cluster
 from outlast.systems.defaults import RenderedSettings
+from outlast.systems.registry import system
 from outlast.systems.service import SERVICES
 from outlast.workloads import WORKLOADS
 

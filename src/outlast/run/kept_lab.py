@@ -12,7 +12,6 @@ from typing import Final
 
 from outlast.clusters import lifecycle, lookup
 from outlast.clusters.removal import take_down
-from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec, DrillSpec
 from outlast.errors import ClusterError, OutlastError
 from outlast.faults import journal
@@ -22,6 +21,7 @@ from outlast.hosts.base import Lab
 from outlast.run.injections import OPERATIONS
 from outlast.run.load import CLIENT_HOST
 from outlast.systems.base import Cluster, Progress
+from outlast.systems.registry import system
 from outlast.systems.system import ClusterState
 
 RUNS_MAX: Final = 50

@@ -9,7 +9,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 from outlast.clusters import lifecycle
-from outlast.clusters.system_registry import system
 from outlast.clusters.unstarted import unstarted
 from outlast.config import ClusterSpec, check_targets
 from outlast.faults.base import Mechanism
@@ -17,6 +16,7 @@ from outlast.faults.registry import fault
 from outlast.run.load import CLIENT_HOST
 from outlast.run.prepare import PlannedDrill, check_workloads, prepare_drill
 from outlast.systems.base import HasServers
+from outlast.systems.registry import system
 
 
 def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) -> None:

@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 from skips import require
 
-from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec, load_cluster
 from outlast.contract import SystemContract
 from outlast.plugins.monitoring.services import with_monitoring
 from outlast.routes.registry import with_route
 from outlast.systems.base import Cluster
 from outlast.systems.programs import missing
+from outlast.systems.registry import system
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(240)]
 

@@ -20,7 +20,6 @@ from outlast.checkers.base import Finding, Verdict
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.causes.diagnosis import Diagnostician
 from outlast.checkers.causes.rules import CauseRule, LinePattern
-from outlast.clusters.system_registry import system_names
 from outlast.history.history import History, Said
 from outlast.history.lateness import Lateness
 from outlast.history.store import RunDocument, load_run
@@ -29,6 +28,7 @@ from outlast.report.junit import junit
 from outlast.report.terminal import print_run
 from outlast.run.cause_rules import diagnostician_for, explained_again, rules_of
 from outlast.run.conclude import RunResult, RunStart, judge_and_store
+from outlast.systems.registry import system_names
 
 DOCUMENT = RunDocument("d", "patroni", "fast", 1, "outlast drill d", "2026-01-02T03:04:05+00:00")
 DEMOTION = "INFO: demoting self because DCS is not accessible and I was a leader"

@@ -16,7 +16,6 @@ from outlast.clusters import machine_checks
 from outlast.clusters.cluster_checks import examinations
 from outlast.clusters.diagnosis import CheckState
 from outlast.clusters.exports import config_files
-from outlast.clusters.system_registry import SYSTEMS
 from outlast.clusters.versions import versions
 from outlast.config import ClusterSpec, load_cluster
 from outlast.errors import UnavailableError
@@ -26,6 +25,7 @@ from outlast.plugins.monitoring.exporter.probes import SystemProbes, probes_of
 from outlast.plugins.monitoring.jobs import jobs
 from outlast.run.cause_rules import rules_of
 from outlast.run.differences import rendered_cluster
+from outlast.systems.registry import SYSTEMS
 
 SOURCE = """
 from outlast.systems.members import MemberCluster, MemberSystem

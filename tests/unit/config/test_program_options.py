@@ -8,7 +8,6 @@ import pytest
 from program import outlast_in_process
 
 from outlast.clusters.exports import config_files
-from outlast.clusters.system_registry import system
 from outlast.config import load_cluster, stored_cluster, to_document
 from outlast.errors import ConfigError
 from outlast.plugins.compose.export.project import compose_project
@@ -16,6 +15,7 @@ from outlast.plugins.etcd import cluster as etcd_cluster
 from outlast.plugins.etcd.member import member_options
 from outlast.plugins.etcd.section import OPTIONS, chosen_etcd, etcd_options
 from outlast.plugins.repmgr import settings as repmgr
+from outlast.systems.registry import system
 
 QUOTA = "etcd.quota-backend-bytes=65536"
 ALWAYS = "postgresql.parameters.archive_mode=always"

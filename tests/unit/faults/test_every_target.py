@@ -5,13 +5,10 @@ tests/contract/faults/test_every_kind_of_target.py injects accepted pairs of eac
 
 from __future__ import annotations
 
-from typing import get_args
-
 import pytest
 
 from outlast.clusters.unstarted import PlannedLab, unstarted
 from outlast.config import SYMBOLIC_TARGETS, load_cluster
-from outlast.clusters.system_registry import SYSTEMS
 from outlast.errors import UnavailableError
 from outlast.faults.aim import check_injection
 from outlast.faults.base import with_defaults
@@ -19,6 +16,7 @@ from outlast.faults.registry import fault, faults
 from outlast.plugins.postgres.faults.upgrade import LogicalUpgrade, MajorUpgrade, MinorUpgrade
 from outlast.plugins.postgres.routes.haproxy import HaproxyService
 from outlast.systems.base import Cluster
+from outlast.systems.registry import SYSTEMS
 
 # What a target is. "node" is one that is named and may have either role; "nodes" is several, of both roles.
 NODES = "primary standby node nodes"

@@ -9,7 +9,6 @@ import pytest
 from reports import run_of
 
 from outlast.checkers.base import Verdict
-from outlast.clusters.system_registry import SYSTEMS
 from outlast.config import drill_names, load_cluster, load_drill, split_overrides
 from outlast.experiments.suites.expected import (
     FOUND,
@@ -26,6 +25,7 @@ from outlast.report.findings import CheckResult
 from outlast.report.junit import junit
 from outlast.report.run_report import OpCounts, RunReport
 from outlast.report.suite_report import SkippedReport
+from outlast.systems.registry import SYSTEMS
 
 LOSS = Expected(("lost_writes", "split_brain"), "it loses writes")
 MUST = Expected(LOSS.checks, LOSS.why, must=True)

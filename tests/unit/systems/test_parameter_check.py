@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec, load_cluster
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.servers import parameter_check
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.settings import server_parameters
+from outlast.systems.registry import system
 
 
 def spec_with(preset: str = "streaming", **parameters: str | int) -> ClusterSpec:

@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 from waiting import for_s, until_async
 
-from outlast.clusters.system_registry import system as registered_system
 from outlast.config import ClusterSpec, load_cluster
 from outlast.errors import ClusterError, HostError
 from outlast.plugins.streaming import settings
@@ -17,6 +16,7 @@ from outlast.plugins.streaming.leadership import Leadership, Record
 from outlast.plugins.streaming.operator import trouble
 from outlast.plugins.streaming.promotion import Held, choose, needs_catch_up, synchronous_standby_names
 from outlast.systems.base import ClusterView, NodeView, OperatedByHand, Role
+from outlast.systems.registry import system as registered_system
 
 
 def test_the_first_candidate_catches_up_with_whoever_holds_more() -> None:

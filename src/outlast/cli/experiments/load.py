@@ -144,7 +144,8 @@ async def load(workload: str, argv: Sequence[str], options: LoadOptions) -> int:
 
 def _check(workload: str, argv: Sequence[str], options: LoadOptions) -> None:
     """Raise ConfigError or UsageError for options that make no sense together."""
-    if argv and workload != "command":
+    parameters = getattr(WORKLOADS.get(workload), "parameters", ())
+    if argv and all(parameter.name != "argv" for parameter in parameters):
         raise click.UsageError(f"{workload} takes no program; outlast load command -- PROGRAM… runs one")
     external = given(
         ("--protocol", options.protocol),

@@ -21,7 +21,6 @@ from outlast.cli.options import (
 )
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json
 from outlast.cli.results.stored_runs import write_matrix
-from outlast.clusters.system_registry import system_names
 from outlast.config import preset_names, split_overrides
 from outlast.config.traits import traits_of
 from outlast.errors import ConfigError
@@ -29,6 +28,7 @@ from outlast.experiments.campaigns.matrix import LAB, MatrixPlan, run_matrix
 from outlast.former_name import is_former_command
 from outlast.report.matrix import print_matrix
 from outlast.report.matrix_report import CellReport
+from outlast.systems.registry import system_names
 
 PROFILES: Final = ("default", "fast")
 FORMER_SYSTEMS: Final = "patroni,pg_auto_failover,streaming,pgpool"

@@ -13,7 +13,6 @@ from outlast.cli.console import Reporter
 from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
 from outlast.cli.options import Duration, OutputFile, collect, json_option, seed_option, set_option
 from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
-from outlast.clusters import system_registry
 from outlast.config import ClusterSpec, load_cluster, preset_names, to_document
 from outlast.config.document import did_you_mean
 from outlast.config.writing import written, yaml_text
@@ -31,6 +30,7 @@ from outlast.experiments.campaigns.tune import (
 )
 from outlast.history.history import JSON
 from outlast.hosts.state import new_run_folder
+from outlast.systems import registry as system_registry
 from outlast.units import parse_duration_s
 
 BAR_CHARS: Final = 24

@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from itertools import compress
 from typing import Final
 
-from outlast.clusters.system_registry import is_external
 from outlast.report.literal import literal
 from outlast.systems.base import Cluster, ClusterView, NodeView
+from outlast.systems.registry import is_external
 
 COLUMNS: Final = (
     "node",

@@ -18,7 +18,6 @@ from outlast.cli.console import ERR
 from outlast.cli.output import write_file
 from outlast.clusters.lifecycle import free_name
 from outlast.clusters.lookup import lab_folder
-from outlast.clusters.system_registry import system, system_names
 from outlast.config import ClusterSpec, load_cluster, preset_names
 from outlast.config.document import did_you_mean
 from outlast.config.loader import load_clusters
@@ -31,6 +30,7 @@ from outlast.plugins.postgres.backups.backup import with_archive
 from outlast.report.literal import literal_text
 from outlast.routes.registry import ROUTES, with_route
 from outlast.systems.base import HasServers, Role
+from outlast.systems.registry import system, system_names
 from outlast.systems.service import SERVICES
 
 SUFFIXES: Final = (".yaml", ".yml")

@@ -35,7 +35,7 @@ def _presets() -> list[dict[str, JSON]]:
 
 
 def _systems() -> list[dict[str, JSON]]:
-    from outlast.clusters.system_registry import system_names
+    from outlast.systems.registry import system_names
 
     return [{"name": name} for name in system_names()]
 

@@ -18,7 +18,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal
 
-from outlast.clusters.system_registry import SYSTEMS, system
 from outlast.config import ClientsSpec, ClusterSpec, DrillSpec, TimelineEntry, WorkloadSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError, UnavailableError
@@ -27,6 +26,7 @@ from outlast.history.history import JSON
 from outlast.registry import Registry
 from outlast.run.stated_limits import judgeable
 from outlast.systems.base import Cluster, HasServers
+from outlast.systems.registry import SYSTEMS, system
 from outlast.systems.safety import adapted
 from outlast.workloads import WORKLOADS
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Callable, Sequence
 
-from outlast.clusters.system_registry import SYSTEMS, system
 from outlast.config import ClusterSpec
 from outlast.errors import UnavailableError
+from outlast.systems.registry import SYSTEMS, system
 from outlast.systems.tuning import Knob
 from outlast.systems.tuning import Timing as Timing
 

@@ -8,12 +8,12 @@ from typing import Final
 
 from outlast.checkers.base import Finding, Verdict, worst
 from outlast.checkers.too_busy import TOO_BUSY
-from outlast.clusters.system_registry import system
 from outlast.config import ClusterSpec
 from outlast.history.history import JSON
 from outlast.report.findings import CheckResult
 from outlast.report.run_report import Expectation, RunReport
 from outlast.report.suite_report import CodeCheckReport, MemberReport, SkippedReport
+from outlast.systems.registry import system
 from outlast.systems.weaknesses import Expected as Expected
 
 FOUND: Final = "expected fail: found"

@@ -22,7 +22,6 @@ from outlast.checkers.base import Finding, Verdict, worst
 from outlast.checkers.too_busy import excused, figures
 from outlast.clock import now_ns, seconds_between, timestamp
 from outlast.clusters import lifecycle, lookup
-from outlast.clusters.system_registry import is_external
 from outlast.config import (
     ClusterSpec,
     DrillSpec,
@@ -56,6 +55,7 @@ from outlast.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
 from outlast.run.unjudged import Unjudged, code_report, error_finding
 from outlast.systems.base import CAPABILITIES
+from outlast.systems.registry import is_external
 from outlast.systems.safety import ConfinesLoad
 from outlast.systems.service import SERVICES, with_kinds
 from outlast.systems.wait import wait_until_ready

@@ -6,7 +6,6 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from outlast.clusters.system_registry import system
 from outlast.errors import HostError
 from outlast.faults.base import Fault, Injection, Mechanism
 from outlast.faults.host.host_state import power_back
@@ -15,6 +14,7 @@ from outlast.files import exclusive_lock
 from outlast.history.history import JSON
 from outlast.hosts.base import Ability, Disk
 from outlast.systems.base import Cluster
+from outlast.systems.registry import system
 
 LOCK: Final = "disks.lock"
 MOUNT_S: Final = 30.0

@@ -6,13 +6,13 @@ import random
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.clusters.system_registry import system
 from outlast.errors import ConfigError
 from outlast.faults.base import Effect, Fault, Injection, Param, number, pids_of
 from outlast.faults.process.agent_fault import AgentFault, agents
 from outlast.faults.process.process_signal import check_process, find, process_name
 from outlast.history.history import JSON
 from outlast.systems.base import Cluster, Killable
+from outlast.systems.registry import system
 
 
 class CrashLoop(AgentFault):

@@ -12,7 +12,6 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
 from outlast.clusters.service_registry import process_ids, process_names
-from outlast.clusters.system_registry import system
 from outlast.errors import ConfigError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, pids_of
 from outlast.faults.host.host_state import bring_back, end_in_order
@@ -20,6 +19,7 @@ from outlast.faults.probes import pause_ended
 from outlast.history.history import JSON, Ending
 from outlast.moved import moved_names
 from outlast.systems.base import Cluster, Killable
+from outlast.systems.registry import system
 from outlast.systems.service import SERVICES, Service
 
 MANAGER: Final = "manager"

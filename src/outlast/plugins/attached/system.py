@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from outlast.clusters.system_registry import unknown_system
 from outlast.config.cluster import ClusterSpec
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
 from outlast.plugins.attached.spec import ATTACHED, attached
 from outlast.systems.base import Progress
 from outlast.systems.on_demand import on_demand
+from outlast.systems.registry import unknown_system
 from outlast.systems.system import System
 
 

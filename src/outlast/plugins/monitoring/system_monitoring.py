@@ -6,10 +6,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol, runtime_checkable
 
-from outlast.clusters.system_registry import system
 from outlast.config.cluster import ClusterSpec
 from outlast.plugins.monitoring.exporter.config import ExporterConfig
 from outlast.plugins.monitoring.prometheus import ScrapeJob
+from outlast.systems.registry import system
 
 
 @dataclass(frozen=True, slots=True)

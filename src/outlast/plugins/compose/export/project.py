@@ -11,7 +11,6 @@ import secrets
 from typing import Final
 
 from outlast.clusters.exports import yaml_text
-from outlast.clusters.system_registry import SYSTEMS
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
 from outlast.plugins.compose.export.parts import (
@@ -24,6 +23,7 @@ from outlast.plugins.compose.export.parts import (
 )
 from outlast.plugins.monitoring import compose as monitoring
 from outlast.plugins.monitoring.services import MONITORING_KINDS
+from outlast.systems.registry import SYSTEMS
 
 SECRET_FILE: Final = ".env"
 APP_PASSWORD: Final = "APP_PASSWORD"

@@ -24,8 +24,8 @@ from outlast.hosts.base import Completed, Host, Lab, Program
 from outlast.plugins.postgres.backups.backup_options import global_section, refused_backup
 from outlast.plugins.postgres.builds.chosen import postgres_of, postgres_origin
 from outlast.plugins.postgres.builds.install import find, installed
-from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.builds.packages import postgres_package_hint
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID, SUPERUSER
 from outlast.plugins.postgres.servers.server import PostgresServer, quote
 from outlast.systems.base import Cluster, HasPrimary

@@ -5,11 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from outlast.clusters.system_registry import system
 from outlast.config.cluster import ClusterSpec
 from outlast.plugins.postgres.builds.install import Origin, PostgresInstall, find
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.systems.builds import own_program
+from outlast.systems.registry import system
 
 PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries")
 

@@ -15,7 +15,6 @@ import psycopg
 
 from outlast.checkers.base import Finding
 from outlast.clock import now_ns, seconds_between
-from outlast.clusters.system_registry import system
 from outlast.errors import ClusterError, HostError
 from outlast.experiments.suites.suite import Stage, expect
 from outlast.experiments.suites.toolkit import primary, standbys, within_limit
@@ -23,6 +22,7 @@ from outlast.pace import scaled
 from outlast.plugins.postgres.servers import contents
 from outlast.plugins.postgres.servers.views import IS_PRIMARY, Connection
 from outlast.systems.base import HasServers
+from outlast.systems.registry import system
 from outlast.systems.safety import ConfinesLoad
 from outlast.systems.wait import wait_for
 

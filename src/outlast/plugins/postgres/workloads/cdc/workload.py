@@ -70,8 +70,8 @@ class CdcWorkload(ConsumedWorkload, AppendWorkload):
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError when the cluster cannot serve the consumer."""
-        from outlast.clusters.system_registry import is_external  # here: no worker needs these
         from outlast.plugins.postgres.builds.chosen import postgres_of
+        from outlast.systems.registry import is_external  # here: no worker needs these
 
         if is_external(spec):
             raise UnavailableError("the workload cdc would create a replication slot on an attached cluster")

@@ -55,7 +55,7 @@ class DriversWorkload(ProgramWorkload):
 
     def check_cluster(self, spec: ClusterSpec, params: Mapping[str, int]) -> None:
         """Raise UnavailableError with TLS, and for an attached cluster, whose schema and limits it would ignore."""
-        from outlast.clusters.system_registry import is_external  # here: no worker needs it
+        from outlast.systems.registry import is_external  # here: no worker needs it
 
         refuse_tls(self, spec)
         if is_external(spec):
