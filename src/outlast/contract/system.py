@@ -9,13 +9,17 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from random import Random
 from typing import ClassVar, Final
 
 import pytest
 
 from outlast.clusters.unstarted import unstarted
 from outlast.contract.labs import LabContract
+from outlast.faults import journal
+from outlast.faults.base import with_defaults
 from outlast.faults.host.host_state import bring_back
+from outlast.faults.process.stop_all import StopAll
 from outlast.hosts.residue import take_census
 from outlast.pace import scaled
 from outlast.systems.base import CAPABILITIES, Cluster
@@ -93,7 +97,7 @@ class SystemContract(LabContract):
         assert not exposed, f"a password can be read in {exposed}"
 
     def test_a_node_restarts(self, contract_cluster: Cluster) -> None:
-        """A node without power is shown as unhealthy, and ``start_node`` brings it back."""
+        """A node without power is shown as unhealthy, and comes back. It also comes back from ``outlast stop``."""
         asyncio.run(self._power_cycle(contract_cluster))
 
     def test_it_leaves_nothing_behind(self, contract_cluster: Cluster) -> None:
@@ -116,6 +120,12 @@ class SystemContract(LabContract):
         await wait_for(still_healthy, self.healthy_timeout_s, f"{name} to be shown as down")
         await bring_back(cluster, (name,))
         await wait_until_ready(cluster, self.healthy_timeout_s)
+        stop = StopAll()
+        if stop.unavailable_reason(cluster) is None:
+            await journal.inject(stop, cluster, (name,), with_defaults(stop, {"dcs": False}), Random(0))
+            _healed, failed = await journal.heal_all(cluster)
+            assert not failed, f"{name} does not start after a stop: {failed}"
+            await wait_until_ready(cluster, self.healthy_timeout_s)
 
 
 def _accepts_calls_of(method: Callable[..., object], wanted: Callable[..., object]) -> bool:

@@ -13,6 +13,7 @@ from outlast.faults.host.host_state import bring_back, end_in_order
 from outlast.faults.process.process_signal import SERVER, has_manager, process_name
 from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster, Killable
+from outlast.systems.registry import system
 from outlast.systems.wait import wait_for
 
 
@@ -97,7 +98,8 @@ def by_need(cluster: Cluster, injection: Injection) -> tuple[list[str], list[str
 
 
 async def _manager_pids(cluster: Cluster, node: str) -> list[int]:
-    if not has_manager(cluster, node):
+    """Return the pids to signal: the manager's if it ends its server too, otherwise all."""
+    if not (has_manager(cluster, node) and system(cluster.spec.system).manager_starts_server):
         return await _all_pids(cluster, node)
     return await process_ids(cluster, node, process_names(cluster, node)[0])
 
