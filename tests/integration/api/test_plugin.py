@@ -218,4 +218,4 @@ def test_a_run_that_uses_no_cluster_imports_nothing_of_the_house() -> None:
         "print(sorted(name for name in set(sys.modules) - before if not name.startswith('_')))"
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "['outlast', 'outlast.pytest_plugin']"
+    assert done.stdout.strip() == "['outlast', 'outlast.moved', 'outlast.plugins', 'outlast.pytest_plugin']"

@@ -15,6 +15,7 @@ from outlast.config import load_cluster
 from outlast.errors import UnavailableError
 from outlast.plugins.postgres.builds import provisioning
 from outlast.plugins.postgres.builds.install import installed
+from outlast.systems.registry import system
 
 MISSING = ("up", "streaming", "--set", "version=37")
 PRELOAD = "postgresql.parameters.shared_preload_libraries"
@@ -81,10 +82,10 @@ async def test_what_the_bundled_build_lacks_is_fetched(need, asked_for, monkeypa
         ("pg_auto_failover", ["version=37"]),
     ],
 )
-async def test_nothing_is_fetched_that_would_not_help(preset, sets, asked_for, monkeypatch) -> None:
+async def test_nothing_is_fetched_that_would_not_help(preset, sets, asked_for, monkeypatch, tmp_path) -> None:
     monkeypatch.setenv("OUTLAST_FETCH", "yes")
     spec = load_cluster(preset, sets)
-    assert await provisioning.provide_postgres(spec, print) == spec
+    assert await system(spec.system).prepare(spec, tmp_path / "lab", print) == spec
     assert asked_for == []
 
 

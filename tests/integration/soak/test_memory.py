@@ -21,8 +21,8 @@ def kept(duration_s: int) -> int:
     observer: Any = Observer(cast(Cluster, None), max(1.0, duration_s / OBSERVATIONS_A_NODE))
     for second in range(duration_s):
         for node in NODES:
-            observer._note(NodeObservation(s(second), node, "node", "standby", 1, second))
-            observer._note(NodeObservation(s(second), node, "replication", "", 0, 0, "streaming"))
+            observer.note(NodeObservation(s(second), node, "node", "standby", 1, second))
+            observer.note(NodeObservation(s(second), node, "replication", "", 0, 0, "streaming"))
     return len(observer.observations)
 
 
