@@ -21,16 +21,18 @@ def spec_refusal(spec: ClusterSpec) -> str | None:
 
 
 def ignored_section(spec: ClusterSpec) -> str | None:
-    """Return which setting belongs to a manager that the cluster does not run, or None."""
+    """Return which setting belongs to a program that the cluster does not run, or None."""
     for key, value in spec.sections.items():
         section, owner = SECTIONS[key], SECTIONS.plugin_of(key)
         systems = owner.plugin.systems if owner and not section.is_shared else ()
-        if systems and spec.system not in systems and value != section.default():
+        is_foreign = bool(systems) and spec.system not in systems
+        lacks_servers = section.needs_servers and not spec.traits.has_servers
+        if (is_foreign or lacks_servers) and value != section.default():
             changed = section.changed(value)
             setting = f"{key}.{next(iter(changed))}" if isinstance(changed, dict) and changed else key
             return (
                 f"{setting} would have no effect, because this cluster runs {spec.system}; "
-                f"remove the section {key}, or use that system"
+                f"remove the section {key}, or use {'that system' if is_foreign else 'a system with PostgreSQL'}"
             )
     return None
 

@@ -64,6 +64,7 @@ class ClusterSection(Generic[ValueT]):
         description: One line for ``outlast ls settings``.
         annotation: The type that pydantic validates the value with, if that is not ``default`` itself.
         is_shared: Whether clusters of any system may set it, although its plugin has systems.
+        needs_servers: Whether a cluster without PostgreSQL servers that sets it is refused.
         check: Takes a ``ClusterSpec`` that is being validated, and raises ``fields.problem`` if the value does not fit.
         refusal: ``"module:function"``, imported before a cluster is run. The function takes the spec and returns why
             it cannot run, or None. It may ask installed programs.
@@ -77,6 +78,7 @@ class ClusterSection(Generic[ValueT]):
     _: dataclasses.KW_ONLY
     annotation: Any = None
     is_shared: bool = False
+    needs_servers: bool = False
     check: Callable[[Any], None] | None = None
     refusal: str | None = None
     shorthand: str | None = None

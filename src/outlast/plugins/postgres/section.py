@@ -25,7 +25,9 @@ class PostgresqlSpec:
     pg_hba: tuple[Line, ...] = Field(default=(), description="pg_hba.conf lines, before our own")
 
 
-POSTGRESQL: Final = ClusterSection("postgresql", PostgresqlSpec, "settings of every server")
+POSTGRESQL: Final = ClusterSection(
+    "postgresql", PostgresqlSpec, "settings of every server", needs_servers=True
+)
 
 
 DATASET: Final[ClusterSection[Dataset | None]] = ClusterSection(
@@ -41,6 +43,7 @@ PGBOUNCER_SECTION: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSecti
     dict,
     "pgbouncer.ini parameters, by name",
     annotation=Mapping[ParameterName, Parameter],
+    needs_servers=True,
     before="environment",
 )
 

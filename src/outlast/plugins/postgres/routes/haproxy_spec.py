@@ -75,5 +75,5 @@ class HaproxySpec:
 
 
 HAPROXY_SECTION: Final = ClusterSection(
-    "haproxy", HaproxySpec, "checks and times of every HAProxy", before="environment"
+    "haproxy", HaproxySpec, "checks and times of every HAProxy", needs_servers=True, before="environment"
 )
