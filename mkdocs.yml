@@ -64,6 +64,7 @@ nav:
       - reference/drills.md
       - reference/suites.md
       - reference/faults.md
+      - reference/workloads.md
       - reference/checks.md
       - reference/python.md
       - reference/schemas.md

@@ -23,6 +23,7 @@ from outlast.config.settings import settings
 from outlast.experiments.suites.suite import load_suite, suite_names
 from outlast.faults.registry import faults
 from outlast.run.checks import CHECKS
+from outlast.workloads import WORKLOADS
 
 ROOT: Final = Path(__file__).parents[1]
 PAGES: Final = ROOT / "build/docs"
@@ -80,6 +81,24 @@ def all_faults() -> str:
     return f"# Faults\n\n{how}\n\n" + _table(("fault", "what happens", "parameters"), rows)
 
 
+def workloads() -> str:
+    """Return the parameters of every workload."""
+    rows = [
+        (
+            f"`{name}`",
+            f"`{each.name}`",
+            each.expected,
+            "" if each.default is None else str(each.default),
+            each.about,
+        )
+        for name, workload in WORKLOADS.items()
+        for each in workload.parameters
+    ]
+    how = "Set one in a drill as `workload: {NAME: {PARAMETER: VALUE}}`, beside `clients`, `rate` and `timeouts`."
+    columns = ("workload", "parameter", "values", "default", "meaning")
+    return f"# Workload parameters\n\n{how}\n\n" + _table(columns, rows)
+
+
 def all_settings() -> str:
     """Return every key of cluster and drill files."""
     rows = [
@@ -126,6 +145,7 @@ REFERENCE: Final[Mapping[str, Callable[[], str]]] = {
     "drills": drills,
     "suites": suites,
     "faults": all_faults,
+    "workloads": workloads,
     "settings": all_settings,
     "checks": checks,
     "schemas": schemas,

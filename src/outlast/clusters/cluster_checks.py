@@ -185,10 +185,6 @@ async def _no_monitoring(_cluster: Cluster, _view: ClusterView) -> list[Problem]
     return [(CheckState.OK, "does not apply: this lab has no monitoring", None)]
 
 
-async def _nothing(_cluster: Cluster, _view: ClusterView) -> list[Problem]:
-    return []
-
-
 async def _disk(cluster: Cluster, _view: ClusterView) -> list[Problem]:
     """A disk without room for more WAL."""
     usage = shutil.disk_usage(cluster.lab.folder)
@@ -211,9 +207,6 @@ EXAMINATIONS: Final[Mapping[str, Examination | None]] = {
     "dashboard empty": _no_monitoring,
 }
 """The examinations of every cluster, in the order of the output. None keeps the place for a system's own."""
-
-CONSENSUS_EXAMINATIONS: Final[Mapping[str, Examination]] = {"same data": _nothing, "archive": _nothing}
-"""The output for a consensus group has these two rows too, although it has no tables to compare and no archive."""
 
 
 def _listeners() -> dict[int, set[int]]:

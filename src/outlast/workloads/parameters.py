@@ -109,9 +109,11 @@ class Parameter:
             return None
 
 
-def small_int(name: str, default: int, about: str) -> Parameter:
-    """Return a parameter that takes a whole number from 0 to 1000."""
-    return Parameter(name, "int", default, about, minimum=0, maximum=_COUNT_MAX)
+def small_int(
+    name: str, default: int, about: str, *, minimum: int = 0, maximum: int = _COUNT_MAX
+) -> Parameter:
+    """Return a parameter that takes a whole number, by default from 0 to 1000."""
+    return Parameter(name, "int", default, about, minimum=minimum, maximum=maximum)
 
 
 def untyped(defaults: Mapping[str, Any]) -> tuple[Parameter, ...]:

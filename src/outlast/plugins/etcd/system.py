@@ -22,7 +22,6 @@ class EtcdSystem(MemberSystem[EtcdCluster]):
     workload = "log"
     weaknesses = WEAKNESSES
     rendered_settings = on_demand(".defaults:rendered")
-    examinations = on_demand("outlast.clusters.cluster_checks:CONSENSUS_EXAMINATIONS")
     config_files = on_demand(".export:config_files")
     monitoring = on_demand(".monitoring:MONITORING")
     machine_checks = on_demand(".doctor:MACHINE_CHECKS")

@@ -33,7 +33,7 @@ class LogGroupWorkload(RoutedWorkload):
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("members", 5, "how many of the clients are members of the consumer group"),
-        small_int("partitions", 10, "how many partitions are written to"),
+        small_int("partitions", 10, "how many partitions are written to", minimum=1),
         small_int("bytes", 64, "the least size of a message"),
     )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "group_reads", "outage")

@@ -37,7 +37,7 @@ class LogTransactionsWorkload(RoutedWorkload):
     name: ClassVar[str] = "log-transactions"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("partitions", 4, "how many partitions are written to"),
+        small_int("partitions", 4, "how many partitions are written to", minimum=1),
         small_int("bytes", 64, "the least size of a message"),
     )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_transactions", "outage")

@@ -31,7 +31,6 @@ class RaftlogSystem(MemberSystem[RaftlogCluster]):
     workload = "log"
     preload = PRELOAD
     rendered_settings = on_demand(".defaults:rendered")
-    examinations = on_demand("outlast.clusters.cluster_checks:CONSENSUS_EXAMINATIONS")
     monitoring = on_demand(".monitoring:MONITORING")
 
     def illegal(self, spec: ClusterSpec) -> str | None:

@@ -51,7 +51,7 @@ class LongForkWorkload(SqlWorkload):
     )
     parameters: ClassVar[tuple[Parameter, ...]] = (
         small_int("writers", 4, "how many clients write"),
-        small_int("slice_ms", 15, "the length of a slice, in milliseconds"),
+        small_int("slice_ms", 15, "the length of a slice, in milliseconds", minimum=1),
         small_int("mixed", 0, "1 to have every other writer commit with synchronous_commit = local"),
         small_int("readers", 4, "further clients that only read, from any node"),
     )
