@@ -16,7 +16,7 @@ from outlast.checkers.base import Finding, Verdict, worst
 from outlast.clock import now_ns, seconds_between
 from outlast.clusters.versions import postgres_version
 from outlast.config import ClusterSpec, to_document
-from outlast.errors import AbortedError, ClusterError, HistoryError, OutlastError
+from outlast.errors import AbortedError, ClusterError, HistoryError, OutlastError, TooBusyError
 from outlast.history.history import JSON, FaultRecord, History, NodeObservation, Said
 from outlast.history.lateness import Lateness
 from outlast.history.op import Ops
@@ -68,10 +68,10 @@ def error_finding(error: Exception) -> Finding:
     ``fail`` where the cluster did not do what it must; ``invalid`` where the tool or its lab failed, which proves
     nothing of the cluster.
     """
+    if isinstance(error, AbortedError | TooBusyError):
+        return Finding("experiment", Verdict.INVALID, error.message)
     if isinstance(error, ClusterError):
         return Finding("experiment", Verdict.FAIL, error.message)
-    if isinstance(error, AbortedError):
-        return Finding("experiment", Verdict.INVALID, error.message)
     if isinstance(error, OutlastError):
         return Finding("experiment", Verdict.INVALID, f"the tool or its lab failed: {error.message}")
     place = traceback.extract_tb(error.__traceback__)[-1]

@@ -7,12 +7,14 @@ from pathlib import Path
 import pytest
 from reports import run_of
 
-from outlast.errors import HistoryError
-from outlast.experiments.campaigns.matrix import figure_range, summarise
+from outlast.errors import ClusterError, HistoryError, HostError, OutlastError, TooBusyError, UnavailableError
+from outlast.experiments.campaigns import matrix as matrices
+from outlast.experiments.campaigns.matrix import MatrixPlan, figure_range, run_matrix, summarise
 from outlast.history.matrices import FILE, load_matrix, save_matrix
 from outlast.report.matrix import cell_columns
 from outlast.report.matrix_report import CellFigures, CellReport, FigureRange, MatrixReport
 from outlast.report.run_report import RunReport
+from outlast.run.request import RunRequest
 
 
 def run(outage_s: float, lost: int = 0, rejoin_s: float | None = 1.0) -> RunReport:
@@ -65,3 +67,25 @@ def test_a_stored_matrix_is_read_again_and_anything_else_refused(tmp_path: Path)
 )
 def test_a_median_comes_with_how_well_it_is_known(runs: int, said: str) -> None:
     assert said in cell_columns(cell(summarise([run(float(seconds)) for seconds in range(1, runs + 1)])))
+
+
+@pytest.mark.parametrize(
+    ("kind", "verdict"),
+    [
+        (ClusterError, "fail"),
+        (TooBusyError, "invalid"),
+        (HostError, "unknown"),
+        (UnavailableError, "skipped"),
+    ],
+)
+async def test_only_an_error_of_the_cluster_fails_a_cell(
+    kind: type[OutlastError], verdict: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def end(*_arguments: object) -> None:
+        raise kind("it ended")
+
+    monkeypatch.setattr(matrices, "plan_requested", end)
+    plan = MatrixPlan(["patroni"], ["fast"], ["switchover"], 2)
+    report = await run_matrix(plan, RunRequest(1, new_folder=lambda _name: tmp_path))
+    assert [(one.verdict, one.reason) for one in report.cells] == [(verdict, "it ended")]
+    assert report.complete

@@ -15,8 +15,8 @@ was measured before an interruption can be read.
       "drills": [each run as ``drill --json`` prints it]}}
 
 SPREAD is {"median", "interval": [low, high] or null below six runs, "min", "max", "values": […]} in seconds, or null
-without a value. A run that ended by an error of its cluster counts as a failure, one that ended by an error of the lab
-as unknown; "reason" has the error's words.
+without a value. A run that ended by an error of its cluster counts as a failure, or as invalid if overload of this
+machine may have caused it. One that ended by an error of the lab counts as unknown. "reason" has the error's words.
 """
 
 from __future__ import annotations
@@ -45,6 +45,7 @@ from outlast.report.suite_report import SKIPPED
 from outlast.run.drill import run_drill
 from outlast.run.prepare import check_fast_forward, plan_drill, prepare_drill
 from outlast.run.request import RunRequest
+from outlast.run.unjudged import error_finding
 
 LAB: Final = "lab:"
 """Before the name of a lab that is up or attached, which is taken as it is in place of a system."""
@@ -78,8 +79,10 @@ class _Cell:
         reason = None
         for error in self.errors:
             reason = error.reason if isinstance(error, MissingExtraError) else error.message
-            if not isinstance(error, UnavailableError):  # a HostError is our fault, not the system's
-                verdicts.append(Verdict.FAIL if isinstance(error, ClusterError) else Verdict.UNKNOWN)
+            if isinstance(error, ClusterError):
+                verdicts.append(error_finding(error).verdict)
+            elif not isinstance(error, UnavailableError):  # a HostError is our fault, not the system's
+                verdicts.append(Verdict.UNKNOWN)
         return CellReport(
             *(self.source, self.spec.profile, self.drill.name, self.drill.title, self.spec.sync),
             *(worst(verdicts).value if verdicts else SKIPPED, reason, summarise(self.runs)),
