@@ -19,11 +19,11 @@ from outlast.clusters import lifecycle
 from outlast.config import load_cluster
 from outlast.errors import HarnessError
 from outlast.history.op import Outcome
-from outlast.hosts.state import new_run_folder
 from outlast.plugins.postgres.soak.diary import Diary
 from outlast.plugins.postgres.soak.director import Director
 from outlast.plugins.postgres.soak.plan import SoakTimes
 from outlast.plugins.postgres.workloads.soak_rows import BATCH_ROWS, INSERT
+from outlast.run.request import RunRequest
 
 PACE = 20.0
 BATCHES = 10_000
@@ -42,17 +42,8 @@ async def _measure(seconds: float) -> list[Case]:
         name = lifecycle.free_name("bench")
         async with lifecycle.temporary(spec, name, lambda _words: None, keep=False) as up:
             with Diary(Path(logs), len(spec.nodes), lambda _words: None) as diary:
-                folder = new_run_folder("bench-soak")
-                director = Director(
-                    up.cluster,
-                    times,
-                    diary,
-                    lambda _words: None,
-                    seed=1,
-                    folder=folder,
-                    replay="outlast bench soak",
-                )
-                outcome = await director.run()
+                request = RunRequest(seed=1, replay="outlast bench soak")
+                outcome = await Director(up.cluster, times, diary, lambda _words: None, request).run()
     ops = outcome.history.ops
     batches = int(np.sum(ops.f_is(INSERT) & ops.outcome_is(Outcome.OK))) / BATCH_ROWS
     if not batches:
