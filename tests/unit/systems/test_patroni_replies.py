@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from outlast.errors import StalledError
-from outlast.plugins.patroni.rest import raise_if_unfinished
+from outlast.plugins.patroni.rest import PatroniApi, raise_if_unfinished
 from outlast.systems import http
 
 
@@ -15,3 +15,7 @@ def test_only_an_accepted_request_counts_as_stalled(body: str) -> None:
     raise_if_unfinished(http.Answer(412, "switchover is not possible: no good candidates"), "switchover")
     with pytest.raises(StalledError, match=body):
         raise_if_unfinished(http.Answer(503, body), "switchover")
+
+
+def test_the_password_is_not_printed_with_the_client() -> None:
+    assert "s3cret" not in repr(PatroniApi("a", "http://127.0.0.1:8008", ("admin", "s3cret")))

@@ -5,7 +5,7 @@ Source: Patroni documentation, "Patroni REST API".
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from outlast.errors import ClusterError, StalledError
@@ -53,7 +53,7 @@ class PatroniApi:
 
     node: str
     at: str | tuple[str, int]
-    login: tuple[str, str] | None = None
+    login: tuple[str, str] | None = field(default=None, repr=False)
     dialer: http.Dialer | None = None
 
     async def request(self, method: str, path: str, body: object = None, *, timeout_s: float) -> http.Answer:
