@@ -106,9 +106,14 @@ def _merged(first: FinalRead, second: FinalRead) -> FinalRead:
             row_counts={**known.row_counts, **content.row_counts},
         )
     missing = tuple(dict.fromkeys((*first.missing, *second.missing)))
+    strays = {
+        node: {**first.strays.get(node, {}), **second.strays.get(node, {})}
+        for node in (*first.strays, *second.strays)
+    }
     return replace(
         first if first.timeline else second,
         values={**first.values, **second.values},
         contents=tuple(content for node, content in contents.items() if node not in missing),
         missing=missing,
+        strays=strays,
     )

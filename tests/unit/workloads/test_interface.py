@@ -99,7 +99,7 @@ async def test_workloads_that_read_back_in_different_ways_are_all_read(
         async def read_back(load: FinishedLoad) -> FinalRead:
             values = {workload.name: np.array([len(load.workloads)]) for workload in load.workloads}
             contents = tuple(NodeContent(node, 1, {table: node}, {table: 1}) for node in nodes)
-            return FinalRead("a", 1, 1, 0, values, contents, tuple(missing))
+            return FinalRead("a", 1, 1, 0, values, contents, tuple(missing), strays={"b": values})
 
         return type(table, (Workload,), {"read_back": staticmethod(read_back)})
 
@@ -118,6 +118,7 @@ async def test_workloads_that_read_back_in_different_ways_are_all_read(
         {"t": "b", "u": "b"},
     ]
     assert final.missing == ("c",)
+    assert set(final.strays["b"]) == {"one", "two", "three"}
 
 
 def test_clients_are_listed_by_workload_with_the_default_protocol_first() -> None:
