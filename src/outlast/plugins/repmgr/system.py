@@ -45,6 +45,7 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
     knob = KNOB
     weaknesses = WEAKNESSES
     needs_extension = True
+    manager_starts_server = False
     rendered_programs = on_demand(".defaults:rendered")
 
     def illegal(self, spec: ClusterSpec) -> str | None:
