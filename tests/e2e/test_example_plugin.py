@@ -33,21 +33,24 @@ def test_the_plugin_is_listed_finds_lost_writes_and_keeps_the_contracts(tmp_path
     succeed([outlast, "examples"], tmp_path)
     uv(*install, plugin)
 
-    for kind, names in PARTS.items():
-        listed = json.loads(succeed([outlast, "ls", kind, "--json"], tmp_path))[kind]
-        assert names <= {part.get("name") or part["key"] for part in listed}
-
-    done = run([outlast, "drill", "redis-partition", "--json"], tmp_path)
+    with ThreadPoolExecutor() as pool:  # a drill mostly waits
+        drill = pool.submit(run, [outlast, "drill", "redis-partition", "--json"], tmp_path)
+        for kind, names in PARTS.items():
+            listed = json.loads(succeed([outlast, "ls", kind, "--json"], tmp_path))[kind]
+            assert names <= {part.get("name") or part["key"] for part in listed}
+    done = drill.result()
     assert done.returncode == 1, done.stdout + done.stderr
     report = json.loads(done.stdout)
     verdicts = {check["name"]: check["verdict"] for check in report["checks"]}
     assert report["acked_lost"] > 0
     assert verdicts["lost_writes"] == verdicts["loss_window"] == "fail"
     assert verdicts["replicas_equal"] == verdicts["fault_effects"] == "pass"
+    assert run([outlast, "report", report["store"], "--html", "run.html"], tmp_path).returncode == 1
+    assert "For how long were acknowledged writes lost?" in (tmp_path / "run.html").read_text()
 
     # Editable from here on: the code is in a temporary directory, which labs hide.
     uv(*install, "--editable", plugin)
-    with ThreadPoolExecutor() as pool:  # both mostly wait
+    with ThreadPoolExecutor() as pool:
         kit = pool.submit(succeed, [programs / "pytest", "-q", "--basetemp", tmp_path / "kit"], plugin)
         control = json.loads(succeed([outlast, "drill", "redis-partition-wait", "--json"], tmp_path))
         assert (control["verdict"], control["acked_lost"]) == ("pass", 0)
