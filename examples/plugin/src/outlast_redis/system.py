@@ -142,6 +142,7 @@ class RedisSystem(MemberSystem[RedisCluster]):
             f"appendfsync {'always' if spec.fsync else 'no'}",
             f"min-replicas-to-write {SECTION.of(spec).min_replicas_to_write}",
             "repl-diskless-sync-delay 0",
+            "shutdown-on-sigterm force",  # or a replica ignores SIGTERM while it writes its first AOF
             "enable-debug-command yes",  # for DEBUG DIGEST
         ]
         sentinel = [
