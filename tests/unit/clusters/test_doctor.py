@@ -128,11 +128,18 @@ def test_it_says_what_works_on_this_kind_of_machine(
     assert state is CheckState.OK or found.remedy
 
 
-@pytest.mark.parametrize("system", ["patroni", "streaming", "etcd", "raftlog"])
-def test_every_built_in_system_has_the_same_rows(system: str) -> None:
-    assert list(cluster_checks.examinations(with_monitoring(load_cluster(system)))) == list(
-        cluster_checks.EXAMINATIONS
-    )
+@pytest.mark.parametrize(
+    ("system", "absent"),
+    [
+        ("patroni", ()),
+        ("streaming", ()),
+        ("etcd", ("same data", "archive")),
+        ("raftlog", ("same data", "archive")),
+    ],
+)
+def test_a_system_has_the_rows_that_are_checked_on_it(system, absent) -> None:
+    rows = list(cluster_checks.examinations(with_monitoring(load_cluster(system))))
+    assert rows == [row for row in cluster_checks.EXAMINATIONS if row not in absent]
 
 
 def test_prometheus_brings_the_examination_of_dashboards() -> None:
