@@ -32,17 +32,20 @@ def with_fast_forward(findings: Sequence[Finding], history: History, *, requeste
             *findings,
             Finding(FAST_FORWARD, Verdict.INVALID, f"fast-forward did not take effect: {reason}"),
         ]
-    return [*map(_not_judged, findings), Finding(FAST_FORWARD, Verdict.PASS, attempts)]
+    has_other_faults = not all(is_fast_forwarded([fault]) for fault in history.faults)
+    marked = [_not_judged(finding, has_other_faults) for finding in findings]
+    return [*marked, Finding(FAST_FORWARD, Verdict.PASS, attempts)]
 
 
-def _not_judged(finding: Finding) -> Finding:
+def _not_judged(finding: Finding, has_other_faults: bool) -> Finding:
     # Without a value there is no figure to flatter: for example, no write was ever acknowledged again.
     if not (key := flattered_limit(finding.name)) or finding.value is None:
         return finding
     never_ended = any(piece.details.get("ended") is False for piece in finding.evidence)
     verdict = finding.verdict
     if verdict is Verdict.FAIL:
-        verdict = Verdict.UNKNOWN if never_ended else Verdict.PASS
+        # A fault that ran in real time may be what missed the limit.
+        verdict = Verdict.UNKNOWN if never_ended or has_other_faults else Verdict.PASS
     limit = "" if finding.limit is None else f" against its limit of {finding.limit}"
     summary = f"{finding.summary}; {key} is not judged{limit}, because detection was skipped"
     return replace(finding, verdict=verdict, summary=summary, limit=None, judged=verdict is not Verdict.PASS)

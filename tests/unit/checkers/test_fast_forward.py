@@ -23,7 +23,7 @@ FAILOVER = [*steady(0, 2), *refused(2, 5), *steady(5, 10, start=100)]
 
 def judged(story: Story, *, skipped: bool = True) -> dict[str, Finding]:
     details = {FAST_FORWARD: [DetectionSkip("n1", skipped, "evidence").to_document()]}
-    history = replace(story, faults=[replace(fault(2), details=details)]).history()
+    history = replace(story, faults=[replace(fault(2), details=details), *story.faults]).history()
     checkers = (Outage(limit=1), Availability("append", 0.99), LostWrites("append", 0))
     findings = [checker.check(history, NEVER) for checker in checkers]
     return {finding.name: finding for finding in with_fast_forward(findings, history, requested=True)}
@@ -47,6 +47,10 @@ def test_a_lost_write_still_fails() -> None:
 def test_an_outage_that_never_ends_does_not_pass() -> None:
     outage = judged(Story([*steady(0, 2), *refused(2, 10)]))["outage"]
     assert (outage.verdict, outage.judged) == (Verdict.UNKNOWN, True)
+
+
+def test_a_limit_that_another_fault_may_have_missed_does_not_pass() -> None:
+    assert judged(Story(FAILOVER, faults=[fault(3)]))["outage"].verdict is Verdict.UNKNOWN
 
 
 def test_without_a_revoked_lease_the_limits_stand_and_the_run_is_invalid() -> None:
