@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 from pkgutil import resolve_name
+from typing import cast
+
+from pydantic.fields import FieldInfo
 
 from outlast.config import ClusterSpec
 from outlast.config.sections import SECTIONS
@@ -14,6 +17,7 @@ def spec_refusal(spec: ClusterSpec) -> str | None:
     """Return why a cluster cannot be run as it is described, or None. Needs no lab."""
     return (
         ignored_section(spec)
+        or ignored_server_setting(spec)
         or system(spec.system).illegal(spec)
         or refused_routes(spec)
         or _refused_section(spec)
@@ -34,6 +38,17 @@ def ignored_section(spec: ClusterSpec) -> str | None:
                 f"{setting} would have no effect, because this cluster runs {spec.system}; "
                 f"remove the section {key}, or use {'that system' if is_foreign else 'a system with PostgreSQL'}"
             )
+    return None
+
+
+def ignored_server_setting(spec: ClusterSpec) -> str | None:
+    """Return which of PostgreSQL's settings is stated for a cluster without PostgreSQL, or None."""
+    if spec.traits.has_servers:
+        return None
+    for key in ("version", "production_version", "database", "user"):
+        declared = cast("FieldInfo", ClusterSpec.__dataclass_fields__[key].default)
+        if getattr(spec, key) != declared.default:
+            return f"{key} would have no effect, because {spec.system} has no PostgreSQL servers; remove it"
     return None
 
 

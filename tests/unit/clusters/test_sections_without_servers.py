@@ -2,7 +2,7 @@
 
 import pytest
 
-from outlast.clusters.spec_refusal import ignored_section
+from outlast.clusters.spec_refusal import ignored_section, spec_refusal
 from outlast.config import load_cluster
 
 
@@ -12,3 +12,11 @@ def test_a_setting_for_postgresql_is_refused_on_etcd_and_taken_on_patroni(settin
         load_cluster("etcd", [setting])
     )
     assert ignored_section(load_cluster("patroni", [setting])) is None
+
+
+@pytest.mark.parametrize("setting", ["version=16", "database=orders", "user=shop"])
+def test_a_version_database_or_user_is_refused_without_postgresql(setting):
+    assert spec_refusal(load_cluster("raftlog")) is None
+    assert spec_refusal(load_cluster("raftlog", [setting])).startswith(
+        f"{setting.split('=')[0]} would have no effect"
+    )
