@@ -31,7 +31,7 @@ REPLICA_TIMEOUT_S: Final = 90.0
 
 
 class StreamingSystem(PostgresSystem[StreamingCluster]):
-    """PostgreSQL's own replication, with nobody in charge."""
+    """PostgreSQL's own replication, with nobody in charge. A subclass may set another ``cluster_type``."""
 
     name = "streaming"
     cluster_type = StreamingCluster
@@ -52,7 +52,7 @@ class StreamingSystem(PostgresSystem[StreamingCluster]):
 
     def attach(self, lab: Lab, spec: ClusterSpec) -> StreamingCluster:
         """Return the cluster that runs in a lab that was deployed before."""
-        return StreamingCluster(lab, spec, credentials.load(lab.folder))
+        return self.cluster_type(lab, spec, credentials.load(lab.folder))
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:
         """Return what is published, by name: the port on the member's own host."""
@@ -60,8 +60,8 @@ class StreamingSystem(PostgresSystem[StreamingCluster]):
 
     async def deploy(self, lab: Lab, spec: ClusterSpec, progress: Progress) -> StreamingCluster:
         """Put the cluster on a fresh lab and return once its primary takes writes."""
-        cluster = StreamingCluster(lab, spec, credentials.generate(lab.folder, users(spec)))
-        await start_servers(cluster, progress)
+        cluster = self.cluster_type(lab, spec, credentials.generate(lab.folder, users(spec)))
+        await start_servers(cluster, progress, ports=self.ports(spec))
         return cluster
 
     async def complete(self, cluster: StreamingCluster, progress: Progress) -> None:
@@ -74,10 +74,16 @@ def users(spec: ClusterSpec) -> tuple[str, ...]:
     return (SUPERUSER, REPLICATOR, spec.user)
 
 
-async def start_servers(cluster: ReplicationCluster, progress: Progress, preload: Sequence[str] = ()) -> None:
+async def start_servers(
+    cluster: ReplicationCluster,
+    progress: Progress,
+    preload: Sequence[str] = (),
+    ports: Mapping[str, int] | None = None,
+) -> None:
     """Make the hosts, the data and the record, start the primary and the standbys behind it.
 
-    preload: Python modules that programs of the hosts will need. Raises ClusterError.
+    preload: Python modules that programs of the hosts will need. ports: what the nodes publish, by default their
+    servers. Raises ClusterError.
     """
     lab, spec = cluster.lab, cluster.spec
     progress(f"starting {len(spec.nodes)} servers")
@@ -89,7 +95,8 @@ async def start_servers(cluster: ReplicationCluster, progress: Progress, preload
     configs = {node.name: cluster.server_config(node.name) for node in spec.nodes}
     servers = {name: config.server for name, config in configs.items()}
     await asyncio.gather(
-        _switch_on(cluster, preload), make_data(lab, spec, cluster.credentials, servers, PRIMARY_TIMEOUT_S)
+        _switch_on(cluster, preload, ports or SYSTEM.ports(spec)),
+        make_data(lab, spec, cluster.credentials, servers, PRIMARY_TIMEOUT_S),
     )
     others = [name for name in configs if name != primary.name]
     await standby_server.configure(configs[primary.name], None)
@@ -104,12 +111,12 @@ async def start_servers(cluster: ReplicationCluster, progress: Progress, preload
         await wait_for(lambda: not_streaming(connection, others), REPLICA_TIMEOUT_S, "the standbys to stream")
 
 
-async def _switch_on(cluster: ReplicationCluster, preload: Sequence[str]) -> None:
+async def _switch_on(cluster: ReplicationCluster, preload: Sequence[str], ports: Mapping[str, int]) -> None:
     if preload:
         await cluster.lab.preload(preload)
     for node in cluster.spec.nodes:
         await cluster.lab.hosts[node.name].power_on()
-        await publish(cluster.lab, cluster.spec, SYSTEM.ports(cluster.spec), node)
+        await publish(cluster.lab, cluster.spec, ports, node)
 
 
 SYSTEM: Final = StreamingSystem()

@@ -8,7 +8,7 @@ Source: Compose file reference (docs.docker.com/reference/compose-file), service
 from __future__ import annotations
 
 import secrets
-from typing import Final
+from typing import Final, TypeGuard
 
 from outlast.clusters.exports import yaml_text
 from outlast.config.cluster import ClusterSpec
@@ -45,7 +45,7 @@ USER postgres
 def compose_project(spec: ClusterSpec) -> dict[str, str]:
     """Return a project's files by name, new passwords among them. Raises UnavailableError for what it cannot hold."""
     kind: object = SYSTEMS.get(spec.system)
-    if not isinstance(kind, HasComposeExport):
+    if not _is_exportable(kind):
         raise UnavailableError(
             f"a compose project is written for {', '.join(exportable_systems())}, not for {spec.system}"
         )
@@ -85,7 +85,12 @@ def compose_project(spec: ClusterSpec) -> dict[str, str]:
 
 def exportable_systems() -> list[str]:
     """Return the names of the systems that can be written as a project, sorted."""
-    return sorted(name for name, kind in SYSTEMS.items() if isinstance(kind, HasComposeExport))
+    return sorted(name for name, kind in SYSTEMS.items() if _is_exportable(kind))
+
+
+def _is_exportable(kind: object) -> TypeGuard[HasComposeExport]:
+    """A subclass of a system turns the export that it inherits off with ``compose = None``."""
+    return getattr(kind, "compose", None) is not None
 
 
 def kept_passwords(old: str, new: str) -> str:
