@@ -9,9 +9,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator, Mapping, MutableMapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field, fields
 from functools import cache
 from importlib import import_module
+from inspect import get_annotations
 from pathlib import Path
 from typing import Any, Final, Generic, NamedTuple, TypeVar, cast
 
@@ -28,8 +30,11 @@ A mapping gives each name an object, or a reference to one: ``"module:attribute"
 relative to the plugin's package. A class is called without arguments. From a tuple, the member with that
 ``name`` is taken.
 
-A string is a glob pattern below the plugin's package, such as ``"presets/*.yaml"``. Each file is named by its stem.
+Presets, drills and suites may be a glob pattern below the plugin's package, such as ``"presets/*.yaml"``. Each file is
+named by its stem.
 """
+
+_FILE_KINDS: Final = ("presets", "drills", "suites")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -63,8 +68,13 @@ class Plugin:
 
     def __post_init__(self) -> None:
         for kind in fields(self):
-            if not isinstance(getattr(self, kind.name), Mapping | str):
-                raise TypeError(f"{kind.name} must be a mapping by name, or a glob pattern")
+            listing = getattr(self, kind.name)
+            if isinstance(listing, Mapping):
+                continue
+            if kind.name not in _FILE_KINDS:
+                raise TypeError(f"{kind.name} must be a mapping, such as {{'NAME': '.module:attribute'}}")
+            if not isinstance(listing, str) or not listing or listing.startswith("/"):
+                raise TypeError(f"{kind.name} must be a glob pattern below the package, such as '*.yaml'")
 
 
 class MachineProgram(NamedTuple):
@@ -106,12 +116,14 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
 
     Args:
         kind: A field of ``Plugin``.
-        base: The class of which every part must be an instance.
+        base: The class of which every part must be an instance, or the protocol that it must implement.
+        named_by: The attribute that holds a part's own name, if it has one.
     """
 
-    def __init__(self, kind: str, base: type = object) -> None:
+    def __init__(self, kind: str, base: type = object, named_by: str = "name") -> None:
         self.kind = kind
         self._base = base
+        self._named_by = named_by
         self._loaded: dict[str, PartT] = _LOADED.setdefault(kind, {})
 
     def __getitem__(self, name: str) -> PartT:
@@ -119,7 +131,10 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
             entry = self._entry(name)
             if entry is None:
                 raise KeyError(name)
-            self._loaded[name] = cast("PartT", _load(self.kind, name, entry, self._base))
+            part = _load(self.kind, name, entry)
+            if defect := self._defect(name, part):
+                raise _broken(self.kind, name, entry, defect)
+            self._loaded[name] = cast("PartT", part)
         return self._loaded[name]
 
     def __setitem__(self, name: str, part: PartT) -> None:
@@ -134,7 +149,7 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
     def __iter__(self) -> Iterator[str]:
         built_in = _built_in_entries(self.kind)
         yield from built_in  # before entry points are read: a search may end here
-        yield from [name for name in {**_all_entries(self.kind), **self._loaded} if name not in built_in]
+        yield from [name for name in {**self._entries(), **self._loaded} if name not in built_in]
 
     def __len__(self) -> int:
         return sum(1 for _ in self)
@@ -166,8 +181,63 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
         entry = self._entry(name)
         return entry.owner if entry else None
 
+    @contextmanager
+    def skip_if_broken(self, name: str) -> Iterator[None]:
+        """Turn an exception into a warning if the part is another package's. For loops that ask every part."""
+        try:
+            yield
+        except Exception as error:
+            owner = self.plugin_of(name)
+            if owner is None or name in _built_in_entries(self.kind):
+                raise
+            warn_once(f"plugin {owner.name}: its {self.kind[:-1]} {name} is skipped: {_one_line(error)}")
+
+    def _defect(self, name: str, part: Any) -> str | None:
+        """Return what makes an imported part unusable, as the end of a sentence, or None."""
+        base = self._base
+        if not _is_protocol(base) and not isinstance(part, base):
+            return f"is not a {base.__name__}"
+        if missing := missing_members(part, base):
+            return f"lacks {', '.join(missing)}"
+        if not isinstance(part, Path) and (own_name := getattr(part, self._named_by, name)) != name:
+            return f"calls itself {own_name}"
+        return None
+
+    def _is_reserved(self, name: str) -> bool:
+        """Return whether Outlast uses a name outside this registry, so that no other package may list it."""
+        return False
+
+    def _entries(self) -> dict[str, _Entry]:
+        entries = dict(_all_entries(self.kind))
+        for name, entry in _all_entries(self.kind).items():
+            if name not in _built_in_entries(self.kind) and self._is_reserved(name):
+                warn_once(
+                    f"plugin {entry.owner.name}: its {self.kind[:-1]} {name} is skipped: Outlast has that name"
+                )
+                del entries[name]
+        return entries
+
     def _entry(self, name: str) -> _Entry | None:
-        return _built_in_entries(self.kind).get(name) or _all_entries(self.kind).get(name)
+        return _built_in_entries(self.kind).get(name) or self._entries().get(name)
+
+
+def missing_members(part: object, base: type) -> list[str]:
+    """Return what a part lacks: attributes that its base declares without a default, and members of a protocol."""
+    required: dict[str, object] = {}
+    for declaring in reversed(base.__mro__):
+        required |= {name: None for name in get_annotations(declaring) if not hasattr(base, name)}
+        if _is_protocol(base) and _is_protocol(declaring):
+            required |= vars(declaring)
+
+    def is_missing(name: str, stub: object) -> bool:
+        # A class that extends a protocol inherits its empty methods.
+        return not hasattr(part, name) or (stub is not None and getattr(type(part), name, None) is stub)
+
+    return [name for name, stub in required.items() if not name.startswith("_") and is_missing(name, stub)]
+
+
+def _is_protocol(kind: type) -> bool:
+    return bool(getattr(kind, "_is_protocol", False))
 
 
 def default_system() -> str:
@@ -241,14 +311,18 @@ def _listed(owner: LoadedPlugin, kind: str) -> list[tuple[str, object]]:
     if not isinstance(listing, str):
         return list(listing.items())
     directory = Path(sys.modules[owner.package].__file__ or "").parent
-    return [(path.stem, path) for path in sorted(directory.glob(listing))]
+    paths = sorted(directory.glob(listing))
+    if not paths:
+        warn_once(f"plugin {owner.name}: its {kind} are missing: no file in {directory} matches {listing}")
+    return [(path.stem, path) for path in paths]
 
 
-def _load(kind: str, name: str, entry: _Entry, base: type) -> object:
-    def broken(problem: str) -> PluginError:
-        message = f"plugin {entry.owner.name}: its {kind[:-1]} {name} {problem}"
-        return PluginError(message, hint="repair or uninstall the plugin")
+def _broken(kind: str, name: str, entry: _Entry, problem: str) -> PluginError:
+    message = f"plugin {entry.owner.name}: its {kind[:-1]} {name} {problem}"
+    return PluginError(message, hint="repair or uninstall the plugin")
 
+
+def _load(kind: str, name: str, entry: _Entry) -> object:
     part = entry.reference
     try:
         if isinstance(part, str):
@@ -257,15 +331,13 @@ def _load(kind: str, name: str, entry: _Entry, base: type) -> object:
             part = getattr(part, attribute) if attribute else part
         part = part() if isinstance(part, type) else part
     except (Exception, SystemExit) as error:
-        raise broken(f"cannot be imported: {_one_line(error)}") from error
+        abstract = sorted(getattr(part, "__abstractmethods__", ()))
+        problem = f"lacks {', '.join(abstract)}" if abstract else f"cannot be imported: {_one_line(error)}"
+        raise _broken(kind, name, entry, problem) from error
     if type(part) is tuple:
         part = next((member for member in part if getattr(member, "name", None) == name), None)
     if part is None:
-        raise broken(f"is not in {entry.reference}")
-    if not isinstance(part, base):
-        raise broken(f"is not a {base.__name__}")
-    if not isinstance(part, Path) and (own_name := getattr(part, "name", name)) != name:
-        raise broken(f"calls itself {own_name}")
+        raise _broken(kind, name, entry, f"is not in {entry.reference}")
     return part
 
 

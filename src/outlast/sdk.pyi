@@ -24,6 +24,7 @@ from outlast.config.cluster import NodeSpec as NodeSpec
 from outlast.config.cluster import ServiceSpec as ServiceSpec
 from outlast.config.fields import DurationS as DurationS
 from outlast.config.fields import Switch as Switch
+from outlast.config.importers.base import At as At
 from outlast.config.importers.base import Source as Source
 from outlast.config.importers.importer import Importer as Importer
 from outlast.config.sections import ClusterSection as ClusterSection

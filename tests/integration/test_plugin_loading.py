@@ -4,10 +4,16 @@ import json
 import os
 import subprocess
 import sys
+from types import SimpleNamespace
 
 import pytest
 
+from outlast.config import load_cluster
 from outlast.pace import scaled
+from outlast.plugins.streaming.cluster import StreamingCluster
+from outlast.plugins.streaming.system import StreamingSystem, users
+from outlast.registry import Plugin
+from outlast.systems import credentials
 
 GOOD = """
 from outlast.registry import Plugin
@@ -105,3 +111,124 @@ def test_a_drill_with_a_part_that_cannot_be_imported_is_refused(install, outlast
     assert done.returncode == 64
     assert "plugin bad: its fault cough cannot be imported" in done.stderr
     assert "Traceback" not in done.stderr
+
+
+PARTS = """
+from outlast import sdk
+from outlast.plugins.postgres.routes.libpq import LibpqRoute
+from outlast.plugins.postgres.workloads.base import SqlWorkload
+from outlast.plugins.streaming.system import StreamingSystem
+from good.faults import Hiccup
+
+class Plain:
+    pass
+
+class NoViews(sdk.Route):
+    kind, services, prepared = "mine", (), True
+
+class NoService(LibpqRoute):
+    kind, services = "mine", ("absent",)
+
+class Raises(LibpqRoute):
+    kind, name, rank = "mine", "mine", 0
+
+    def views(self, *arguments):
+        raise KeyError("oops")
+
+    fits = read = views
+
+class RaisingFault(Hiccup):
+    name, unavailable_reason = "mine", Raises.views
+
+class NoGenerator(SqlWorkload):
+    name, statement = "mine", "SELECT 1"
+
+class NoDeploy(sdk.System):
+    pass
+
+class Variant(StreamingSystem):
+    name, compose = "mine", None
+
+DURATION = sdk.ClusterSection("duration", int, "", annotation=int)
+"""
+
+
+@pytest.mark.parametrize(
+    ("listing", "command", "line"),
+    [
+        ("traits={'mine': '.parts:Plain'}", "drill --help", "trait mine is not a SystemTraits"),
+        ("drills={'mine': '.parts:Plain'}", "ls drills", "drill mine is not a Path"),
+        ("workloads={'mine': '.parts:Plain'}", "ls workloads", "workload mine is not a Workload"),
+        (
+            "workloads={'mine': '.parts:NoGenerator'}",
+            "ls workloads",
+            "workload mine lacks checkers, generator",
+        ),
+        ("faults={'mine': '.parts:RaisingFault'}", "ls faults", "fault mine is skipped: KeyError"),
+        ("routes={'mine': '.parts:NoViews'}", "validate switchover", "route mine lacks views"),
+        ("routes={'mine': '.parts:NoService'}", "validate switchover", "route mine needs the service absent"),
+        ("routes={'mine': '.parts:LibpqRoute'}", "validate switchover", "route mine calls itself libpq"),
+        ("routes={'mine': '.parts:Raises'}", "validate switchover", "route mine is skipped: KeyError"),
+        ("routes={'pgpool': '.parts:Raises'}", "validate pgpool", "route pgpool is skipped: Outlast has"),
+        ("importers={'mine': '.parts:Plain'}", "import INI", "importer mine lacks name, rank, fits, read"),
+        ("importers={'mine': '.parts:Raises'}", "import INI", "importer mine is skipped: KeyError"),
+        ("sections={'duration': '.parts:DURATION'}", "ls settings", "section duration has the name of"),
+        ("presets='preset/*.yaml'", "ls presets", "presets are missing: no file in"),
+    ],
+)
+def test_a_part_with_a_mistake_does_not_break_other_commands(
+    install, outlast, tmp_path, listing, command, line
+):
+    install("bad", f"from outlast.sdk import Plugin\nPLUGIN = Plugin({listing})", parts=PARTS)
+    ini = tmp_path / "pgbouncer.ini"
+    ini.write_text("[pgbouncer]\npool_mode = session\n")
+    done = outlast(*(str(ini) if word == "INI" else word for word in command.split()))
+    assert done.returncode == 0, done.stderr
+    (warning,) = (each for each in done.stderr.splitlines() if each.startswith("warning:"))
+    assert warning.startswith(f"warning: plugin bad: its {line}")
+
+
+@pytest.mark.parametrize(
+    ("part", "line"),
+    [
+        ("Plain", "is not a System"),
+        ("NoDeploy", "lacks attach, deploy, ports"),
+        ("Variant", "has PostgreSQL servers (has-servers), so the plugin must list traits"),
+    ],
+)
+def test_a_system_with_a_mistake_is_refused(install, outlast, part, line):
+    init = f"from outlast.sdk import Plugin\nPLUGIN = Plugin(systems={{'mine': '.parts:{part}'}})"
+    install("bad", init, parts=PARTS)
+    done = outlast("validate", "mine")
+    assert done.returncode == 64
+    assert done.stderr.startswith(f"error: plugin bad: its system mine {line}")
+
+
+def test_a_variant_of_streaming_needs_no_preset_and_can_refuse_the_inherited_export(
+    install, outlast, tmp_path
+):
+    traits = "traits={'mine': 'outlast.plugins.postgres.traits:SERVER_TRAITS'}"
+    init = f"from outlast.sdk import Plugin\nPLUGIN = Plugin(systems={{'mine': '.parts:Variant'}}, {traits})"
+    install("variant", init, parts=PARTS)
+    assert outlast("validate", "mine").stdout == "mine: cluster mine: mine, 3 nodes\n"
+    assert "not for mine" in outlast("export", "compose", "mine", "--out", str(tmp_path / "out")).stderr
+
+
+@pytest.mark.parametrize(
+    "listing", [{"faults": ".fault:Mine"}, {"drills": "/drills/*.yaml"}, {"presets": ""}]
+)
+def test_a_listing_that_cannot_be_a_pattern_is_refused(listing):
+    with pytest.raises(TypeError, match=f"{next(iter(listing))} must be a"):
+        Plugin(**listing)
+
+
+def test_a_subclass_of_the_streaming_system_gets_its_own_cluster_type(tmp_path):
+    class OwnCluster(StreamingCluster):
+        pass
+
+    class OwnSystem(StreamingSystem):
+        cluster_type = OwnCluster
+
+    spec = load_cluster("streaming")
+    credentials.generate(tmp_path, users(spec))
+    assert type(OwnSystem().attach(SimpleNamespace(folder=tmp_path), spec)) is OwnCluster

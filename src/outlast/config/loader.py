@@ -13,7 +13,7 @@ from pydantic import JsonValue
 
 from outlast.config.choices import OFFLINE
 from outlast.config.cluster import ClusterSpec
-from outlast.config.document import Document, Place, parse_document, read_document
+from outlast.config.document import Document, Place, parse_document, read_document, read_text
 from outlast.config.drill import ClusterNeeds, DrillSpec
 from outlast.config.formats.base import Path
 from outlast.config.overrides import apply_overrides, split_overrides
@@ -26,8 +26,8 @@ from outlast.errors import ConfigError
 from outlast.moved import moved_names
 from outlast.registry import Registry
 
-PRESETS: Registry[FilePath] = Registry("presets")
-DRILLS: Registry[FilePath] = Registry("drills")
+PRESETS: Registry[FilePath] = Registry("presets", FilePath)
+DRILLS: Registry[FilePath] = Registry("drills", FilePath)
 FORMATS: Registry[Callable[[Document], Sequence[ClusterSpec]]] = Registry("cluster_formats")
 """Readers of other kinds of file that describe clusters, by the top-level key that marks such a file."""
 _PRESET = "preset "
@@ -82,6 +82,7 @@ def load_any(source: str | FilePath, overrides: Sequence[str] = ()) -> tuple[Clu
     """Return whatever a name or a file describes; a drill's keys make a drill. Raises ConfigError."""
     is_drill = str(source) in DRILLS or (
         str(source) not in PRESETS
+        and not _is_bare_system(source)
         and any(scope_of(key) == "drill" for key in read_document(FilePath(source)).data)
     )
     return load_drill(source, split_overrides(overrides)[1]) if is_drill else load_clusters(source, overrides)
@@ -154,19 +155,18 @@ def drill_suites() -> dict[str, tuple[str, ...]]:
     return suites
 
 
+def _is_bare_system(source: str | FilePath) -> bool:
+    """Return whether a name that is not a preset's is a system's, and not a file's."""
+    return isinstance(source, str) and not _is_file(FilePath(source)) and source in Registry("systems")
+
+
 def _find(source: str | FilePath, kind: str, shipped: Mapping[str, FilePath]) -> Document:
     """Return the shipped document of that name, else the document in the file at that path."""
     if isinstance(source, str) and source in shipped:
-        text = shipped[source].read_text(encoding="utf-8")
-        return parse_document(text, file=f"{kind} {source}", suffix=".yaml")
+        return parse_document(read_text(shipped[source]), file=f"{kind} {source}", suffix=".yaml")
     path = FilePath(source)
-    if (
-        shipped is PRESETS
-        and isinstance(source, str)
-        and not _is_file(path)
-        and source in Registry("systems")
-    ):
-        return Document({"system": source}, {(): Place(f"{kind} {source}")})  # a system without a preset
+    if shipped is PRESETS and _is_bare_system(source):
+        return Document({"system": str(source)}, {(): Place(f"{kind} {source}")})
     if path.name == str(source) and path.suffix not in _SUFFIXES and not _is_file(path):
         names = sorted(shipped)
         close = "".join(f"did you mean {name!r}? " for name in get_close_matches(str(source), names, n=1))

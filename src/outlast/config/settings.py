@@ -15,6 +15,7 @@ from outlast.config.cluster import ClusterSpec
 from outlast.config.drill import DrillSpec, WorkloadSpec
 from outlast.config.sections import SECTIONS
 from outlast.config.validate import settings_of
+from outlast.registry import warn_once
 
 Scope = Literal["cluster", "drill", "workload"]
 
@@ -32,7 +33,7 @@ class Setting:
 def settings() -> tuple[Setting, ...]:
     """Return every setting with its default, as ``outlast ls settings`` prints them."""
     programs = ", ".join(dict.fromkeys(buildable()))
-    models = {key: section.model for key, section in SECTIONS.items()}
+    models = {key: section.model for key, section in SECTIONS.items() if not _is_taken(key)}
     return (
         *(
             replace(row, description=f"{row.description}: {programs}") if row.key == "bin" else row
@@ -42,6 +43,14 @@ def settings() -> tuple[Setting, ...]:
         *_rows(DrillSpec, "drill"),
         *_rows(WorkloadSpec, "workload", prefix="workload.NAME."),
     )
+
+
+def _is_taken(section: str) -> bool:
+    """Return whether a plugin's section has the name of one of Outlast's own settings, and warn if so."""
+    is_taken = section in ClusterSpec.__dataclass_fields__ or section in settings_of(DrillSpec)
+    if is_taken and (owner := SECTIONS.plugin_of(section)):
+        warn_once(f"plugin {owner.name}: its section {section} has the name of one of Outlast's settings")
+    return is_taken
 
 
 def scope_of(key: str) -> Literal["cluster", "drill"] | None:

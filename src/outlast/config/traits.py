@@ -44,7 +44,7 @@ class SystemTraits:
     virtual_address: Callable[[Any], str | None] | None = None
 
 
-TRAITS: Final[Registry[SystemTraits]] = Registry("traits")
+TRAITS: Final[Registry[SystemTraits]] = Registry("traits", SystemTraits)
 
 
 def traits_of(system: str) -> SystemTraits:
@@ -54,7 +54,9 @@ def traits_of(system: str) -> SystemTraits:
 
 def systems_with(has: Callable[[SystemTraits], object]) -> list[str]:
     """Return the titles of the systems that have a trait, for a message."""
-    return [traits_of(name).title or name for name in Registry("systems") if has(traits_of(name))]
+    listed = dict(TRAITS.items())
+    systems = {name: listed.get(name, SystemTraits()) for name in Registry("systems")}
+    return [traits.title or name for name, traits in systems.items() if has(traits)]
 
 
 def offered(kind: str | None, own: Callable[[SystemTraits], tuple[str, ...]]) -> Iterator[str]:

@@ -118,7 +118,7 @@ class Fault(MayBeUnavailable[Cluster], ABC):
         return self.scope
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Raise ConfigError for values that are wrong on any cluster. By default, each has its default's type."""
+        """Raise ConfigError for values that are wrong on any cluster. By default, checks only flags and numbers."""
         for param in self.params:
             if isinstance(param.default, bool):
                 flag(params, param.name)

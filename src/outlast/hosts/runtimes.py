@@ -123,8 +123,8 @@ class AdoptsClusters(Runtime, Protocol):
         ...
 
 
-_RUNTIMES: Final[Registry[Runtime]] = Registry("runtimes")
-_ADOPTERS: Final[Registry[AdoptsClusters]] = Registry("adopters")
+_RUNTIMES: Final[Registry[Runtime]] = Registry("runtimes", Runtime)
+_ADOPTERS: Final[Registry[AdoptsClusters]] = Registry("adopters", AdoptsClusters)
 
 
 def runtime(name: str) -> Runtime:

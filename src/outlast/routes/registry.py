@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Final
+from typing import Any, Final
 
 from outlast.config.cluster import ClusterSpec, ServiceSpec
+from outlast.config.traits import TRAITS
 from outlast.errors import UnavailableError
 from outlast.registry import Registry
 from outlast.routes.base import Route, services_of
@@ -13,7 +14,19 @@ from outlast.systems.base import Cluster, HasRoutes, HasServers, Role, RouteView
 from outlast.systems.safety import ConfinesLoad
 from outlast.systems.service import SERVICES
 
-ROUTES: Final[Registry[Route]] = Registry("routes")
+
+class _Routes(Registry[Route]):
+    def _defect(self, name: str, part: Any) -> str | None:
+        if defect := super()._defect(name, part):
+            return defect
+        unknown = [kind for kind in part.services if SERVICES.get(kind) is None]
+        return f"needs the service {unknown[0]}, which no plugin has" if unknown else None
+
+    def _is_reserved(self, name: str) -> bool:
+        return any(name in traits.routes for traits in TRAITS.built_in())
+
+
+ROUTES: Final[Registry[Route]] = _Routes("routes", Route, named_by="kind")
 """The routes that plugins offer, by kind."""
 
 DEFAULT_ROUTE: Final = "libpq"
@@ -68,7 +81,8 @@ def routes(cluster: Cluster) -> tuple[RouteView, ...]:
                 for kind in route.services
                 for service in services_of(cluster.spec, kind)
             ):
-                views += route.views(cluster.spec, cluster.lab.published)
+                with ROUTES.skip_if_broken(route.kind):
+                    views += route.views(cluster.spec, cluster.lab.published)
     if isinstance(cluster, HasRoutes):
         views += [route for route in cluster.routes() if route.name not in {other.name for other in views}]
     return tuple(views)

@@ -4,15 +4,29 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from outlast.config.traits import traits_of
 from outlast.errors import UnavailableError
 from outlast.hosts.runtimes import adopter
 from outlast.registry import Registry
+from outlast.systems.base import HasServers
 from outlast.systems.system import System
 
 if TYPE_CHECKING:
     from outlast.config import ClusterSpec
 
-SYSTEMS: Final[Registry[System[Any]]] = Registry("systems")
+
+class _Systems(Registry[System[Any]]):
+    def _defect(self, name: str, part: Any) -> str | None:
+        if defect := super()._defect(name, part):
+            return defect
+        if issubclass(part.cluster_type, HasServers) and not traits_of(name).has_servers:
+            return (
+                "has PostgreSQL servers (has-servers), so the plugin must list traits with has_servers for it"
+            )
+        return None
+
+
+SYSTEMS: Final[Registry[System[Any]]] = _Systems("systems", System)
 
 
 def system_names() -> tuple[str, ...]:

@@ -95,7 +95,7 @@ class ReceivesAlerts(Protocol):
         ...
 
 
-SERVICES: Final[Registry[Service]] = Registry("services")
+SERVICES: Final[Registry[Service]] = Registry("services", Service, named_by="kind")
 """The services that plugins offer, by kind."""
 
 

@@ -1,8 +1,10 @@
 """What clients do to a cluster, and the worker processes that do it."""
 
+from typing import Any
+
 from outlast.moved import moved_names
-from outlast.registry import Registry
-from outlast.workloads.base import Invocation, Options, Workload, as_workload
+from outlast.registry import Registry, missing_members
+from outlast.workloads.base import Invocation, Options, OwnProgram, Workload, as_workload
 from outlast.workloads.config import WorkerConfig, split
 
 __all__ = ["WORKLOADS", "Invocation", "Options", "WorkerConfig", "Workload", "split"]
@@ -11,6 +13,22 @@ __all__ = ["WORKLOADS", "Invocation", "Options", "WorkerConfig", "Workload", "sp
 class _Workloads(Registry[Workload]):
     def __getitem__(self, name: str) -> Workload:
         return as_workload(super().__getitem__(name))
+
+    def _defect(self, name: str, part: Any) -> str | None:
+        is_workload = isinstance(part, Workload)
+        if not is_workload and not hasattr(part, "statement"):  # one for release 0.3 has no base class
+            return "is not a Workload"
+        missing = (
+            missing_members(part, Workload)
+            if is_workload
+            else [member for member in ("name", "checkers", "params") if not hasattr(part, member)]
+        )
+        has_generator = getattr(type(part), "generator", Workload.generator) is not Workload.generator
+        if not has_generator and not isinstance(part, OwnProgram):
+            missing.append("generator")
+        if is_workload and type(part).worker is Workload.worker and not hasattr(part, "statement"):
+            return "lacks worker: extend SqlWorkload or RoutedWorkload"
+        return f"lacks {', '.join(missing)}" if missing else super()._defect(name, part)
 
 
 WORKLOADS: Registry[Workload] = _Workloads("workloads")

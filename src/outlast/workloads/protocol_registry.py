@@ -10,7 +10,7 @@ from outlast.workloads import WORKLOADS
 from outlast.workloads.config import WorkerConfig
 from outlast.workloads.protocol_client import ClientFactory, ProtocolClient
 
-CLIENT_FACTORIES: Final[Registry[ClientFactory]] = Registry("clients")
+CLIENT_FACTORIES: Final[Registry[ClientFactory]] = Registry("clients", ClientFactory)
 
 
 def factory_of(workload: str, protocol: str) -> ClientFactory | None:

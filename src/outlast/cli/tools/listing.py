@@ -82,12 +82,16 @@ def _faults() -> list[dict[str, JSON]]:
     """Ask each fault whether it could be injected into the default cluster, by this user, on this kernel."""
     from outlast.clusters import lifecycle
     from outlast.config import load_cluster
-    from outlast.faults.registry import faults
+    from outlast.faults.registry import FAULTS, faults
 
     async def ask() -> list[dict[str, JSON]]:
         try:
             async with lifecycle.dry_lab(load_cluster(default_system(), ["disks=on"])) as cluster:
-                return [_fault(fault, fault.unavailable_reason(cluster)) for fault in faults()]
+                rows = []
+                for fault in faults():
+                    with FAULTS.skip_if_broken(fault.name):
+                        rows.append(_fault(fault, fault.unavailable_reason(cluster)))
+                return rows
         except UnavailableError as error:
             return [_fault(fault, error.message) for fault in faults()]
 
@@ -112,7 +116,11 @@ def _workloads() -> list[dict[str, JSON]]:
     return [
         {
             "name": name,
-            "about": " ".join((inspect.getdoc(inspect.getmodule(workload)) or "").split("\n\n")[0].split()),
+            "about": " ".join(
+                (inspect.getdoc(inspect.getmodule(workload)) or type(workload).__doc__ or "")
+                .split("\n\n")[0]
+                .split()
+            ),
             "params": dict(workload.params),
             "checkers": list(workload.checkers),
         }

@@ -9,7 +9,7 @@ from outlast.config.importers.base import At, Source
 from outlast.config.importers.importer import Importer
 from outlast.registry import Registry
 
-IMPORTERS: Final[Registry[Importer]] = Registry("importers")
+IMPORTERS: Final[Registry[Importer]] = Registry("importers", Importer)
 """The readers that plugins offer, by name."""
 
 
@@ -22,7 +22,7 @@ def importer_of(source: Source, format_: str | None) -> Importer:
     """Return who reads a file. format_: the person's word for it. Raises ConfigError for a file of no known kind."""
     if format_ is not None:
         return IMPORTERS[format_]
-    importer = next((candidate for candidate in by_rank() if candidate.fits(source)), None)
+    importer = next((candidate for candidate in by_rank() if _fits(candidate, source)), None)
     if importer is None:
         if re.search(r"^(system|nodes)\s*:", source.text, re.M):
             raise At(source.file, None, "").error(
@@ -33,3 +33,10 @@ def importer_of(source: Source, format_: str | None) -> Importer:
             hint="--format says which it is",
         )
     return importer
+
+
+def _fits(importer: Importer, source: Source) -> bool:
+    fits = False
+    with IMPORTERS.skip_if_broken(importer.name):
+        fits = importer.fits(source)
+    return fits
