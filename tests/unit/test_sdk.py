@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import subprocess
 import sys
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -46,6 +47,13 @@ def test_the_code_of_the_page_is_the_examples() -> None:
     blocks = re.findall(r"```python\n(.*?)```", PAGE, re.S)
     assert blocks
     assert [block for block in blocks if not any(block in source for source in SOURCES)] == []
+
+
+def test_the_names_that_the_page_lists_for_postgresql_can_be_imported() -> None:
+    rows = re.findall(r"\| `(outlast\.plugins\.[\w.]+)` \| (.*) \|", PAGE)
+    assert rows
+    for module, names in rows:
+        assert set(re.findall(r"\w+", names)) <= set(vars(import_module(module))), module
 
 
 def test_the_page_names_every_capability() -> None:
