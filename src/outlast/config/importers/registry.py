@@ -36,7 +36,7 @@ def importer_of(source: Source, format_: str | None) -> Importer:
 
 
 def _fits(importer: Importer, source: Source) -> bool:
-    fits = False
     with IMPORTERS.skip_if_broken(importer.name):
-        fits = importer.fits(source)
-    return fits
+        if importer.fits(source):
+            return True
+    return False
