@@ -26,6 +26,7 @@ HEALTH_INTERVAL_S: Final = 2.0
 PAUSE_S: Final = 0.2
 """Before each command: about what ``docker compose exec`` takes to start, which specifications unwittingly rely on."""
 LOOK_S: Final = 0.25
+DEADLOCK_RETRIES: Final = 3
 _LOOK: Final = """
 SELECT jsonb_build_array(
     ARRAY(SELECT jsonb_build_array(nodename, nodehost, reportedstate, goalstate,
@@ -180,13 +181,27 @@ class Interpreter:
             await self._look()
             if not any(node.is_node(name) and node.reported == "primary" for node in self._nodes):
                 call = "pgautofailover.perform_promotion(formationid, nodename)"
-                await self._query(f"SELECT {call} FROM pgautofailover.node WHERE nodehost = {literal(name)}")
+                await self._request(
+                    f"SELECT {call} FROM pgautofailover.node WHERE nodehost = {literal(name)}"
+                )
                 await self._wait_nodes(StateGoal(name, False, "primary"), None)
 
     async def _failover(self, formation: str | None, group: str | None) -> None:
         await self._look()
         call = f"perform_failover({literal(formation or 'default')}, {group or 0})"
-        await self._query(f"SELECT pgautofailover.{call}")
+        await self._request(f"SELECT pgautofailover.{call}")
+
+    async def _request(self, sql: str) -> None:
+        """Call a function of the monitor, again if it deadlocked with a keeper's report and was rolled back."""
+        for _ in range(DEADLOCK_RETRIES):
+            try:
+                await self._query(sql)
+            except ClusterError as error:
+                if "DeadLockReport" not in error.message:
+                    raise
+            else:
+                return
+        await self._query(sql)
 
     async def _set_monitor(self, name: str) -> None:
         self._monitor, self._events = name, []
