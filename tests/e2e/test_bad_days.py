@@ -23,8 +23,8 @@ from outlast.hosts.base import Host
 from outlast.hosts.state import labs_folder, state_folder
 from outlast.pace import scaled
 from outlast.plugins.etcd import member as etcd
-from outlast.plugins.patroni import system as patroni
 from outlast.plugins.patroni.system import PatroniSystem, PatroniTimeouts
+from outlast.systems.registry import SYSTEMS
 
 pytestmark = pytest.mark.lab
 
@@ -33,7 +33,7 @@ SHORT = PatroniTimeouts(dcs_s=1.0, primary_s=15.0, replica_s=15.0)
 
 @pytest.fixture
 def short_patience(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(patroni, "SYSTEM", PatroniSystem(SHORT))
+    monkeypatch.setitem(SYSTEMS, "patroni", PatroniSystem(SHORT))
 
 
 async def failing(*sets: str) -> tuple[str, float]:

@@ -22,6 +22,7 @@ from outlast.systems.base import (
 )
 from outlast.systems.http import keep_alive
 from outlast.systems.probes import Observable, observation_of
+from outlast.systems.wait import stop_polling
 from outlast.units import NS_PER_S
 
 SAMPLE_S: Final = 0.1
@@ -76,9 +77,7 @@ class Observer:
         try:
             yield
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await stop_polling(*tasks)
 
     def look_closely(self) -> None:
         """Keep every sample from now on: the time at which a node rejoins must be exact."""

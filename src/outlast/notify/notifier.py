@@ -12,6 +12,7 @@ from outlast.history.history import JSON
 from outlast.notify.webhook import Sender, receiver
 from outlast.systems.base import Cluster, HasPrimary
 from outlast.systems.service import SERVICES, ReceivesAlerts
+from outlast.systems.wait import stop_polling
 
 LOOK_S: Final = 0.5
 
@@ -46,9 +47,7 @@ async def notifying(
     try:
         yield tell
     finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await stop_polling(*tasks)
         lost = await asyncio.to_thread(sender.close)
         if lost:
             say(f"webhook: {lost}")

@@ -31,6 +31,8 @@ async def ends(fault: Fault, cluster: Cluster, injection: Injection) -> AsyncGen
     while left:
         for target in list(left):
             end = await _probe(fault, cluster, replace(injection, targets=(target,)))
+            if (task := asyncio.current_task()) and task.cancelling():
+                raise asyncio.CancelledError  # a client library swallowed it; the fault is being healed
             first = suspected.pop(target, None)
             if end is None:
                 continue

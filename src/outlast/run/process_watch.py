@@ -14,6 +14,7 @@ from outlast.hosts.base import Host, ProcessInfo
 from outlast.moved import moved_names
 from outlast.run.said import LineGroups
 from outlast.systems.base import Cluster
+from outlast.systems.wait import stop_polling
 
 LOG: Final = "processes"
 EVERY_S: Final = 1.0
@@ -52,9 +53,7 @@ class ProcessWatch:
         try:
             yield
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await stop_polling(*tasks)
 
     async def _watch(self, cluster: ShowsWaits, host: Host) -> None:
         before: Mapping[tuple[int, str], str] = {}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterable, Iterator
+from typing import Any
 
 from outlast.clock import deadline_ns, now_ns, seconds_between
 from outlast.errors import ClusterError, StalledError
@@ -15,6 +16,8 @@ from outlast.systems.base import Cluster, HasLogs
 POLL_S = 0.05
 POLL_SHARE = 0.01
 """A long wait polls less often: it pauses for this share of what it has lasted."""
+
+CANCEL_AGAIN_S = 2.0
 
 Unmet = Callable[[], Awaitable[str]]
 """Returns what a condition still lacks; "" once it is met."""
@@ -74,3 +77,16 @@ async def wait_until_ready(cluster: Cluster, timeout_s: float) -> float:
         return (await cluster.view()).missing
 
     return await wait_for(unmet, timeout_s, f"cluster {cluster.spec.name} to be whole")
+
+
+async def stop_polling(*tasks: asyncio.Task[Any]) -> None:
+    """Cancel tasks that poll a cluster, and wait until they have ended. Their results are dropped.
+
+    A client library may swallow a cancellation, as ``asyncio.wait_for`` does in Python 3.11. So it is repeated.
+    """
+    pending = set(tasks)
+    while pending:
+        for task in pending:
+            task.cancel()
+        _, pending = await asyncio.wait(pending, timeout=scaled(CANCEL_AGAIN_S))
+    await asyncio.gather(*tasks, return_exceptions=True)

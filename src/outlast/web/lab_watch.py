@@ -26,6 +26,7 @@ from outlast.net.base import Rule
 from outlast.plugins.monitoring.exporter.sample import QUERY, NodeSample, sample_of
 from outlast.plugins.postgres.servers.views import Connection, fetch_within, server_view, within
 from outlast.systems.base import Cluster, HasLeaderRecord, HasServers, Role
+from outlast.systems.wait import stop_polling
 from outlast.web.lab_snapshot import (
     LabSnapshot,
     LinkSnapshot,
@@ -103,9 +104,7 @@ class LabWatch:
             for task in done:
                 task.result()
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await stop_polling(*tasks)
 
     # what was seen
 
