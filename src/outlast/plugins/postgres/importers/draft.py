@@ -1,16 +1,35 @@
-"""A cluster in the making: what several files say of it, put together.
+"""``Draft``: the evidence that readers collect about one cluster.
 
-Members are known by where they listen and by their names: a node of a patroni.yml, a server of an haproxy.cfg and a
-container of a docker-compose.yml become one. Where files disagree on a setting the first one's word stands, and that
-is said.
+Settings
+    ``take(at, key, value, precedence=…)`` records a value that a file states. A higher ``Precedence`` replaces a
+    lower one, in any order of reading. If equal sources disagree, the import fails for ``name``, ``sync``,
+    ``version`` and timing, and warns for other keys. So resolve "the last line wins" before you call it.
+    ``default(key, value, reason)`` records the real program's default, which holds unless a file states the key.
+
+Facts
+    The report derives the six facts from the final cluster. ``take``, ``claim`` and ``node`` make a fact *read*, and
+    ``default`` makes it *assumed*. Call ``read``, ``assume`` or ``unknown`` only where that would be wrong or absent.
+    ``unknown`` yields to a value that a file states, so also ``warn`` if something unseen may override that value.
+
+Manager
+    ``claim(system, strength, at)``: 8 or more for a manager's own configuration or container, 5 to 7 for a proxy that
+    implies it, less for a guess. The strongest claim wins. A tie or two claims of 8 or more fail the import, as does
+    having no claim. ``unsupported_manager(name, at)`` fails it too. ``--system`` settles all of these.
+
+Messages
+    ``accept``, ``change`` and ``leave_out`` add notes, shown with ``-v``. ``warn`` is always shown: use it when the lab
+    may behave differently in a failure. ``select(clusters)`` picks one of several clusters by ``--cluster``, or fails.
+    For any other conflict, raise ``at.error(…, hint=…)`` and name the option that settles it; see ``options``.
+
+Nodes are matched by address and name, so a patroni.yml, a server of haproxy.cfg and a container can be one node.
 """
 
 from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from pydantic import JsonValue
@@ -18,6 +37,14 @@ from pydantic import JsonValue
 from outlast.config.document import Document, Place
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Action, At, ImportNote, shown
+from outlast.plugins.postgres.importers.evidence import (
+    Basis,
+    Caveat,
+    Evidence,
+    Fact,
+    ImportOptions,
+    Precedence,
+)
 from outlast.plugins.postgres.importers.machine import Machine
 from outlast.plugins.postgres.servers.access import own_rules
 
@@ -67,8 +94,53 @@ class Draft:
     renamed: dict[str, str] = field(default_factory=dict)
     binds: dict[int, str] = field(default_factory=dict)
     without_servers: At | None = None
+    options: ImportOptions = field(default_factory=ImportOptions)
+    warnings: list[Caveat] = field(default_factory=list)
+    evidence: dict[Fact, list[Evidence]] = field(default_factory=dict)
+    defaults: dict[Path, tuple[JsonValue, str]] = field(default_factory=dict)
+    precedences: dict[Path, int] = field(default_factory=dict)
+    disputed: dict[Path, tuple[JsonValue, At]] = field(default_factory=dict)
+    unsupported: dict[str, At] = field(default_factory=dict)
+    selected: bool = False
 
-    # saying
+    def read(self, fact: Fact, at: At) -> None:
+        """Record that a file states a fact."""
+        self.evidence.setdefault(fact, []).append(Evidence(Basis.READ, at))
+
+    def assume(self, fact: Fact, reason: str, at: At | None = None) -> None:
+        """Record that a fact is inferred. The reason is a short phrase, such as "the image's default"."""
+        self.evidence.setdefault(fact, []).append(Evidence(Basis.ASSUMED, at, reason))
+
+    def unknown(self, fact: Fact, reason: str, at: At | None = None) -> None:
+        """Record that a fact is decided somewhere unseen. The reason is a phrase, such as "set inside the image"."""
+        self.evidence.setdefault(fact, []).append(Evidence(Basis.UNKNOWN, at, reason))
+
+    def warn(self, at: At | None, text: str) -> None:
+        """Add a warning, which is shown without ``-v`` and written into the cluster file."""
+        self.warnings.append(Caveat(at, text))
+
+    def default(self, to: Path, value: JsonValue, reason: str) -> None:
+        """Set a key unless a file states it. The reason is a phrase, such as "HAProxy's default"."""
+        self.defaults.setdefault(to, (value, reason))
+
+    def unsupported_manager(self, name: str, at: At) -> None:
+        """Record a cluster manager that no lab runs, such as Stolon. The user must then choose ``--system``."""
+        self.unsupported.setdefault(name, at)
+
+    def select(self, clusters: Mapping[str, At]) -> str:
+        """Return which of a file's clusters to read. Raises ConfigError unless there is one or ``--cluster`` names it."""
+        wanted, names = self.options.cluster, ", ".join(clusters)
+        if wanted in clusters:
+            self.selected = True
+            return str(wanted)
+        if len(clusters) == 1:
+            return next(iter(clusters))
+        at = list(clusters.values())[1]
+        if wanted is None:
+            raise at.error(
+                f"describes {len(clusters)} clusters: {names}", hint="choose one with --cluster NAME"
+            )
+        raise at.error(f"has no cluster named {shown(wanted)}", hint=f"--cluster takes one of {names}")
 
     def note(self, at: At, action: Action, text: str) -> None:
         """Say what became of a line."""
@@ -86,18 +158,53 @@ class Draft:
         """Say that a line holds in the lab too."""
         self.note(at, Action.TAKEN, text)
 
-    def take(self, at: At, to: Path, value: JsonValue, text: str = "", why: str = "") -> None:
-        """Set a key of the cluster file. why: where the value is another than the file's. words: for key and value."""
-        if to in self.settings and self.settings[to][0] != value:
-            before, first = self.settings[to]
-            self.leave_out(
-                at,
-                f"{'.'.join(map(str, to))} is {shown(before)} already, by {first.file}:{first.line}",
-            )
+    def take(
+        self,
+        at: At,
+        to: Path,
+        value: JsonValue,
+        text: str = "",
+        why: str = "",
+        *,
+        precedence: int = Precedence.FILE,
+    ) -> None:
+        """Set a key of the cluster file.
+
+        Args:
+            at: Where a file states the value.
+            to: The key.
+            value: Its value.
+            text: The note's text, instead of ``key: value``.
+            why: The reason, if the value differs from the one in the file.
+            precedence: The strength of this source by the real program's rules.
+        """
+        key = ".".join(map(str, to))
+        before, first = self.settings.get(to, (value, at))
+        held = self.precedences.get(to, Precedence.FILE)
+        if to not in self.settings or precedence > held:
+            if before != value:
+                self.retract(to, f"{at.file}:{at.line} overrides it with {shown(value)}")
+            self.settings[to], self.precedences[to] = (value, at), precedence
+            self.disputed.pop(to, None)
+        elif before != value:
+            if precedence == held:
+                self.disputed.setdefault(to, (value, at))
+            self.leave_out(at, f"{key} is {shown(before)} already, by {first.file}:{first.line}")
             return
-        self.settings.setdefault(to, (value, at))
-        said = text or f"{'.'.join(map(str, to))}: {shown(value)}"
-        self.note(at, Action.CHANGED if why else Action.TAKEN, f"{said}; {why}" if why else said)
+        words = text or f"{key}: {shown(value)}"
+        self.note(at, Action.CHANGED if why else Action.TAKEN, f"{words}; {why}" if why else words)
+
+    def retract(self, to: Path, why: str) -> None:
+        """Remove a key that was taken, and turn its notes into "left out"."""
+        self.defaults.pop(to, None)
+        self.disputed.pop(to, None)
+        if self.settings.pop(to, None) is None:
+            return
+        prefix = f"{'.'.join(map(str, to))}:"
+        self.notes[:] = [
+            replace(note, action=Action.LEFT_OUT, words=why) if note.words.startswith(prefix) else note
+            for note in self.notes
+        ]
 
     def claim(self, system: str, strength: int, at: At) -> None:
         """Say that a file speaks of a system; the strongest claim decides which it is."""
@@ -190,6 +297,9 @@ class Draft:
         inner_first = sorted(self.services.items(), key=lambda entry: entry[1][0] == "pgbouncer")
         data["services"] = [{"name": name, "kind": kind} for name, (kind, _) in inner_first]
         self._drop_own_rules(network or SUBNET)
+        for path, (value, _) in self.defaults.items():
+            if path not in self.settings:
+                _put(data, path, value)
         for path, (value, at) in self.settings.items():
             _put(data, path, value)
             places[path] = _place(at)
