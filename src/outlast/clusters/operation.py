@@ -158,6 +158,13 @@ async def remove_node(cluster: Cluster, name: str, progress: Progress) -> None:
     known(cluster, name)
     if len(cluster.spec.nodes) == 1:
         raise ConfigError(f"{name} is the only node", hint="outlast down removes the lab")
+    spec = cluster.spec
+    left = sum(node.role != "read-only" for node in spec.nodes if node.name != name) - 1
+    if spec.sync_standbys > max(left, 1) and not spec.traits.adapts_sync:
+        raise ConfigError(
+            f"without {name}, too few standbys are left for sync_standbys={spec.sync_standbys}",
+            hint="outlast add-node first",
+        )
     with one_operator(cluster):
         progress(f"{name} leaves")
         await cluster.remove_node(name)

@@ -191,6 +191,13 @@ class ClusterSpec(Sectioned):
     sync: Annotated[Sync, OffAndOn] = Field(
         default="off", description="synchronous replication: off, on, strict or quorum; presets say on"
     )
+    sync_strict: Switch | None = Field(
+        default=None,
+        description="with sync=quorum, commits block when too few standbys are left; null is the manager's default",
+    )
+    sync_standbys: Annotated[int, PlainValidator(whole(1, 64))] = Field(
+        default=1, description="how many standbys must confirm each commit"
+    )
     profile: Profile = Field(
         default="default", description="timing: the manager's default, or its fast legal minimum"
     )
@@ -270,6 +277,7 @@ class ClusterSpec(Sectioned):
         located = self._located()
         _check_names(located)
         _check_roles(self.nodes)
+        _check_sync(self)
         check_zones(self.zones, self.links, [member.name for member in self.members()])
         if self.prefer_zone and not preferred_nodes(self):
             hint = "name one of zones that has a node"
@@ -373,6 +381,30 @@ def _check_names(located: Sequence[tuple[Path, NodeSpec | ServiceSpec]]) -> None
         if member.name in seen:
             raise problem(f"the name {member.name!r} is taken", *path, "name")
         seen.add(member.name)
+
+
+def _check_sync(spec: ClusterSpec) -> None:
+    count, adapts = spec.sync_standbys, spec.traits.adapts_sync
+    if count == 1 and spec.sync_strict is None:
+        return
+    key = "sync_standbys" if count > 1 else "sync_strict"
+    if not spec.traits.has_servers and not is_adopted(spec.system):
+        raise problem(f"{spec.system} has no synchronous standbys", key)
+    if spec.sync == "off":
+        raise problem("has no effect with sync=off", key, hint="set sync, or remove this setting")
+    if spec.sync != "quorum" and spec.sync_strict not in (None, spec.sync == "strict"):
+        raise problem(f"contradicts sync={spec.sync}", "sync_strict", hint="it belongs with sync=quorum")
+    if adapts or is_adopted(spec.system):
+        return
+    if spec.sync == "quorum" and spec.sync_strict is False:
+        raise problem(f"the quorum of {spec.system} is always strict", "sync_strict")
+    standbys = sum(node.role != "read-only" for node in spec.nodes) - 1
+    if count > max(standbys, 1):
+        raise problem(
+            f"commits cannot wait for {count} standbys in a cluster that has {standbys}",
+            "sync_standbys",
+            hint="add nodes; read-only nodes do not count",
+        )
 
 
 def _check_roles(nodes: Sequence[NodeSpec]) -> None:

@@ -28,6 +28,8 @@ class SystemTraits:
         has_shards: Whether ``shards`` may be more than 1.
         has_standby_clusters: Whether ``standby_cluster`` may be set.
         has_hostnames: Whether its members can advertise host names instead of addresses.
+        adapts_sync: Whether its manager lowers the number of synchronous standbys to those that exist, also in a
+            quorum, unless it is strict.
         virtual_address: Takes a ``ClusterSpec`` and returns the address that moves between its members, or None.
     """
 
@@ -41,6 +43,7 @@ class SystemTraits:
     has_shards: bool = False
     has_standby_clusters: bool = False
     has_hostnames: bool = False
+    adapts_sync: bool = False
     virtual_address: Callable[[Any], str | None] | None = None
 
 

@@ -18,7 +18,17 @@ from outlast.config.serialise import to_document
 from outlast.config.timeline_check import with_late_heals_at_end
 
 LINE_CHARS: Final = 110
-_ORDER: Final = ("name", "system", "nodes", "dcs", "services", "sync", "profile")
+_ORDER: Final = (
+    "name",
+    "system",
+    "nodes",
+    "dcs",
+    "services",
+    "sync",
+    "sync_strict",
+    "sync_standbys",
+    "profile",
+)
 
 
 def written(spec: ClusterSpec) -> str:

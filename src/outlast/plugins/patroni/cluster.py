@@ -291,7 +291,7 @@ class PatroniCluster(PatroniServers):
         left = [other for other in spec.nodes if other.name != node]
         if self.lab.hosts.get(node) is not None:
             await self.require_standby(node, "removed", must_be_on=False)
-            if spec.sync == "strict" and len(left) == 1:
+            if (spec.sync == "strict" or spec.sync_strict) and len(left) == 1:
                 raise ClusterError(
                     f"{node} is the last standby, and sync=strict refuses writes without one",
                     hint="outlast add-node first",

@@ -74,6 +74,7 @@ def rendered(spec: ClusterSpec, major: int) -> list[RenderedSettings]:
     stated = {name for name, _ in _flattened(section.PATRONI.of(spec))} | {
         "synchronous_mode",
         "synchronous_mode_strict",
+        "synchronous_node_count",
     }
     as_run, table = settings.as_run_on(spec, node), server_table(major)
     table = replace(table, defaults={**table.defaults, **SERVER_DEFAULTS})

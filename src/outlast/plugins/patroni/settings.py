@@ -185,6 +185,12 @@ def illegal_tags(spec: ClusterSpec) -> str:
                 f"nodes.{node.name}.tags.nostream: it would follow from an archive alone, and there is none without "
                 "backup=on"
             )
+    for key, name, stated in (
+        ("sync_strict", "synchronous_mode_strict", spec.sync_strict),
+        ("sync_standbys", "synchronous_node_count", spec.sync_standbys if spec.sync_standbys > 1 else None),
+    ):
+        if stated is not None and PATRONI.of(spec).get(name, stated) != stated:
+            return f"{key} and patroni.{name} disagree; set only one of them"
     standbys = [node for node in spec.nodes if node.role != "primary"]
     if spec.sync != "off" and standbys and all(member_tags(node).get("nosync") for node in standbys):
         return f"sync={spec.sync}, and every standby is tagged nosync: no commit could wait for one; sync=off"
@@ -204,7 +210,8 @@ def dynamic_document(spec: ClusterSpec, pace: PatroniTiming) -> Document:
     document: Document = {
         "maximum_lag_on_failover": 1048576,
         "synchronous_mode": {"off": False, "on": True, "strict": True, "quorum": "quorum"}[spec.sync],
-        "synchronous_mode_strict": spec.sync == "strict",
+        "synchronous_mode_strict": spec.sync == "strict" or bool(spec.sync_strict),
+        **({"synchronous_node_count": spec.sync_standbys} if spec.sync_standbys > 1 else {}),
         "postgresql": {"use_pg_rewind": True, "use_slots": True, "parameters": parameters},
     }
     own = {key: value for key, value in PATRONI.of(spec).items() if key in DYNAMIC_KEYS}

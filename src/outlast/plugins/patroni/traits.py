@@ -14,4 +14,5 @@ TRAITS: Final = replace(
     builds=("postgres", "patroni"),
     has_standby_clusters=True,
     has_hostnames=True,
+    adapts_sync=True,
 )

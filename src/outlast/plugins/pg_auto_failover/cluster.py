@@ -153,9 +153,11 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         spec = self.spec
         if node in self.lab.hosts:
             await self.require_standby(node, "removed", must_be_on=False)
-            if spec.sync in ("strict", "quorum") and len(spec.nodes) <= 3:
+            if spec.sync in ("strict", "quorum") and len(spec.nodes) <= spec.sync_standbys + 2:
+                needed = "two" if spec.sync_standbys == 1 else spec.sync_standbys + 1
                 raise ClusterError(
-                    f"{node} cannot go: sync={spec.sync} needs two standbys", hint="outlast add-node first"
+                    f"{node} cannot go: sync={spec.sync} needs {needed} standbys",
+                    hint="outlast add-node first",
                 )
             node_id = await self._drop(node)
             await self.lab.remove_host(node)

@@ -101,6 +101,13 @@ def illegal(spec: ClusterSpec) -> str:
         return (
             f"sync={spec.sync} needs two standbys: pg_auto_failover wants one more than number-sync-standbys"
         )
+    if spec.sync_standbys > 1 and spec.sync == "on":
+        return "pg_auto_failover never lowers number-sync-standbys above 1: sync_standbys needs sync=quorum"
+    if spec.sync_standbys > 1 and len(voters(spec)) < spec.sync_standbys + 2:
+        return (
+            f"sync_standbys={spec.sync_standbys} needs {spec.sync_standbys + 1} standbys: "
+            "pg_auto_failover wants one more than number-sync-standbys"
+        )
     if spec.watchdog:
         return "pg_auto_failover knows no watchdog: watchdog=off"
     return ""
@@ -114,11 +121,11 @@ def voters(spec: ClusterSpec) -> list[NodeSpec]:
 def number_sync_standbys(spec: ClusterSpec) -> int:
     """Return what the formation is told.
 
-    0: writes wait for one standby, as long as one is healthy. 1: they wait for one whatever happens, and stop when
-    none is left. It is always any one of the voting standbys, so ``quorum`` is ``strict``. With sync off no node has a
+    0: writes wait for one standby, as long as one is healthy. More: they wait for that many whatever happens, and
+    stop when fewer are left. Any voting standby counts, so ``quorum`` is ``strict``. With sync off no node has a
     vote (replication-quorum false) and writes wait for nobody.
     """
-    return 1 if spec.sync in ("strict", "quorum") else 0
+    return spec.sync_standbys if spec.sync in ("strict", "quorum") else 0
 
 
 def priority(node: NodeSpec) -> int:

@@ -73,6 +73,7 @@ class Commands:
         self._balancers = len(self._peers) + 1
         self._lease_s = config["lease_s"]
         self._sync = config["sync"]
+        self._sync_standbys = config.get("sync_standbys", 1)
         self._pcp = config["pcp"]
         self._nodes = {
             int(number): CommandNode(
@@ -138,11 +139,11 @@ class Commands:
             raise CommandError(f"nobody is promoted: {error.message}") from error
         new = self._named(name)
         waits_for: Sequence[str] = new.eligible if self._sync != "off" else ()
-        if self._sync == "on" and not any(other in held for other in waits_for):
-            waits_for = ()
+        if self._sync == "on" and sum(other in held for other in waits_for) < self._sync_standbys:
+            waits_for = [other for other in waits_for if other in held]
         self._write(Record(name, record.term + 1, tuple(waits_for)))
         say(f"{name} leads from now on (term {record.term + 1})")
-        names = synchronous_standby_names(self._sync, waits_for)
+        names = synchronous_standby_names(self._sync, waits_for, self._sync_standbys)
         self._tell(new, {"do": "promote", "old": old.address, "standby_names": names}, PROMOTE_TIMEOUT_S)
         say(f"{name} is promoted")
         # Before Pgpool-II gets to its follow commands, one after another: commits wait for these standbys.
@@ -250,7 +251,10 @@ class Commands:
             self._write(replace(record, waits_for=both))  # it names at least those that are waited for
             self._tell(
                 primary,
-                {"do": "waits", "standby_names": synchronous_standby_names(self._sync, both)},
+                {
+                    "do": "waits",
+                    "standby_names": synchronous_standby_names(self._sync, both, self._sync_standbys),
+                },
                 PROMOTE_TIMEOUT_S,
             )
             say(f"commits on {primary.name} wait for {', '.join(both)}")

@@ -271,6 +271,7 @@ class BalancedServers(ReplicationCluster):
             "address": host.address,
             "token": self.credentials.password(settings.AGENT_USER),
             "sync": spec.sync,
+            "sync_standbys": spec.sync_standbys,
             "lease_s": settings.lease_s(spec),
             "pcp": program("pcp_attach_node", spec.image),
             "peers": [other.address for other in self.balancers.hosts if other.name != host.name],

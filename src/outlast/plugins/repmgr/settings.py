@@ -266,5 +266,5 @@ def _server_conf(spec: ClusterSpec, member: Member) -> dict[str, str]:
     parameters |= {"shared_preload_libraries": ",".join(libraries), NODE_SETTING: member.name}
     if isinstance(member, ServiceSpec):
         return parameters | {"archive_mode": "off"}
-    standbys = synchronous_standby_names(spec.sync, eligible(spec, member.name))
+    standbys = synchronous_standby_names(spec.sync, eligible(spec, member.name), spec.sync_standbys)
     return {"synchronous_standby_names": standbys, **parameters}

@@ -33,7 +33,7 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         peers = [name for name in names if name not in (first, node.name)]
         words = ["sh", f"{CONFIG}/server.sh", first, *peers]
         containers[node.name] = server(node, words, {POSTGRES_PORT: node.port}, passwords)
-    waits = {} if spec.sync == "off" else {"synchronous_standby_names": "ANY 1 (*)"}
+    waits = {} if spec.sync == "off" else {"synchronous_standby_names": f"ANY {spec.sync_standbys} (*)"}
     texts = {
         "passwords.sh": password_script(passwords),
         "create-cluster.sh": script("create-cluster.sh"),

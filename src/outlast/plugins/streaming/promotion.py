@@ -68,9 +68,13 @@ def needs_catch_up(held: Mapping[str, Held], priorities: Mapping[str, int]) -> t
     return (first, source) if held[first] < held[source] else None
 
 
-def synchronous_standby_names(sync: str, standbys: Iterable[str]) -> str:
-    """Return the setting by which a commit waits for one of the standbys; "" where it waits for nobody."""
-    names = ", ".join('"' + name + '"' for name in standbys)
+def synchronous_standby_names(sync: str, standbys: Iterable[str], count: int = 1) -> str:
+    """Return the setting by which a commit waits for count of the standbys; "" where it waits for nobody.
+
+    With ``on``, a commit waits for no more standbys than are listed.
+    """
+    names = ['"' + name + '"' for name in standbys]
     if sync == "off" or not names:
         return ""
-    return f"{'ANY' if sync == 'quorum' else 'FIRST'} 1 ({names})"
+    number = min(count, len(names)) if sync == "on" else count
+    return f"{'ANY' if sync == 'quorum' else 'FIRST'} {number} ({', '.join(names)})"

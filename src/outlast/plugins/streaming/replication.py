@@ -199,7 +199,7 @@ class ReplicationCluster(OperableServers):
         config = self.server_config(record.primary, wanted)
         await standby_server.configure(config, None)
         await config.server.reload()
-        setting = synchronous_standby_names(self.spec.sync, wanted)
+        setting = synchronous_standby_names(self.spec.sync, wanted, self.spec.sync_standbys)
 
         async def unmet() -> str:
             try:

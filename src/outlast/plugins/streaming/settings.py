@@ -65,5 +65,5 @@ def parameters(spec: ClusterSpec, node: NodeSpec, waits_for: Iterable[str]) -> d
         "wal_sender_timeout": silence,
         "wal_receiver_timeout": silence,
         **servers.own_parameters(spec, node),
-        "synchronous_standby_names": synchronous_standby_names(spec.sync, waits_for),
+        "synchronous_standby_names": synchronous_standby_names(spec.sync, waits_for, spec.sync_standbys),
     }

@@ -1,0 +1,86 @@
+"""A hand-set ``synchronous_standby_names`` as the synchronous settings of a cluster file.
+
+Source: PostgreSQL manual, "Replication", and its syncrep_gram.y.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.importers.base import At, shown
+from outlast.plugins.postgres.importers.draft import Draft
+
+_NAME: Final = r'"(?:[^"]|"")*"|[^\s",()]+'
+_LIST: Final = rf"(?:{_NAME})(?:\s*,\s*(?:{_NAME}))*"
+_COUNTED: Final = re.compile(rf"(?:(first|any)\s+)?([0-9]{{1,9}})\s*\(\s*({_LIST})\s*\)", re.IGNORECASE)
+_NO_WAIT: Final = ("off", "local", "false", "no", "0")
+
+
+@dataclass(frozen=True, slots=True)
+class StandbyNames:
+    """A value of ``synchronous_standby_names``: commits wait for ``count`` of ``names``, any of them if ``quorum``."""
+
+    quorum: bool
+    count: int
+    names: tuple[str, ...]
+
+
+def parse_standby_names(text: str) -> StandbyNames | None:
+    """Return what the setting means, None if it is empty. Raises ValueError if PostgreSQL would reject it."""
+    text = text.strip()
+    if not text:
+        return None
+    if match := _COUNTED.fullmatch(text):
+        method, count, listed = match[1] or "", int(match[2]), match[3]
+    elif re.fullmatch(_LIST, text):
+        method, count, listed = "", 1, text
+    else:
+        raise ValueError("is not a list of standbys")
+    if count < 1:
+        raise ValueError("must wait for at least one standby")
+    names = (name[1:-1].replace('""', '"') if name[0] == '"' else name for name in re.findall(_NAME, listed))
+    return StandbyNames(method.lower() == "any", count, tuple(names))
+
+
+def take_sync(draft: Draft, at: At, mode: str, *, count: int = 1, strict: bool | None = None) -> None:
+    """Set the synchronous mode, for any manager.
+
+    Args:
+        draft: The cluster so far.
+        at: Where the mode is stated.
+        mode: ``off``, ``on``, ``strict`` or ``quorum``.
+        count: How many standbys confirm a commit.
+        strict: Whether commits block when too few standbys are left. None if the file does not say.
+    """
+    mode = "strict" if mode == "on" and strict else mode
+    draft.take(at, ("sync",), mode)
+    if draft.settings["sync",][0] != mode or mode == "off":
+        return
+    if mode == "quorum" and strict:
+        draft.take(at, ("sync_strict",), True)
+    if count > 1:
+        draft.take(at, ("sync_standbys",), count)
+
+
+def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue = None) -> None:
+    """Set the synchronous mode from ``synchronous_standby_names``. Raises ConfigError for a malformed value.
+
+    PostgreSQL never stops waiting by itself, so the mode is strict. ``commit`` is the ``synchronous_commit`` beside it,
+    which the caller takes as a parameter.
+    """
+    try:
+        wanted = parse_standby_names("" if value is None else str(value))
+    except ValueError as error:
+        raise at.error(
+            f"{shown(value)} {error}", hint="write NAME, …, FIRST N (NAME, …) or ANY N (NAME, …)"
+        ) from error
+    if wanted is None:
+        draft.accept(at, "it is empty, which is PostgreSQL's default")
+        return
+    take_sync(draft, at, "quorum" if wanted.quorum else "strict", count=wanted.count, strict=True)
+    if str(commit).lower() in _NO_WAIT:
+        draft.change(at, f"with synchronous_commit {shown(commit)}, commits do not wait for these standbys")
