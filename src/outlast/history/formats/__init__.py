@@ -17,6 +17,7 @@ from outlast.history.formats.fast_events import read_events
 from outlast.history.formats.files import open_text, unreadable
 from outlast.history.formats.guess import guess_format, guess_text_format
 from outlast.history.formats.jepsen_edn import EDN
+from outlast.history.formats.jepsen_store import store_history
 from outlast.history.formats.jepsen_txt import read_jepsen_txt
 from outlast.history.formats.json_history import JSON_EVENTS
 from outlast.history.formats.limits import DEFAULT_MAX_BYTES, limited
@@ -78,6 +79,8 @@ def read_history(
         if definition.read_path:
             return History(ops=definition.read_path(path, model))
         assert definition.read_text
+        if path.is_dir():
+            path = store_history(path, format) or path
         with open_text(path) as stream:
             ops = definition.read_text(stream, str(path))
         if not len(ops):

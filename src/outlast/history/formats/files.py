@@ -12,6 +12,7 @@ from typing import Any, BinaryIO, Final, TextIO, cast
 
 from outlast.errors import HistoryError
 from outlast.history.formats.limits import check_deadline, current_limits
+from outlast.text_encoding import HEAD_BYTES, SAVE_AS_UTF8, detect_encoding
 
 _GZIP: Final = b"\x1f\x8b"
 _GZIP_RATIO_MAX: Final = 1032
@@ -25,7 +26,9 @@ def unreadable(file: str | None) -> Iterator[None]:
     try:
         yield
     except UnicodeDecodeError as error:
-        raise HistoryError(f"not text: {error.reason} at byte {error.start}", file=file) from None
+        raise HistoryError(
+            f"not text: {error.reason} at byte {error.start}", file=file, hint=SAVE_AS_UTF8
+        ) from None
     except (EOFError, zlib.error, gzip.BadGzipFile) as error:
         raise HistoryError(f"cut short, or no gzip file: {error}", file=file) from None
     except RecursionError:
@@ -57,12 +60,16 @@ def open_bytes(path: Path) -> BinaryIO:
 @contextmanager
 def open_text(path: Path) -> Iterator[TextIO]:
     """Open the text of a file, of what a gzipped one holds. To be used within ``unreadable``."""
-    with open_bytes(path) as raw, io.TextIOWrapper(raw, encoding="utf-8-sig") as stream:
+    with open_bytes(path) as raw, io.TextIOWrapper(raw, encoding=_encoding(raw)) as stream:
         try:
             yield stream
         except UnicodeDecodeError as error:
             error.start += raw.tell() - len(error.object)  # it counts from the start of the last buffer
             raise
+
+
+def _encoding(raw: BinaryIO) -> str:
+    return detect_encoding(cast("io.BufferedReader", raw).peek(HEAD_BYTES))
 
 
 class _LimitedFile(io.RawIOBase):

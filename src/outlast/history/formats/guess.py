@@ -11,6 +11,8 @@ from outlast.errors import HistoryError
 from outlast.history.formats import cobra, dbcop
 from outlast.history.formats.definition import FORMAT_DEFINITIONS, FormatDefinition
 from outlast.history.formats.files import open_bytes, unreadable
+from outlast.history.formats.jepsen_store import is_jepsen_run, store_history
+from outlast.text_encoding import detect_encoding
 
 _HEAD: Final = 1 << 16
 _BINCODE: Final = b"\0" * 4
@@ -59,7 +61,7 @@ def guess_of(head: bytes, name: str = "") -> str | None:
         return None if head else "jepsen-edn"
     if len(head) >= 8 and (name == dbcop.FILE or head[4:8] == _BINCODE):
         return "dbcop"
-    text = head.decode("utf-8", errors="replace").removeprefix("\ufeff")
+    text = head.decode(detect_encoding(head), errors="replace")
     if guess := _declared(text, FORMAT_DEFINITIONS.built_in()):
         return guess
     line = next((line for line in text.splitlines() if line.strip()), "")
@@ -85,7 +87,10 @@ def _of_folder(path: Path) -> str | None:
         return "outlast"
     if (path / dbcop.FILE).is_file():
         return "dbcop"
-    if next(path.glob(f"*{cobra.SUFFIX}"), None) is not None:
+    if any(path.glob(f"*{cobra.SUFFIX}")) and not is_jepsen_run(path):
         return "cobra"
     marked = (each for each in FORMAT_DEFINITIONS.values() if each.marker)
-    return next((each.name for each in marked if any(path.glob(each.marker))), None)
+    if guess := next((each.name for each in marked if any(path.glob(each.marker))), None):
+        return guess
+    history = store_history(path)
+    return guess_format(history) if history else None

@@ -1,0 +1,55 @@
+"""Finds the history in a directory of Jepsen's store.
+
+Jepsen writes each run to ``store/TEST/TIME/`` and links ``store/latest`` and ``store/TEST/latest`` to the last one.
+A test with independent keys also has ``independent/KEY/history.edn``. Source: jepsen.store, jepsen.independent.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import HistoryError
+
+_HISTORIES: Final = {
+    "history.edn": "jepsen-edn",
+    "history.edn.gz": "jepsen-edn",
+    "history.txt": "jepsen-txt",
+    "history.txt.gz": "jepsen-txt",
+}
+"""In order of preference: history.txt has no times."""
+_BINARY: Final = ("test.jepsen", "test.fressian")
+
+
+def is_jepsen_run(folder: Path) -> bool:
+    """Return whether a directory holds any of the files that Jepsen writes for a run."""
+    return any((folder / name).is_file() for name in (*_HISTORIES, *_BINARY, "jepsen.log"))
+
+
+def store_history(folder: Path, format_: str | None = None) -> Path | None:
+    """Return the history file of a Jepsen run, or None for a directory that is not Jepsen's.
+
+    Args:
+        folder: The directory of one run.
+        format_: Selects between history.edn and history.txt.
+
+    Raises HistoryError for a run without a readable history, and for a directory of several runs.
+    """
+    present = [name for name in _HISTORIES if (folder / name).is_file()]
+    if present:
+        return folder / next((name for name in present if _HISTORIES[name] == format_), present[0])
+    if binary := next((name for name in _BINARY if (folder / name).is_file()), None):
+        raise HistoryError(
+            f"has no history.edn, and Outlast does not read Jepsen's binary {binary}",
+            file=str(folder),
+            hint="if the run finished, write history.edn from the test's REPL: "
+            '(jepsen.store/write-history! (jepsen.store/test "PATH"))',
+        )
+    if (folder / "jepsen.log").is_file():
+        hint = "jepsen.log shows whether the run ended before it saved its history"
+        raise HistoryError("is a Jepsen run without history.edn", file=str(folder), hint=hint)
+    for pattern in ("latest/history.edn", "*/history.edn", "*/*/history.edn"):
+        if runs := sorted(folder.glob(pattern)):
+            hint = f"name one of them, such as {runs[-1].parent}"
+            raise HistoryError("holds Jepsen's histories in subdirectories", file=str(folder), hint=hint)
+    return None
