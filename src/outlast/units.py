@@ -7,6 +7,7 @@ nanoseconds where they are measured (``at_ns``). Sizes are bytes. The unit is al
 from __future__ import annotations
 
 import re
+from itertools import pairwise
 from typing import NewType
 
 NodeName = NewType("NodeName", str)
@@ -21,14 +22,28 @@ Lsn = NewType("Lsn", int)
 NS_PER_S = 1_000_000_000
 _QUOTED_MAX = 40
 
-_DURATION = re.compile(r"(?P<number>\d+(?:\.\d+)?)\s*(?P<unit>ns|us|ms|s|m|min|h|d)?")
-_SECONDS = {"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "min": 60.0, "h": 3600.0, "d": 86400.0}
+_NUMBER = r"(?:\d++(?:\.\d++)?|\.\d++)"
+_DURATION_PART = re.compile(rf"({_NUMBER})\s*+([^\W\d_]++)\s*+")
+_SECONDS = {
+    name: seconds
+    for seconds, names in (
+        (1e-9, "ns"),
+        (1e-6, "us \u00b5s \u03bcs"),
+        (1e-3, "ms msec msecs millis millisecond milliseconds"),
+        (1.0, "s sec secs second seconds"),
+        (60.0, "m min mins minute minutes"),
+        (3600.0, "h hr hrs hour hours"),
+        (86400.0, "d day days"),
+    )
+    for name in names.split()
+}
+_SWITCH = {"on": True, "yes": True, "true": True, "off": False, "no": False, "false": False}
 _SIZE = re.compile(r"(?P<number>\d{1,20}(?:\.\d+)?)\s*(?:(?P<prefix>[kmgt])(?P<binary>i)?)?b?", re.IGNORECASE)
-_RATE = re.compile(r"(?P<number>\d+(?:\.\d+)?)\s*(?:/\s*(?P<unit>s|m|min|h))?")
+_RATE = re.compile(r"(?P<number>\d+(?:\.\d+)?)\s*(?:/\s*(?P<unit>s|sec|second|m|min|minute|h|hour))?")
 
 
 def parse_duration_s(text: str | int | float) -> float:
-    """Return a duration in seconds from ``5``, ``"5s"``, ``"150ms"``, ``"2m"`` or ``"1h"``.
+    """Return a duration in seconds from ``5``, ``"5s"``, ``"150ms"``, ``"2 min"`` or ``"1m30s"``.
 
     A bare number is seconds. Raises ValueError, saying what is accepted, for anything else.
     """
@@ -38,10 +53,48 @@ def parse_duration_s(text: str | int | float) -> float:
         if not 0 <= text < float("inf"):
             raise ValueError(f"a duration is not negative and finite, got {text}")
         return float(text)
-    match = _DURATION.fullmatch(text.strip())
-    if match is None:
-        raise ValueError(f"{_short(text)} is not a duration; write 5s, 150ms, 2m or a number of seconds")
-    return parse_duration_s(float(match["number"]) * _SECONDS[match["unit"] or "s"])  # float() may say inf
+    written = text.strip()
+    if re.fullmatch(_NUMBER, written):
+        return parse_duration_s(float(written))  # float() may say inf
+    parts = []
+    end = 0
+    while (part := _DURATION_PART.match(written, end)) and part[2] != "M" and part[2].lower() in _SECONDS:
+        parts.append((float(part[1]), _SECONDS[part[2].lower()]))
+        end = part.end()
+    is_descending = all(first[1] > second[1] for first, second in pairwise(parts))
+    if not parts or end < len(written) or not is_descending:
+        raise ValueError(f"{_short(text)} is not a duration; {_duration_advice(written)}")
+    return parse_duration_s(sum(number * unit_s for number, unit_s in parts))
+
+
+def _duration_advice(text: str) -> str:
+    """Return what to write instead of a text that is not a duration."""
+    if clock := re.fullmatch(r"(\d{1,3}):(\d\d)", text):
+        return f"write {clock[1]}m{clock[2]}s or {clock[1]}h{clock[2]}m"
+    if re.search(r"\d,\d", text):
+        return "write a decimal point and no thousands separator, as in 1.5s or 1500ms"
+    if re.search(r"\d\s*M$", text):
+        return "M may mean months; write m for minutes"
+    return "write 5s, 150ms, 2m, 1m30s or a number of seconds"
+
+
+def as_switch(value: object) -> object:
+    """Return True or False for on, off, yes, no, true and false in any case, and any other value unchanged."""
+    return _SWITCH.get(value.strip().lower(), value) if isinstance(value, str) else value
+
+
+def as_number(value: object) -> object:
+    """Return the number for a quoted one such as ``"16"``, and any other value unchanged."""
+    if isinstance(value, str) and re.fullmatch(r"-?[0-9]{1,18}(\.[0-9]{1,18})?", value.strip()):
+        return float(value) if "." in value else int(value)
+    return value
+
+
+def as_share(value: object) -> object:
+    """Return the share of 1 for a percentage such as ``"99.9%"``, and any other value unchanged."""
+    if isinstance(value, str) and (percent := re.fullmatch(rf"({_NUMBER})\s*%", value.strip())):
+        return float(f"{percent[1]}e-2")  # 99.9 / 100 is above 0.999 in binary
+    return value
 
 
 def parse_size_bytes(text: str) -> int:

@@ -145,9 +145,11 @@ def configured(is_command: Callable[[str], bool]) -> dict[str, Any]:
         return {}
     import tomllib  # here: most people have no such file
 
+    from outlast.config.document import read_text
+
     try:
-        sections = tomllib.loads(file.read_text())
-    except (OSError, ValueError) as error:
+        sections = tomllib.loads(read_text(file))
+    except ValueError as error:
         raise ConfigError(f"cannot be read: {error}", file=str(file)) from error
     for name, section in sections.items():
         if not isinstance(section, dict) or not is_command(name):

@@ -17,14 +17,15 @@ from pathlib import Path as FilePath
 
 from pydantic import JsonValue
 
-from outlast.config.formats.base import DEPTH_MAX, TOO_LARGE, Lines, Path, ReadError
+from outlast.config.formats.base import DEPTH_MAX, TOO_LARGE, TOO_MANY, Lines, Path, ReadError
+from outlast.config.formats.base import VALUES_MAX as VALUES_MAX
+from outlast.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
+from outlast.config.formats.text import NOT_UTF8, UNDECODED, decode
 from outlast.errors import ConfigError
+from outlast.text_encoding import SAVE_AS_UTF8
 
 BYTES_MAX = 256 * 1024
 """Size of a document. Real ones have a few KB; the YAML parser needs seconds for more than this."""
-
-VALUES_MAX = 20_000
-"""Values in a document once its aliases are unfolded."""
 
 Parser = Callable[[str], tuple[object, Lines]]
 _BY_SUFFIX = {".yaml": "yaml", ".yml": "yaml", ".json": "json", ".toml": "toml"}
@@ -53,11 +54,25 @@ class Document:
         return self.places[path]
 
     def error(self, message: str, path: Path = (), *, hint: str | None = None) -> ConfigError:
-        """Return the error that says what is wrong at a path: names the file, the dotted key and the line."""
+        """Return the error that says what is wrong at a path: names the file, the dotted key and the line.
+
+        If the value there is an unfilled template, the error says that instead.
+        """
         place = self.place(path)
+        if placeholder := placeholder_in(self._value(path)):
+            return unfilled(placeholder, file=place.file, line=place.line, key=dotted(path)[:200])
         return ConfigError(
             message, file=place.file, key=dotted(path)[:200] or None, line=place.line, hint=hint
         )
+
+    def _value(self, path: Path) -> object:
+        here: object = self.data
+        for part in path:
+            if isinstance(here, Mapping):
+                here = here.get(part)
+            elif isinstance(here, list):
+                here = here[part] if isinstance(part, int) and part < len(here) else None
+        return here
 
     def with_value(self, path: Path, value: JsonValue, place: Place) -> Document:
         """Return this document with another value at a path. Missing mappings on the way are made.
@@ -100,7 +115,11 @@ def parse_document(text: str, *, file: str, suffix: str = "", parser: Parser | N
     lines: Lines = {}
     try:
         value, lines = (parser or _parser(text, suffix.lower()))(text)
-        plain = _Plain(lines).value(value, ())
+    except ReadError as error:
+        raise _syntax_error(error, text, file) from error
+    try:
+        # In another program's file, a comment inside a block of text belongs to an embedded script or configuration.
+        plain = _Plain(lines, allow_undecoded=parser is not None).value(value, ())
     except ReadError as error:
         raise ConfigError(error.message, file=file, line=error.line) from error
     if plain is None:
@@ -110,24 +129,35 @@ def parse_document(text: str, *, file: str, suffix: str = "", parser: Parser | N
     return Document(plain, {(): Place(file), **{path: Place(file, line) for path, line in lines.items()}})
 
 
+def _syntax_error(error: ReadError, text: str, file: str) -> ConfigError:
+    """Return the error for text that does not parse. A parser stops at a placeholder, or on the line after it."""
+    for line in (error.line, error.line - 1) if error.line else ():
+        if placeholder := placeholder_on_line(text, line, quoted=False):
+            return unfilled(placeholder, file=file, line=line)
+    hint = "indent with spaces, not tabs" if "character '\\t'" in error.message else None
+    return ConfigError(error.message, file=file, line=error.line, hint=hint)
+
+
 def parse_value(text: str, *, place: str) -> JsonValue:
     """Return a value given on a command line, read as YAML: ``5s``, ``[a, b]``. Raises ConfigError."""
     try:
         value, lines = _parser(text, ".yaml")(text)
         return _Plain(lines).value(value, ())
     except ReadError as error:
+        if placeholder := placeholder_on_line(text, 1, quoted=False):
+            raise unfilled(placeholder, file=place, line=None) from error
         raise ConfigError(
             error.message, file=place, hint="quote a value that contains characters special to YAML"
         ) from error
 
 
 def read_text(path: FilePath) -> str:
-    """Return the text of a small file. Raises ConfigError for what is no readable, bounded UTF-8 text."""
+    """Return the text of a small file. Raises ConfigError if it is unreadable, too large or not text."""
     file = str(path)
     try:
         if not stat.S_ISREG(path.stat().st_mode):  # a FIFO would block, a device may never end
             kind = "a directory" if path.is_dir() else "not a regular file"
-            raise ConfigError(f"is {kind}", file=file, hint="name a YAML, JSON or TOML file")
+            raise ConfigError(f"is {kind}", file=file, hint="name a text file")
         with path.open("rb") as opened:
             content = opened.read(BYTES_MAX + 1)
     except (OSError, ValueError) as error:  # ValueError: a NUL in the path
@@ -135,11 +165,7 @@ def read_text(path: FilePath) -> str:
         raise ConfigError(f"cannot be read: {reason}", file=repr(file) if "\0" in file else file) from error
     if len(content) > BYTES_MAX:
         raise ConfigError(f"is larger than {BYTES_MAX // 1024} KiB", file=file)
-    try:
-        return content.decode("utf-8-sig")
-    except UnicodeDecodeError as error:
-        line = content.count(b"\n", 0, error.start) + 1
-        raise ConfigError("is not UTF-8 text", file=file, line=line) from error
+    return decode(content, file=file)
 
 
 def kind_of(value: object) -> str:
@@ -180,14 +206,15 @@ def _format_of(text: str) -> str:
 class _Plain:
     """Copies a parsed value into JSON values, unfolding aliases, and refuses what JSON cannot say."""
 
-    def __init__(self, lines: Lines) -> None:
+    def __init__(self, lines: Lines, *, allow_undecoded: bool = False) -> None:
         self._lines = lines
+        self._allow_undecoded = allow_undecoded
         self._left = VALUES_MAX
 
     def value(self, value: object, path: Path) -> JsonValue:
         self._left -= 1
         if self._left < 0:
-            raise ReadError(f"holds more than {VALUES_MAX} values")
+            raise ReadError(TOO_MANY)
         if len(path) > DEPTH_MAX:
             raise self._error(f"is nested deeper than {DEPTH_MAX} levels", path)
         match value:
@@ -212,6 +239,8 @@ class _Plain:
     def _text(self, text: str, path: Path) -> str:
         if "\0" in text or any("\ud800" <= character <= "\udfff" for character in text):
             raise self._error("holds a character that is no text", path)
+        if UNDECODED in text and not self._allow_undecoded:
+            raise self._error(f"{NOT_UTF8}; {SAVE_AS_UTF8}", path)
         return text
 
     def _error(self, message: str, path: Path) -> ReadError:

@@ -1,7 +1,7 @@
 """The kinds of value that settings have, each with a validator that speaks to a person.
 
 A validator takes what was written and returns the value, or raises ValueError that says what is accepted.
-Nothing is converted silently: ``"5"`` is no number, ``1`` is no switch.
+Another spelling of the same value is accepted (``"5"``, ``yes``); a value of another kind is not (``1`` for a switch).
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from pydantic_core import PydanticCustomError
 from outlast.config.document import kind_of
 from outlast.config.target_lists import join_targets
 from outlast.errors import ConfigError
-from outlast.units import parse_duration_s, parse_rate_per_s
+from outlast.units import as_number, as_switch, parse_duration_s, parse_rate_per_s
 
 STRICT = ConfigDict(extra="forbid", validate_default=True, populate_by_name=True, defer_build=True)
 """How every model here validates: no unknown key; defaults are held to the same rules as what is written. Its schema
@@ -31,7 +31,6 @@ _NAME = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9])?")
 _ROLES = ("postgres", "replicator", "public", "none")
 _IDENTIFIER = re.compile(r"[a-z][a-z0-9_-]{0,62}")
 _PARAMETER = re.compile(r"[A-Za-z_][A-Za-z0-9_.]{0,127}")
-_SWITCH = {"on": True, "off": False, "yes": True, "no": False}
 
 
 def problem(message: str, *path: str | int, hint: str | None = None) -> PydanticCustomError:
@@ -97,8 +96,7 @@ def _prose(value: object) -> str:
 
 
 def _switch(value: object) -> bool:
-    if isinstance(value, str) and value.lower() in _SWITCH:
-        return _SWITCH[value.lower()]
+    value = as_switch(value)
     if not isinstance(value, bool):
         raise ValueError(f"must be on or off, got {kind_of(value)}")
     return value
@@ -163,6 +161,7 @@ def whole(least: int, most: int) -> Callable[[object], int]:
     """Return a validator of whole numbers from least to most."""
 
     def check(value: object) -> int:
+        value = as_number(value)
         if isinstance(value, bool) or not isinstance(value, int) or not least <= value <= most:
             raise ValueError(f"must be a whole number from {least} to {most}, got {kind_of(value)}")
         return value
@@ -202,8 +201,11 @@ Parameter = Annotated[str | int | float | bool, PlainValidator(_parameter)]
 
 
 def _off_and_on(value: object) -> object:
-    return {True: "on", False: "off"}.get(value, value) if isinstance(value, bool) else value
+    value = as_switch(value)
+    if isinstance(value, bool):
+        return "on" if value else "off"
+    return value.lower() if isinstance(value, str) else value
 
 
 OffAndOn = BeforeValidator(_off_and_on)
-"""For settings whose choices include off and on: YAML's true and false mean them."""
+"""For settings whose choices include off and on: true, false, yes and no mean them, and case does not matter."""

@@ -8,7 +8,7 @@ import math
 from outlast.checkers.definition import LIMITS, Limit, LimitDefinition, LimitKind
 from outlast.config.document import kind_of
 from outlast.config.fields import problem
-from outlast.units import parse_duration_s
+from outlast.units import as_number, as_share, as_switch, parse_duration_s
 
 __all__ = ["LIMITS", "Limit", "LimitDefinition", "LimitKind", "parse_limit"]
 
@@ -21,6 +21,9 @@ def parse_limit(name: str, value: object) -> Limit:
     """
     definition = LIMITS.get(name)
     kind = definition.kind if definition is not None else None
+    value = as_number(as_switch(value))
+    if kind in (LimitKind.SHARE, None):
+        value = as_share(value)
     if isinstance(value, str) and kind is LimitKind.SECONDS:
         try:
             value = parse_duration_s(value)
@@ -30,7 +33,8 @@ def parse_limit(name: str, value: object) -> Limit:
         with contextlib.suppress(ValueError):
             value = parse_duration_s(value)
     if not isinstance(value, bool | int | float):
-        raise problem(f"a limit is a number, true or false, got {kind_of(value)}", name)
+        hint = "write a share such as 0.999 or 99.9%" if kind is LimitKind.SHARE else None
+        raise problem(f"a limit is a number, true or false, got {kind_of(value)}", name, hint=hint)
     if kind is LimitKind.FACT:
         if not isinstance(value, bool):
             raise problem(f"must be true or false, got {kind_of(value)}", name)
@@ -42,5 +46,6 @@ def parse_limit(name: str, value: object) -> Limit:
     if kind is LimitKind.COUNT and value != int(value):
         raise problem(f"is a whole number, got {value}", name)
     if kind is LimitKind.SHARE and value > 1:
-        raise problem(f"is a share of 1, got {value}", name)
+        hint = f"for a percentage write {value}%" if value <= 100 else "the most is 1, or 100%"
+        raise problem(f"is a share of 1, got {value}", name, hint=hint)
     return value

@@ -12,7 +12,7 @@ from pydantic import PlainValidator
 
 from outlast.config.document import did_you_mean, kind_of
 from outlast.config.fields import problem
-from outlast.units import parse_duration_s
+from outlast.units import as_number, parse_duration_s
 
 NONE: Final = "none"
 KEEPALIVES: Final = ("keepalives_idle", "keepalives_interval", "keepalives_count")
@@ -26,6 +26,7 @@ Timeouts = Mapping[str, float | None]
 
 
 def _timeout(name: str, value: object) -> float | None:
+    value = as_number(value)
     if value is None or value == NONE or (value == 0 and not isinstance(value, bool)):
         return None
     if name == "keepalives_count":

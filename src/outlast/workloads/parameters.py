@@ -8,7 +8,7 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Any, Final, Literal
 
 from outlast.errors import ConfigError
-from outlast.units import parse_duration_s
+from outlast.units import as_number, as_switch, parse_duration_s
 
 COMMON_SETTINGS: Final = ("clients", "rate", "timeouts")
 """The keys that every workload has in a drill. No parameter can have one of these names."""
@@ -70,7 +70,7 @@ class Parameter:
 
     def parse(self, value: object, workload: str) -> Any:
         """Return a drill's value as the workload receives it. Raises ConfigError."""
-        parsed = self._accepted(value)
+        parsed = self._accepted(as_number(value) if self.kind in ("int", "float") else value)
         if parsed is not None:
             return parsed
         key = f"workload.{workload}.{self.name}"
@@ -81,8 +81,7 @@ class Parameter:
     def _accepted(self, value: Any) -> Any:
         """Return the value in this parameter's type, or None if it is refused."""
         if self.kind == "bool":
-            if isinstance(value, str):
-                return {"on": True, "off": False}.get(value)
+            value = as_switch(value)
             return value if isinstance(value, bool) else None
         if self.kind == "string":
             return value if self._is_choice(value) else None

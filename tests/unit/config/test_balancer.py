@@ -116,7 +116,7 @@ def test_what_may_be_left_out_has_a_default(tmp_path):
         (("replicas",), [], "replicas", "at least one replica"),
         (("config", "max_pool"), 0, "config.max_pool", "from 1 to 10000"),
         (("config", "pool_size"), 1, "config.pool_size", "is not a setting"),
-        (("port",), "19999", "port", "whole number"),
+        (("port",), "19,999", "port", "whole number"),
     ],
 )
 def test_what_could_not_run_is_refused_with_its_key_and_line(tmp_path, path, value, key, words):

@@ -52,14 +52,12 @@ def test_a_profile_changes_the_cluster_but_carries_no_password_into_it(tmp_path)
     assert "hunter2" not in repr(spec) and "s3cr$t" not in repr(spec)
 
 
-def test_time_outs_of_pg_autoctl_take_effect_and_unknown_ones_are_refused(tmp_path):
+def test_time_outs_of_pg_autoctl_take_effect(tmp_path):
     told = "PG_AUTOCTL_HEARTBEAT_INTERVAL=2\nPG_AUTOCTL_PRIMARY_DEMOTE_TIMEOUT=9000\n"
     spec = load(tmp_path, told).applied_to(load_cluster("pg_auto_failover"))
     assert spec.pg_auto_failover == {"health_check_period": 2000, "primary_demote_timeout": 9000}
     with pytest.raises(ConfigError, match="runs patroni"):
         load(tmp_path, told).applied_to(load_cluster("patroni"))
-    with pytest.raises(ConfigError, match=r"env.test:1: PG_AUTOCTL_HEARTBEET: is not a setting"):
-        load(tmp_path, "PG_AUTOCTL_HEARTBEET=2\n")
 
 
 def test_the_schema_can_be_left_out_or_asked_for(tmp_path):
@@ -106,7 +104,8 @@ def test_a_value_is_read_as_a_shell_would_without_expanding_it(line, value):
 @pytest.mark.parametrize(
     ("text", "key", "line", "words"),
     [
-        ("APP_USR=x", "APP_USR", 1, "not a setting of an env file"),
+        ("APP_PASSWORD={{ pw | default('hunter2') }}", "APP_PASSWORD", 1, "unfilled template"),
+        ("A=1\n{% if prod %}", None, 2, "unfilled template"),
         ("\nnonsense", None, 2, "is not an assignment"),
         ("1A=x", None, 1, "is not an assignment"),
         ("APP_USER=a\nAPP_USER=b", "APP_USER", 2, "set in line 1 already"),
@@ -127,10 +126,14 @@ def test_what_is_wrong_is_named_without_its_value(tmp_path, text, key, line, wor
     assert "hunter2" not in str(caught.value.hint)
 
 
-def test_an_unknown_key_is_answered_with_the_closest_one(tmp_path):
-    with pytest.raises(ConfigError) as caught:
-        load(tmp_path, "APP_PASWORD=x")
-    assert caught.value.hint == "did you mean 'APP_PASSWORD'?"
+def test_keys_of_other_programs_are_noted_and_a_near_miss_is_pointed_out(tmp_path):
+    foreign = 'APP_PORT=1\nAPP_PORT=2\nPEM="a\nAPP_USER=hunter2\nb"\nspring.url={{ url }}\n'
+    settings = load(tmp_path, f"{foreign}APP_PASWORD=hunter2\nAPP_USER=shop\n")
+    assert (settings.app_user, settings.app_password) == ("shop", None)
+    assert settings.notes == (
+        f"{tmp_path}/.env.test:7: APP_PASWORD is not used; did you mean APP_PASSWORD?",
+        f"{tmp_path}/.env.test: not used by Outlast: APP_PORT, PEM, spring.url",
+    )
 
 
 @given(

@@ -53,7 +53,7 @@ def test_a_stated_value_reaches_the_workload_in_its_type(name: str, given: objec
         ("size", True, "must be a whole number of at least 1, got True"),
         ("size", None, "must be a whole number of at least 1, got None"),
         ("share", float("nan"), "must be a number from 0 to 1, got nan"),
-        ("share", "0.5", "must be a number from 0 to 1, got '0.5'"),
+        ("share", "0,5", "must be a number from 0 to 1, got '0,5'"),
         ("wait", 1, "must be true or false, got 1"),
         ("mode", "slow", "must be one of fast, safe, got 'slow'"),
         ("pause", "2m", "must be a duration of at most 60 s, got '2m'"),

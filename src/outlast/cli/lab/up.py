@@ -25,7 +25,7 @@ from outlast.cli.options import (
     settings,
     with_option,
 )
-from outlast.cli.output import print_json, run_async, say
+from outlast.cli.output import print_json, run_async, say, warn
 from outlast.clusters import lifecycle
 from outlast.clusters.removal import take_down
 from outlast.clusters.service_registry import watcher_addresses, with_services
@@ -162,6 +162,8 @@ async def _up(
     passwords: dict[str, str] = {}
     if env_file is not None:
         env = load_env_file(env_file)
+        for note in env.notes:
+            warn(note)
         spec = env.applied_to(spec)
         passwords = env.passwords(spec.user, SUPERUSER)
     if "monitoring" in extras:

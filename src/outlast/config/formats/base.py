@@ -5,6 +5,11 @@ from __future__ import annotations
 DEPTH_MAX = 32
 """Levels of nesting a reader follows. Ours need six; the limit keeps recursion far from Python's own."""
 
+VALUES_MAX = 20_000
+"""Values in a document once its aliases are unfolded."""
+
+TOO_MANY = f"holds more than {VALUES_MAX} values"
+
 INT_DIGITS_MAX = 40
 """Digits of a whole number that a reader takes: whatever fits 64 bits has fewer, and int() refuses some thousands."""
 

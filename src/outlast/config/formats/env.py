@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Container
 
+from outlast.config.formats.templates import placeholder_on_line, unfilled
 from outlast.errors import ConfigError
 
-_ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(?P<key>[A-Za-z_][A-Za-z0-9_]*)\s*=(?P<value>.*)", re.DOTALL)
+_ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(?P<key>[A-Za-z_][A-Za-z0-9_.-]*)\s*=(?P<value>.*)", re.DOTALL)
 _VALUE = re.compile(
     r"""\s*(?:'(?P<single>[^']*)'           # as it stands
         |"(?P<double>(?:[^"\\]|\\.)*)"      # with escapes
@@ -14,22 +16,43 @@ _VALUE = re.compile(
         )\s*(?:(?<=\s)\#.*)?""",
     re.VERBOSE | re.DOTALL,
 )
+_QUOTED_LINES = re.compile(
+    r"""[ \t]*(?:'[^']*+'|"(?:[^"\\]|\\.)*+")[ \t\r]*(?:#[^\n]*)?$""", re.DOTALL | re.MULTILINE
+)
 _ESCAPE = re.compile(r"\\(.)", re.DOTALL)
 _ESCAPED = {"n": "\n", "t": "\t", "r": "\r"}
 
 
-def parse_env(text: str, *, file: str) -> dict[str, tuple[str, int]]:
-    """Return each key with its value and 1-based line. Raises ConfigError for what is not an assignment."""
+def parse_env(text: str, *, file: str, wanted: Container[str] | None = None) -> dict[str, tuple[str, int]]:
+    """Return each key with its value and 1-based line. Raises ConfigError for what is not an assignment.
+
+    Args:
+        text: The file's content.
+        file: Its name, for errors.
+        wanted: The keys whose values are read; None for all. Any other key has the value "". It belongs to another
+            program, so it may repeat, and its quoted value may span lines.
+    """
     values: dict[str, tuple[str, int]] = {}
+    end = skip_to = 0
     for number, line in enumerate(text.split("\n"), start=1):
+        start, end = end, end + len(line) + 1
+        if start < skip_to:
+            continue
         line = line.removesuffix("\r")
         if not line.strip() or line.lstrip().startswith("#"):
             continue
         assignment = _ASSIGNMENT.fullmatch(line)
         if assignment is None:
+            if placeholder := placeholder_on_line(line, 1):
+                raise unfilled(placeholder, file=file, line=number)
             hint = "write KEY=value, one a line"
             raise ConfigError("is not an assignment", file=file, line=number, hint=hint)
         key = assignment["key"]
+        if wanted is not None and key not in wanted:
+            values.setdefault(key, ("", number))
+            quoted = _QUOTED_LINES.match(text, start + assignment.start("value"))
+            skip_to = quoted.end() if quoted else 0
+            continue
         if key in values:
             raise ConfigError(f"was set in line {values[key][1]} already", file=file, key=key, line=number)
         values[key] = (_value(assignment["value"], file, key, number), number)

@@ -1,8 +1,8 @@
-"""YAML 1.2, the core schema, and no more.
+"""YAML 1.2, with the core schema and merge keys.
 
 Values are built from parser events by hand: that gives the line of each key, sees duplicate keys, and leaves
 nothing that a tag could construct. Aliases share one value; whoever copies it bounds what they unfold to.
-Source: YAML 1.2.2, chapter 10.3.2 (tag resolution of the core schema).
+Source: YAML 1.2.2, chapter 10.3.2 (tag resolution of the core schema); yaml.org/type/merge.html.
 """
 
 from __future__ import annotations
@@ -27,7 +27,16 @@ from ruamel.yaml.events import (
     StreamStartEvent,
 )
 
-from outlast.config.formats.base import DEPTH_MAX, INT_DIGITS_MAX, TOO_LARGE, Lines, Path, ReadError
+from outlast.config.formats.base import (
+    DEPTH_MAX,
+    INT_DIGITS_MAX,
+    TOO_LARGE,
+    TOO_MANY,
+    VALUES_MAX,
+    Lines,
+    Path,
+    ReadError,
+)
 
 _NULL = {"", "~", "null", "Null", "NULL"}
 _BOOL = {"true": True, "True": True, "TRUE": True, "false": False, "False": False, "FALSE": False}
@@ -58,6 +67,9 @@ class _Builder:
         self._tags = tags
         self._anchors: dict[str, object] = {}
         self._lines: Lines = {}
+        self._key_lines: dict[int, tuple[object, dict[str, int]]] = {}
+        """By the id of a mapping: the mapping, which keeps that id taken, and the line of each of its keys."""
+        self._inherited = 0
 
     def document(self) -> tuple[object, Lines]:
         value: object = None
@@ -99,15 +111,53 @@ class _Builder:
 
     def _mapping(self, path: Path) -> dict[str, object]:
         mapping: dict[str, object] = {}
+        key_lines: dict[str, int] = {}
+        parents: list[dict[str, object]] | None = None
         while not isinstance(event := next(self._events), MappingEndEvent):
             if not isinstance(event, ScalarEvent) or (event.tag is not None and not self._tags):
                 raise ReadError("a key is plain text", _line(event))
             key = event.value
+            if key == "<<" and event.implicit[0]:
+                if parents is not None:
+                    raise ReadError("the key '<<' appears twice here; write <<: [*a, *b]", _line(event))
+                parents = self._parents(event, path)
+                continue
             if key in mapping:
                 raise ReadError(f"the key {key!r} appears twice here", _line(event))
-            self._lines[(*path, key)] = _line(event)
+            self._lines[(*path, key)] = key_lines[key] = _line(event)
             mapping[key] = self._value(next(self._events), (*path, key))
+        inherited: dict[str, object] = {}
+        for parent in parents or ():  # the mapping's own keys win, then those of earlier parents
+            for key, value in parent.items():
+                self._count_inherited()
+                if key not in key_lines:
+                    inherited[key] = value
+                    self._lines[(*path, key)] = key_lines[key] = self._key_lines[id(parent)][1][key]
+                    self._inherit_lines(value, (*path, key))
+        mapping = inherited | mapping
+        self._key_lines[id(mapping)] = (mapping, key_lines)
         return mapping
+
+    def _parents(self, key: ScalarEvent, path: Path) -> list[dict[str, object]]:
+        """Return the mappings that a merge key names."""
+        value = self._value(next(self._events), (*path, "<<"))
+        parents = value if isinstance(value, list) else [value]
+        if not all(isinstance(parent, dict) for parent in parents):
+            raise ReadError("<< merges a mapping or a list of mappings; write <<: *name", _line(key))
+        return parents
+
+    def _inherit_lines(self, value: object, path: Path) -> None:
+        """Give the keys below a merged value the lines on which they were written."""
+        if isinstance(value, dict) and len(path) <= DEPTH_MAX:
+            for key, line in self._key_lines[id(value)][1].items():
+                self._count_inherited()
+                self._lines[(*path, key)] = line
+                self._inherit_lines(value[key], (*path, key))
+
+    def _count_inherited(self) -> None:
+        self._inherited += 1
+        if self._inherited > VALUES_MAX:
+            raise ReadError(TOO_MANY)
 
     def _sequence(self, path: Path) -> list[object]:
         items: list[object] = []

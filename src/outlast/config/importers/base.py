@@ -14,6 +14,7 @@ from pydantic import JsonValue
 
 from outlast.config.document import Document, parse_document, read_text
 from outlast.config.formats.base import Lines
+from outlast.config.formats.templates import first_statement, unfilled
 from outlast.config.formats.yaml import parse_yaml
 from outlast.errors import ConfigError
 from outlast.moved import moved_names
@@ -75,8 +76,24 @@ class Source:
 
     @classmethod
     def read(cls, file: str) -> Source:
-        """Return a file's text. Raises ConfigError for what is no readable, bounded UTF-8 text."""
-        return cls(file, read_text(Path(file)))
+        """Return a file's text. Raises ConfigError if it is unreadable, too large, not text, or a template.
+
+        A line such as ``{% for host in hosts %}`` decides which other lines exist, so such a file cannot be read.
+        Inside a YAML value it affects that value only.
+        """
+        source = cls(file, read_text(Path(file)))
+        if (statement := first_statement(source.text)) and not source.is_yaml():
+            raise unfilled(statement[0], file=file, line=statement[1])
+        return source
+
+    def is_yaml(self) -> bool:
+        """Return whether each of its documents is a YAML mapping."""
+        try:
+            for document in self.documents():
+                document.yaml()
+        except ConfigError:
+            return False
+        return True
 
     @property
     def name(self) -> str:
@@ -95,10 +112,7 @@ class Source:
 
     def yaml(self) -> Document:
         """Return what it holds as YAML. Raises ConfigError; tags are passed over, since people's files have them."""
-        document = parse_document(self.text, file=self.file, parser=tolerant_yaml)
-        data = merged(dict(document.data))
-        assert isinstance(data, dict)
-        return replace(document, data=data)
+        return parse_document(self.text, file=self.file, parser=tolerant_yaml)
 
 
 def merged(value: JsonValue) -> JsonValue:

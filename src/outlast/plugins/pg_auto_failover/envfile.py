@@ -9,22 +9,25 @@
     PG_AUTOCTL_DEBUG                handed to pg_autoctl, which knows no other that a lab does not set itself
 
 The syntax is that of a shell's assignments without the shell: nothing is expanded, so that a password may
-hold a ``$``. Passwords never reach a ClusterSpec, a repr or an error.
+hold a ``$``. Passwords never reach a ClusterSpec, a repr or an error. Other programs often share the file,
+so a key that is not listed here gets a note.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from difflib import get_close_matches
 from ipaddress import ip_network
 from pathlib import Path
 
 from pydantic import TypeAdapter, ValidationError
 
 from outlast.config.cluster import ClusterSpec
-from outlast.config.document import did_you_mean, read_text
+from outlast.config.document import read_text
 from outlast.config.fields import RoleName
 from outlast.config.formats.env import parse_env
+from outlast.config.formats.templates import placeholder_in, unfilled
 from outlast.errors import ConfigError
 from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
 from outlast.plugins.postgres.section import DATASET, POSTGRESQL
@@ -34,6 +37,8 @@ _AUTOCTL = {f"PG_AUTOCTL_{name.upper()}": name for name in (*MONITOR_DEFAULTS, *
 _HEARTBEAT = "PG_AUTOCTL_HEARTBEAT_INTERVAL"
 _DEBUG = "PG_AUTOCTL_DEBUG"
 _KNOWN = (*_KEYS, *_AUTOCTL, _HEARTBEAT, _DEBUG)
+_NEAR_MISS = 0.8
+"""The similarity from which a key may be a misspelling: APP_USR is above it, APP_PORT below."""
 _SWITCH = {
     "true": True,
     "on": True,
@@ -48,7 +53,7 @@ _SWITCH = {
 
 @dataclass(frozen=True, slots=True)
 class EnvSettings:
-    """What an env file sets, None where it says nothing. Nothing secret is in its repr."""
+    """What an env file sets, None where it says nothing. notes: warnings about unused keys. Its repr has no secret."""
 
     load_schema: bool | None = None
     load_test_data: bool | None = None
@@ -58,6 +63,7 @@ class EnvSettings:
     pg_hba_cidr: str | None = None
     autoctl: Mapping[str, int] = field(default_factory=dict)
     environment: Mapping[str, str] = field(default_factory=dict, repr=False)
+    notes: tuple[str, ...] = ()
 
     def applied_to(self, spec: ClusterSpec) -> ClusterSpec:
         """Return the cluster with these settings, passwords aside: those go to the lab's credentials."""
@@ -84,13 +90,11 @@ class EnvSettings:
 
 def load_env_file(path: str | Path) -> EnvSettings:
     """Return the settings in an env file. Raises ConfigError naming file, key and line, never a value."""
-    values = parse_env(read_text(Path(path)), file=str(path))
-    for key, (_, line) in values.items():
-        if key not in _KNOWN:
-            hint = did_you_mean(key, _KNOWN)
-            raise ConfigError(
-                "is not a setting of an env file", file=str(path), key=key, line=line, hint=hint
-            )
+    values = parse_env(read_text(Path(path)), file=str(path), wanted=_KNOWN)
+    for key, (value, line) in values.items():
+        placeholder = placeholder_in(value)
+        if placeholder and (placeholder == value or not key.endswith("PASSWORD")):
+            raise unfilled(f"{placeholder[:2]}…{placeholder[-2:]}", file=str(path), key=key, line=line)
     return EnvSettings(
         load_schema=_switch(values, "LOAD_SCHEMA", str(path)),
         load_test_data=_switch(values, "LOAD_TEST_DATA", str(path)),
@@ -100,10 +104,26 @@ def load_env_file(path: str | Path) -> EnvSettings:
         pg_hba_cidr=_network(values, "PG_HBA_CIDR", str(path)),
         autoctl=_autoctl(values, str(path)),
         environment={key: value for key, (value, _) in values.items() if key == _DEBUG},
+        notes=_unused(values, str(path)),
     )
 
 
 _Values = dict[str, tuple[str, int]]
+
+
+def _unused(values: _Values, file: str) -> tuple[str, ...]:
+    """Return a note for each key that looks like a misspelling, then one for all other unused keys."""
+    notes, foreign = [], []
+    for key, (_, line) in values.items():
+        if key in _KNOWN:
+            continue
+        if close := get_close_matches(key.upper(), _KNOWN, n=1, cutoff=_NEAR_MISS):
+            notes.append(f"{file}:{line}: {key} is not used; did you mean {close[0]}?")
+        else:
+            foreign.append(key)
+    if foreign:
+        notes.append(f"{file}: not used by Outlast: {', '.join(foreign)}")
+    return tuple(notes)
 
 
 def _autoctl(values: _Values, file: str) -> dict[str, int]:
@@ -113,7 +133,10 @@ def _autoctl(values: _Values, file: str) -> dict[str, int]:
         if key not in _AUTOCTL and key != _HEARTBEAT:
             continue
         if not value.isdecimal():
-            raise ConfigError("must be a whole number", file=file, key=key, line=line)
+            unit = "seconds" if key == _HEARTBEAT else "the setting's own unit"
+            raise ConfigError(
+                "must be a whole number", file=file, key=key, line=line, hint=f"write digits only, in {unit}"
+            )
         if key == _HEARTBEAT:
             settings["health_check_period"] = int(value) * 1000
         else:

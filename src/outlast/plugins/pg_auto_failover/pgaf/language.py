@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from lark import Lark, Token, Tree, UnexpectedInput
 
-from outlast.config.document import did_you_mean
+from outlast.config.document import did_you_mean, read_text
 from outlast.errors import ConfigError
 
 MONITOR: Final = "monitor"
@@ -83,11 +83,7 @@ class PgafFile:
 
 def load_pgaf(path: Path) -> PgafFile:
     """Read a specification. Raises ConfigError, with the line, for what is malformed or cannot be had in a lab."""
-    try:
-        text = path.read_text(encoding="utf-8-sig")
-    except (OSError, UnicodeDecodeError) as error:
-        raise ConfigError(f"cannot be read: {error}", file=str(path)) from error
-    return _PgafReader(path, text).read()
+    return _PgafReader(path, read_text(path)).read()
 
 
 @cache

@@ -1,0 +1,48 @@
+"""Recognises the placeholders of Jinja, Go (Helm) and ERB in a file that was not rendered."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.config.formats.text import QUOTED, without_comment
+from outlast.errors import ConfigError
+
+_PLACEHOLDER: Final = re.compile(
+    r"\{\{[-+]? *+[\w.$(\"'/\[][^{}\n]{0,300}\}\}|\{%[-+]? *+[a-z]{2}.{0,300}?%\}|<%(?:=|-? ).{1,300}?%>"
+)
+_RENDER: Final = (
+    "use the rendered file (from the server, or from helm template), or write the value in its place"
+)
+
+
+def placeholder_in(value: object) -> str | None:
+    """Return the first placeholder in a value, or None if it has none or is not text."""
+    match = _PLACEHOLDER.search(value) if isinstance(value, str) else None
+    return match[0] if match else None
+
+
+def placeholder_on_line(text: str, line: int, *, quoted: bool = True) -> str | None:
+    """Return the first placeholder on a 1-based line, outside its comment. quoted: whether one in quotes counts."""
+    lines = text.split("\n")
+    code = without_comment(lines[line - 1]) if 1 <= line <= len(lines) else ""
+    found = _PLACEHOLDER.search(code)
+    if found is None or quoted:
+        return found[0] if found else None
+    is_quoted = any(quote.start() < found.start() < quote.end() for quote in QUOTED.finditer(code))
+    return None if is_quoted else found[0]
+
+
+def first_statement(text: str) -> tuple[str, int] | None:
+    """Return the first placeholder that begins a line, such as ``{% for … %}``, and its 1-based line."""
+    for number, line in enumerate(text.split("\n"), start=1):
+        if match := _PLACEHOLDER.match(line.lstrip()):
+            return match[0], number
+    return None
+
+
+def unfilled(placeholder: str, *, file: str, line: int | None, key: str | None = None) -> ConfigError:
+    """Return the error for a placeholder. It shows a plain variable only, because a default may be a password."""
+    is_plain = re.fullmatch(r"[{<%=+ -]+[\w.$ ]{1,60}[}>% -]+", placeholder)
+    shown = placeholder if is_plain else f"{placeholder[:2]} … {placeholder[-2:]}"
+    return ConfigError(f"{shown} is an unfilled template", file=file, line=line, key=key, hint=_RENDER)

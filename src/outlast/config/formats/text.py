@@ -1,0 +1,50 @@
+"""Turns the bytes of a configuration file into text, whichever editor or shell saved it."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.errors import ConfigError
+from outlast.text_encoding import SAVE_AS_UTF8, detect_encoding
+
+UNDECODED: Final = "\ufdd0"
+"""Replaces a byte that is not UTF-8 in a comment. Unicode reserves this code point for a program's internal use."""
+
+NOT_UTF8: Final = "is not UTF-8 text"
+
+_BAD_BYTE: Final = re.compile("[\udc80-\udcff]")
+_NEWLINE: Final = re.compile(r"\r\r?\n|\r")
+QUOTED: Final = re.compile(r"""(?<!\w)(?:'[^']*+'?|"(?:[^"\\]|\\.)*+"?)""")
+"""A quoted value, to the end of the line if it is not closed. An apostrophe inside a word opens none."""
+_QUOTED_OR_COMMENT: Final = re.compile(rf"{QUOTED.pattern}|(?P<comment>^\s*+;|(?<!\S)#)")
+
+
+def decode(content: bytes, *, file: str) -> str:
+    """Return a file's text, with LF line ends and no byte order mark.
+
+    A comment may be in a legacy code page such as cp1252. A value may not, because nothing says which code page it is.
+    Raises ConfigError with the line.
+    """
+    encoding = detect_encoding(content)
+    try:
+        text = content.decode(encoding, "surrogateescape" if encoding == "utf-8-sig" else "strict")
+    except UnicodeDecodeError as error:
+        line = content[: error.start].decode(encoding, "replace").count("\n") + 1
+        message = f"begins as {encoding[:6].upper()} text, but is cut short or goes on in another encoding"
+        raise ConfigError(message, file=file, line=line, hint=SAVE_AS_UTF8) from error
+    text = _NEWLINE.sub("\n", text)
+    for number, content_line in enumerate(text.split("\n"), start=1):
+        if "\0" in content_line:
+            hint = f"it is binary, or PowerShell's >> appended UTF-16 to it; {SAVE_AS_UTF8}"
+            raise ConfigError(NOT_UTF8, file=file, line=number, hint=hint)
+        if _BAD_BYTE.search(content_line) and _BAD_BYTE.search(without_comment(content_line)):
+            hint = f"a value on this line is in another encoding, such as cp1252; {SAVE_AS_UTF8}"
+            raise ConfigError(NOT_UTF8, file=file, line=number, hint=hint)
+    return _BAD_BYTE.sub(UNDECODED, text)
+
+
+def without_comment(line: str) -> str:
+    """Return a line up to its comment: a ``#`` after a blank and outside quotes, or a leading ``;``."""
+    start = next((match.start() for match in _QUOTED_OR_COMMENT.finditer(line) if match["comment"]), None)
+    return line[:start]
