@@ -50,8 +50,8 @@ def test_passwords_of_an_env_file_are_used_and_kept_only_where_passwords_belong(
 
 def test_a_bad_env_file_is_refused_without_its_values(tmp_path: Path) -> None:
     env = tmp_path / "env.test"
-    env.write_text("APP_PASSWROD=hunter2\n")
+    env.write_text("PG_HBA_CIDR=hunter2\n")
     done = outlast("up", "patroni", "--env-file", str(env))
     assert done.code == 64
-    assert "APP_PASSWROD" in done.err and "hunter2" not in done.err
+    assert "PG_HBA_CIDR" in done.err and "hunter2" not in done.err
     assert outlast("ls", "labs", "--json").json == {"labs": []}
