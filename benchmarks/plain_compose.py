@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import psycopg
+from ruamel.yaml import YAML
 
 from outlast.config import ClusterSpec, load_cluster
 from outlast.hosts.docker import compose
-from outlast.plugins.compose.export.parts import IMAGE
 from raftlog.testing.ports import free_ports
 
 
@@ -44,7 +44,9 @@ class Project:
 
     def build(self) -> None:
         """Build its image, with the machine's network: a daemon may have none of its own. Minutes, the first time."""
-        argv = ["docker", "build", "--quiet", "--network=host", f"--tag={IMAGE}", str(self._folder)]
+        services = YAML(typ="safe").load(self._folder / "docker-compose.yml")["services"]
+        image = next(service["image"] for service in services.values() if "build" in service)
+        argv = ["docker", "build", "--quiet", "--network=host", f"--tag={image}", str(self._folder)]
         subprocess.run(argv, check=True, capture_output=True)
 
     def up(self) -> None:

@@ -6,6 +6,7 @@ Outlast starts and attaches it as it would anybody's.
 from __future__ import annotations
 
 import subprocess
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ from program import outlast
 from waiting import until
 
 from outlast.config import load_cluster
+from outlast.plugins.compose.export.parts import HOME
 
 pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("docker"), pytest.mark.timeout(900)]
 
@@ -82,3 +84,22 @@ def test_up_finds_the_cluster_of_a_project_and_down_removes_only_what_it_added(
         assert outlast("down", "--all", "--json").json["residue"] == []
     assert at_the_daemon() == before
     subprocess.run(["docker", "volume", "rm", "shop_older"], check=True)
+
+
+def test_pg_auto_failover_gets_the_settings_that_its_create_command_has_no_option_for(tmp_path: Path) -> None:
+    need_base_image()
+    settings = ["sync=on", "pg_auto_failover={network_partition_timeout: 7}"]
+    sets = [word for setting in settings for word in ("--set", setting)]
+    assert outlast("export", "compose", "pg_auto_failover", *sets, "-o", str(tmp_path)).code == 0
+    spec = load_cluster("pg_auto_failover", settings)
+    project = Project(tmp_path, spec)
+    project.build()
+    try:
+        project.up()
+        for node in spec.nodes:
+            inside = partial(project.ask, "exec", "-T", node.name)
+            until(partial(inside, "find", HOME, "-maxdepth", "1", "-name", "settings-applied"), "settings", 240)
+            assert inside("pg_autoctl", "config", "get", "timeout.network_partition_timeout") == "7"
+        assert inside("pg_autoctl", "get", "formation", "number-sync-standbys") == "0"
+    finally:
+        project.down()

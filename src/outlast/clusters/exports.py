@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import io
+import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
 
 from ruamel.yaml import YAML
 from ruamel.yaml.scalarstring import SingleQuotedScalarString
 
+from outlast.clusters.export_coverage import Coverage, not_exported
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.errors import UnavailableError
 from outlast.moved import moved_names
@@ -16,7 +18,9 @@ from outlast.routes.base import services_of
 from outlast.systems.registry import SYSTEMS, system
 from outlast.systems.service import SERVICES
 
-_SWITCHES: Final = ("on", "off", "yes", "no", "y", "n", "true", "false")
+_NOT_TEXT_IN_YAML_1_1: Final = re.compile(
+    r"on|off|yes|no|y|n|true|false|[-+]?\d[\d_]*(:\d\d?)+(\.\d*)?", re.I
+)
 
 
 @runtime_checkable
@@ -25,6 +29,15 @@ class HasConfigFiles(Protocol):
 
     def config_files(self, spec: ClusterSpec) -> Mapping[str, str]:
         """Return its files by name. Raises UnavailableError for a setting that works only in a lab."""
+        ...
+
+
+@runtime_checkable
+class HasConfigCoverage(Protocol):
+    """A system that knows which settings its ``config_files`` hold."""
+
+    def config_coverage(self, spec: ClusterSpec) -> Coverage:
+        """Return what its files hold of a cluster."""
         ...
 
 
@@ -69,6 +82,22 @@ def config_files(spec: ClusterSpec, *, metrics: bool = False) -> dict[str, str]:
     return files
 
 
+def config_omissions(spec: ClusterSpec) -> dict[str, str]:
+    """Return the settings that ``config_files`` does not hold, as reasons by key."""
+    kind = system(spec.system)
+    coverage = kind.config_coverage(spec) if isinstance(kind, HasConfigCoverage) else Coverage()
+    held = {
+        *coverage.held,
+        *(service.kind for service in spec.services if service.kind in _exportable_services()),
+    }
+    gaps = {
+        f"services.{service.name}": f"no file is written for {service.kind}"
+        for service in spec.services
+        if service.kind not in held
+    }
+    return not_exported(spec, coverage | Coverage(held, gaps))
+
+
 def _exportable_services() -> dict[str, HasServiceFiles]:
     return {name: kind for name, kind in SERVICES.items() if isinstance(kind, HasServiceFiles)}
 
@@ -87,12 +116,13 @@ def yaml_text(document: Mapping[str, object]) -> str:
 
 
 def _quoted(value: object) -> object:
-    """Return a value with words quoted that YAML 1.1 takes for true or false."""
+    """Return a value with words quoted that YAML 1.1 takes for a switch or a number in base 60."""
     if isinstance(value, Mapping):
         return {key: _quoted(below) for key, below in value.items()}
     if isinstance(value, list | tuple):
         return [_quoted(below) for below in value]
-    return SingleQuotedScalarString(value) if isinstance(value, str) and value.lower() in _SWITCHES else value
+    is_ambiguous = isinstance(value, str) and _NOT_TEXT_IN_YAML_1_1.fullmatch(value)
+    return SingleQuotedScalarString(value) if is_ambiguous else value
 
 
 if not TYPE_CHECKING:

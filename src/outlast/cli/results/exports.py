@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import shlex
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -23,6 +23,8 @@ from outlast.history.formats.definition import FORMAT_DEFINITIONS, format_names
 from outlast.report.literal import literal_text
 
 if TYPE_CHECKING:
+    from pydantic import JsonValue
+
     from outlast.config.cluster import ClusterSpec
 
 
@@ -102,15 +104,16 @@ def export_config(
     source: str | None, lab: str | None, folder: str | None, sets: Sequence[str], *, as_json: bool
 ) -> None:
     """Write a patroni.yml of each node, haproxy.cfg, pgbouncer.ini or pgpool.conf of a cluster, without passwords."""
-    from outlast.clusters.exports import config_files  # a history needs no cluster
+    from outlast.clusters.exports import config_files, config_omissions  # a history needs no cluster
 
     spec = _cluster_of(source, lab, sets)
-    files = config_files(spec)
+    files, omitted = config_files(spec), config_omissions(spec)
     for name, text in files.items() if folder is not None else ():
         write_file(str(Path(str(folder)) / name), text)
         ERR.print(literal_text(f"written: {Path(str(folder)) / name}"))
+    _report(omitted)
     if as_json:
-        print_json({"name": spec.name, "system": spec.system, "folder": folder, "files": dict(files)})
+        print_json(_result(spec, folder, dict(files), omitted))
     elif folder is None:
         for name, text in files.items():
             sys.stdout.write(f"# file: {name}\n{text}\n")
@@ -163,23 +166,42 @@ def export_compose(
     keeps its own.
     """
     # Here, as with the next: a history needs no cluster.
-    from outlast.plugins.compose.export.project import SECRET_FILE, compose_project, kept_passwords
+    from outlast.plugins.compose.export.project import SECRET_FILE, kept_passwords, project_of
     from outlast.plugins.monitoring.services import with_monitoring
 
     spec = _cluster_of(source, lab, sets)
-    files = compose_project(with_monitoring(spec, "grafana") if "monitoring" in extras else spec)
+    project = project_of(with_monitoring(spec, "grafana") if "monitoring" in extras else spec, Path(folder))
+    files = project.files
     if (secrets := Path(folder) / SECRET_FILE).exists():
         files[SECRET_FILE] = kept_passwords(secrets.read_text(), files[SECRET_FILE])
     for name, text in files.items():
         write_file(str(Path(folder) / name), text, private=name == SECRET_FILE)
+    _report(project.not_exported)
     if as_json:
-        print_json({"name": spec.name, "system": spec.system, "folder": folder, "files": [*sorted(files)]})
+        print_json(_result(spec, folder, [*sorted(files)], project.not_exported))
     else:
         ERR.print(
             literal_text(
                 f"written: {folder}; up with: cd {shlex.quote(folder)} && docker compose up --detach"
             )
         )
+
+
+def _report(omitted: Mapping[str, str]) -> None:
+    for key, reason in omitted.items():
+        ERR.print(literal_text(f"not exported: {key}: {reason}"))
+
+
+def _result(
+    spec: ClusterSpec, folder: str | None, files: JsonValue, omitted: Mapping[str, str]
+) -> dict[str, JsonValue]:
+    return {
+        "name": spec.name,
+        "system": spec.system,
+        "folder": folder,
+        "files": files,
+        "not_exported": dict(omitted),
+    }
 
 
 def _cluster_of(source: str | None, lab: str | None, sets: Sequence[str]) -> ClusterSpec:

@@ -4,10 +4,17 @@ from __future__ import annotations
 
 from typing import Final
 
+from outlast.clusters.export_coverage import Coverage
 from outlast.config.cluster import ClusterSpec
-from outlast.plugins.etcd.section import ETCD, etcd_options
+from outlast.plugins.etcd.section import ETCD, PROGRAM, chosen_etcd, etcd_options
 
 ETCD_FILE: Final = "etcd.env"
+
+
+def config_coverage(spec: ClusterSpec) -> Coverage:
+    """Return what ``config_files`` holds: etcd's options, but not the choice of a program."""
+    program = chosen_etcd(ETCD.of(spec))
+    return Coverage(("etcd",), {} if program == "any" else {f"etcd.{PROGRAM}": "it applies only to a lab"})
 
 
 def config_files(spec: ClusterSpec) -> dict[str, str]:

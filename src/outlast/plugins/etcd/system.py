@@ -23,6 +23,7 @@ class EtcdSystem(MemberSystem[EtcdCluster]):
     weaknesses = WEAKNESSES
     rendered_settings = on_demand(".defaults:rendered")
     config_files = on_demand(".export:config_files")
+    config_coverage = on_demand(".export:config_coverage")
     monitoring = on_demand(".monitoring:MONITORING")
     machine_checks = on_demand(".doctor:MACHINE_CHECKS")
 

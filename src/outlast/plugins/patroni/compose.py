@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Mapping
+from importlib.metadata import version
 from typing import Final
 
+from outlast.clusters.export_coverage import ROLES, Coverage
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.plugins.compose.export.parts import (
     CONFIG,
@@ -17,6 +19,7 @@ from outlast.plugins.compose.export.parts import (
     Parts,
     container,
     healthcheck,
+    published,
     roles_sql,
     script,
     server,
@@ -24,7 +27,9 @@ from outlast.plugins.compose.export.parts import (
 from outlast.plugins.etcd.export import ETCD_FILE
 from outlast.plugins.etcd.member import CLIENT_PORT, PEER_PORT
 from outlast.plugins.etcd.section import ETCD, etcd_options
-from outlast.plugins.patroni.export import configurations
+from outlast.plugins.patroni.export import config_coverage, configurations
+from outlast.plugins.patroni.section import PATRONI
+from outlast.plugins.patroni.settings import REST_PORT, member_tags
 from outlast.plugins.postgres.routes.haproxy import HaproxyService
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 
@@ -35,16 +40,28 @@ PASSWORDS: Final = {
 }
 """Names that Patroni itself knows, by what they are for."""
 
+_DEBIAN_SETTINGS: Final = frozenset(
+    (
+        *("ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "maximum_lag_on_syncnode"),
+        *("max_timelines_history", "primary_start_timeout", "primary_stop_timeout", "failsafe_mode"),
+        *("check_timeline", "synchronous_mode_strict", "synchronous_node_count"),
+    )
+)
+_DEBIAN_TAGS: Final = frozenset(("nofailover", "noloadbalance", "clonefrom", "nosync", "replicatefrom"))
+"""What Debian 12's Patroni 3.0 is known to honour. It ignores newer settings without an error."""
+
 
 def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
     """Return what a Patroni cluster brings. roles: passwords of the database's own roles."""
+    spec = dataclasses.replace(spec, version=POSTGRES_MAJOR)
+    build_steps = _newer_patroni(spec)
     start = {
         "bootstrap": {"post_bootstrap": f"sh {CONFIG}/create-database.sh"},
         "postgresql": {
             "basebackup": [{"checkpoint": "fast"}]
         },  # else each standby waits minutes for the next one
     }
-    configs = configurations(dataclasses.replace(spec, version=POSTGRES_MAJOR), start, metrics=True)
+    configs = configurations(spec, start, metrics=True)
     balancers = [service for service in spec.services if service.kind == "haproxy"]
     passwords = {**PASSWORDS, **roles}
     return Parts(
@@ -54,13 +71,13 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
                 node.name: server(
                     node,
                     ["patroni", f"{CONFIG}/{node.name}.patroni.yml"],
-                    {POSTGRES_PORT: node.port},
+                    _node_ports(spec, node),
                     passwords,
                     DATA,
                 )
                 for node in spec.nodes
             },
-            **{service.name: _haproxy(service, len(balancers)) for service in balancers},
+            **{service.name: _haproxy(spec, service, len(balancers)) for service in balancers},
         },
         files={
             "config/create-database.sh": script("create-database.sh", __package__),
@@ -69,13 +86,43 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         },
         passwords=passwords,
         packages=(
-            "patroni",
-            "python3-etcd",
+            *(
+                ("python3-venv", "python3-psycopg2", "ca-certificates")
+                if build_steps
+                else ("patroni", "python3-etcd")
+            ),
             "etcd-server",
             "etcd-client",
             *(["haproxy"] if balancers else []),
         ),
+        coverage=_coverage(spec, has_haproxy=bool(balancers)),
+        build_steps=build_steps,
     )
+
+
+def _newer_patroni(spec: ClusterSpec) -> tuple[str, ...]:
+    """Return the Dockerfile's lines that install the Patroni that labs run; none if Debian's honours the cluster."""
+    tags = {name for node in spec.nodes for name in member_tags(node)}
+    if spec.sync != "quorum" and tags <= _DEBIAN_TAGS and PATRONI.of(spec).keys() <= _DEBIAN_SETTINGS:
+        return ()
+    return (
+        "RUN python3 -m venv --system-site-packages /opt/patroni \\",
+        f" && /opt/patroni/bin/pip install --no-cache-dir 'patroni[etcd3]=={version('patroni')}' \\",
+        " && ln -s /opt/patroni/bin/patroni /opt/patroni/bin/patronictl /usr/local/bin",
+    )
+
+
+def _coverage(spec: ClusterSpec, *, has_haproxy: bool) -> Coverage:
+    in_files = config_coverage(spec)
+    gaps = (
+        {ROLES: "the nodes start together, and any may become the primary"} if ROLES in in_files.gaps else {}
+    )
+    return in_files | Coverage(("haproxy", "prefer_zone") if has_haproxy else (), gaps)
+
+
+def _node_ports(spec: ClusterSpec, node: NodeSpec) -> dict[int, int | None]:
+    rest = {"rest": REST_PORT} if f"{node.name}/rest" in spec.ports else {}
+    return published(spec, node.name, {"": POSTGRES_PORT, **rest})
 
 
 def _dcs(spec: ClusterSpec, member: NodeSpec) -> Container:
@@ -99,11 +146,9 @@ def _dcs(spec: ClusterSpec, member: NodeSpec) -> Container:
     }
 
 
-def _haproxy(service: ServiceSpec, count: int) -> Container:
+def _haproxy(spec: ClusterSpec, service: ServiceSpec, count: int) -> Container:
     prefix = "" if count == 1 else f"{service.name}."
-    ports = {
-        target: service.port if not purpose else None for purpose, target in HaproxyService.ports.items()
-    }
+    ports = published(spec, service.name, HaproxyService.ports)
     return container(service, ["haproxy", "-db", "-f", f"{CONFIG}/{prefix}haproxy.cfg"], ports)
 
 

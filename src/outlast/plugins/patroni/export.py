@@ -6,15 +6,19 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.clusters import exports
+from outlast.clusters.export_coverage import PRIORITIES, ROLES, TAGS, Coverage
 from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.plugins.etcd import export as etcd
 from outlast.plugins.etcd.member import CLIENT_PORT
 from outlast.plugins.patroni import settings
 from outlast.plugins.patroni.section import PATRONI
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines
 
 DATA_DIR: Final = "/var/lib/postgresql/data"
+_CHECKSUMS_BY_DEFAULT: Final = 18
+"""The first PostgreSQL whose initdb turns checksums on, and knows --no-data-checksums."""
 _PASSWORDS: Final = "PATRONI_SUPERUSER_PASSWORD, PATRONI_REPLICATION_PASSWORD and PATRONI_RESTAPI_PASSWORD"
 
 
@@ -24,12 +28,36 @@ def config_files(spec: ClusterSpec, defaults: Mapping[str, object] | None = None
     return files | etcd.config_files(spec)
 
 
+def config_coverage(spec: ClusterSpec) -> Coverage:
+    """Return what ``config_files`` holds."""
+    held = (
+        *(ROLES, PRIORITIES, TAGS, "sync", "sync_strict", "sync_standbys", "profile", "watchdog"),
+        *("fsync", "checksums", "version", "postgresql", "patroni"),
+    )
+    gaps = {
+        f"postgresql.parameters.{name}": "Patroni sets it"
+        for name in ("cluster_name", "unix_socket_directories")
+        if name in POSTGRESQL.of(spec).parameters
+    }
+    if spec.primary() != spec.nodes[0]:
+        gaps[ROLES] = f"the first node to start becomes the primary; start {spec.primary().name} first"
+    if not spec.checksums and spec.version is None:
+        gaps["checksums"] = f"PostgreSQL {_CHECKSUMS_BY_DEFAULT} and newer turn them on; set version"
+    return Coverage(held, gaps) | etcd.config_coverage(spec)
+
+
 def configurations(
     spec: ClusterSpec, patroni_defaults: Mapping[str, object] | None = None, *, metrics: bool = False
 ) -> dict[str, str]:
     """Return all files of a cluster and its services, with other defaults in each patroni.yml."""
     files = exports.config_files(spec, metrics=metrics)
     return files | config_files(spec, patroni_defaults) if spec.system == "patroni" else files
+
+
+def _checksum_options(spec: ClusterSpec) -> list[str]:
+    if spec.checksums:
+        return ["data-checksums"]
+    return ["no-data-checksums"] if (spec.version or 0) >= _CHECKSUMS_BY_DEFAULT else []
 
 
 def _patroni_yml(spec: ClusterSpec, node: NodeSpec, defaults: Mapping[str, object]) -> str:
@@ -44,7 +72,7 @@ def _patroni_yml(spec: ClusterSpec, node: NodeSpec, defaults: Mapping[str, objec
         "etcd3": {"hosts": [f"{member.address}:{CLIENT_PORT}" for member in spec.dcs]},
         "bootstrap": {
             "dcs": settings.dynamic_document(spec, settings.timing(spec)),
-            "initdb": [{"encoding": "UTF8"}, "data-checksums" if spec.checksums else "no-data-checksums"],
+            "initdb": [{"encoding": "UTF8"}, *_checksum_options(spec)],
             "pg_hba": hba_lines(spec),
         },
         "postgresql": {

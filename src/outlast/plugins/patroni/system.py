@@ -95,6 +95,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
     )
     rendered_programs = on_demand(".defaults:rendered")
     config_files = on_demand(".export:config_files")
+    config_coverage = on_demand(".export:config_coverage")
     compose = on_demand(".compose:EXPORT")
     monitoring = on_demand(".monitoring:MONITORING")
     machine_checks = on_demand(".doctor:MACHINE_CHECKS")

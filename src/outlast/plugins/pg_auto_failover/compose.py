@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from outlast.clusters.export_coverage import PRIORITIES, ROLES, Coverage
 from outlast.config.cluster import ClusterSpec
 from outlast.plugins.compose.export.parts import (
     CONFIG,
@@ -14,12 +15,14 @@ from outlast.plugins.compose.export.parts import (
     SUPERUSER_PASSWORD,
     ComposeExport,
     Parts,
+    create_cluster_script,
     lines,
     password_script,
     roles_sql,
     script,
     server,
     server_conf,
+    server_coverage,
 )
 from outlast.plugins.pg_auto_failover import fast_forward_fix, keeper, settings
 from outlast.plugins.postgres.servers.bootstrap import identifier, literal
@@ -47,7 +50,8 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         containers[node.name] = server(node, words, {POSTGRES_PORT: node.port}, passwords)
     texts = {
         "passwords.sh": password_script(passwords),
-        "create-cluster.sh": script("create-cluster.sh"),
+        "create-cluster.sh": create_cluster_script(spec),
+        "settings.sh": _settings_script(spec),
         **{name: script(name, __package__) for name in ("monitor.sh", "keeper.sh")},
         "monitor.sql": roles_sql(of_monitor),
         "monitor.conf": server_conf(settings.monitor_parameters(spec)) + settings.monitor_conf(spec),
@@ -62,7 +66,26 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         {f"config/{name}": text for name, text in texts.items()},
         passwords,
         ("pg-auto-failover-cli", f"postgresql-{POSTGRES_MAJOR}-auto-failover"),
+        server_coverage(spec) | _coverage(spec),
     )
+
+
+def _settings_script(spec: ClusterSpec) -> str:
+    """Return the commands for settings that ``pg_autoctl create`` has no option for."""
+    commands = [f"pg_autoctl config set {key} {value}" for key, value in keeper.time_out_words(spec)]
+    if commands:
+        commands.append("pg_autoctl reload")
+    if len(settings.voters(spec)) > 2:  # the monitor raises it to 1 when a third voter registers
+        commands.append(
+            f"pg_autoctl set formation number-sync-standbys {settings.number_sync_standbys(spec)}"
+        )
+    return lines(["# keeper.sh runs this once, after its node has registered.", "set -eu", *commands])
+
+
+def _coverage(spec: ClusterSpec) -> Coverage:
+    held = (ROLES, PRIORITIES, "sync", "sync_strict", "sync_standbys", "profile", "pg_auto_failover")
+    unmended = {"pg_auto_failover.mend_fast_forward": "the project always has this fix"}
+    return Coverage(held, {} if settings.pace(spec)["mend_fast_forward"] else unmended)
 
 
 EXPORT: Final = ComposeExport(parts, "monitor")

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.clusters.export_coverage import Coverage
+from outlast.config.cluster import ClusterSpec
 from outlast.plugins.compose.export.parts import (
     CONFIG,
     ComposeExport,
@@ -15,7 +16,7 @@ from outlast.plugins.compose.export.parts import (
     server,
 )
 from outlast.plugins.pgpool import releases, settings
-from outlast.plugins.pgpool.export import pgpool_conf
+from outlast.plugins.pgpool.export import FAILOVER_SCRIPT, config_coverage, failover_command, pgpool_conf
 from outlast.plugins.streaming import compose as streaming
 
 PCP_PASSWORD: Final = {settings.PCP_USER: "PCP_PASSWORD"}
@@ -33,29 +34,29 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
     own = {
         **dict.fromkeys(("socket_dir", "pcp_socket_dir", "wd_ipc_socket_dir"), "/tmp"),
         "pid_file_name": "/tmp/pgpool.pid",
-        "failover_command": f"sh {CONFIG}/failover.sh %d %P {' '.join(map(_ranked, spec.nodes))}",
-        "auto_failback": "on",  # a server that has come back, and streams, is led to again
-        "auto_failback_interval": "5",
+        "failover_command": failover_command(spec, CONFIG),
     }
+    stated = settings.own_parameters(spec)
+    gaps = {f"pgpool.{name}": "the project sets it" for name in own if name in stated}
+    failback = {
+        "auto_failback": "on",
+        "auto_failback_interval": "5",
+    }  # a standby that streams again is attached
+    own |= {name: value for name, value in failback.items() if name not in stated}
     texts = {
         "pgpool.conf": pgpool_conf(spec, own, releases.OLDEST),
         "pool_hba.conf": lines(
             [f"host all all {net} scram-sha-256" for net in (spec.subnet, "127.0.0.1/32")]
         ),
-        **{name: script(name, __package__) for name in ("pgpool.sh", "failover.sh")},
+        **{name: script(name, __package__) for name in ("pgpool.sh", FAILOVER_SCRIPT)},
     }
     return Parts(
         {**servers.containers, balancer.name: server(balancer, command, ports, passwords)},
         {**servers.files, **{f"config/{name}": text for name, text in texts.items()}},
         passwords,
         ("pgpool2",),
+        servers.coverage | config_coverage(spec) | Coverage(gaps=gaps),
     )
-
-
-def _ranked(node: NodeSpec) -> str:
-    """Return a server as failover.sh takes it: NAME=PRIORITY, where 0 is never promoted."""
-    priority = 1 if node.priority is None else node.priority
-    return f"{node.name}={0 if node.role == 'read-only' else priority}"
 
 
 EXPORT: Final = ComposeExport(parts, "pgpool")

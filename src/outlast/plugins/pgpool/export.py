@@ -5,19 +5,49 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.cluster import ClusterSpec
+from outlast.clusters.export_coverage import PRIORITIES, ROLES, TAGS, Coverage
+from outlast.config.cluster import ClusterSpec, NodeSpec
 from outlast.errors import UnavailableError
+from outlast.plugins.compose.export.parts import script
 from outlast.plugins.pgpool import settings
 from outlast.plugins.pgpool.releases import Release, release_of, renamed
 from outlast.plugins.pgpool.section import PGPOOL
 
 _COMMANDS: Final = ("failover_command", "follow_primary_command")
+FAILOVER_SCRIPT: Final = "failover.sh"
+_CONFIG_FOLDER: Final = "/etc/pgpool2"
 
 
 def config_files(spec: ClusterSpec) -> dict[str, str]:
-    """Return pgpool.conf; nothing for a cluster without a Pgpool-II."""
+    """Return pgpool.conf, with a failover script if the nodes have ranks; nothing without a Pgpool-II."""
+    if not settings.balancers(spec):
+        return {}
+    if any(node.priority is not None or node.role == "read-only" for node in spec.nodes):
+        note = f"# {FAILOVER_SCRIPT} promotes by priority. It connects to the nodes by name, as postgres."
+        conf = pgpool_conf(spec, {"failover_command": failover_command(spec, _CONFIG_FOLDER)})
+        return {"pgpool.conf": f"{note}\n{conf}", FAILOVER_SCRIPT: script(FAILOVER_SCRIPT, __package__)}
     note = f"# A lab's own {' and '.join(_COMMANDS)} run inside the lab only: put yours here."
-    return {"pgpool.conf": f"{note}\n{pgpool_conf(spec, {})}"} if settings.balancers(spec) else {}
+    return {"pgpool.conf": f"{note}\n{pgpool_conf(spec, {})}"}
+
+
+def config_coverage(spec: ClusterSpec) -> Coverage:
+    """Return what ``config_files`` holds."""
+    if not settings.balancers(spec):
+        return Coverage()
+    gaps = {f"pgpool.{name}": "it applies only to a lab" for name in _COMMANDS if name in PGPOOL.of(spec)}
+    only_numbers = all(node.tags.keys() <= {"node_id"} for node in spec.nodes)
+    return Coverage((ROLES, PRIORITIES, "profile", "pgpool", *([TAGS] if only_numbers else [])), gaps)
+
+
+def failover_command(spec: ClusterSpec, folder: str) -> str:
+    """Return the command that runs the failover script in folder, with each node's priority."""
+    return f"sh {folder}/{FAILOVER_SCRIPT} %d %P {' '.join(map(_ranked, spec.nodes))}"
+
+
+def _ranked(node: NodeSpec) -> str:
+    """Return a server as the script takes it: NAME=PRIORITY, where 0 is never promoted."""
+    priority = 1 if node.priority is None else node.priority
+    return f"{node.name}={0 if node.role == 'read-only' else priority}"
 
 
 def pgpool_conf(spec: ClusterSpec, own: Mapping[str, str], release: Release | None = None) -> str:

@@ -55,6 +55,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
     )
     rendered_programs = on_demand(".defaults:rendered")
     config_files = on_demand(".export:config_files")
+    config_coverage = on_demand(".export:config_coverage")
     compose = on_demand(".compose:EXPORT")
     monitoring = on_demand(".monitoring:MONITORING")
 

@@ -5,20 +5,25 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from outlast.clusters.export_coverage import ROLES, Coverage
 from outlast.config.cluster import ClusterSpec
 from outlast.plugins.compose.export.parts import (
     CONFIG,
     SUPERUSER_PASSWORD,
     ComposeExport,
     Parts,
+    create_cluster_script,
     lines,
     password_script,
     roles_sql,
     script,
     server,
     server_conf,
+    server_coverage,
 )
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines, server_parameters
+from outlast.plugins.streaming.promotion import synchronous_standby_names
+from outlast.plugins.streaming.settings import eligible
 
 PASSWORDS: Final = {**SUPERUSER_PASSWORD, REPLICATOR: "REPLICATION_PASSWORD"}
 
@@ -33,16 +38,34 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         peers = [name for name in names if name not in (first, node.name)]
         words = ["sh", f"{CONFIG}/server.sh", first, *peers]
         containers[node.name] = server(node, words, {POSTGRES_PORT: node.port}, passwords)
-    waits = {} if spec.sync == "off" else {"synchronous_standby_names": f"ANY {spec.sync_standbys} (*)"}
+    waits = _synchronous(spec)
     texts = {
         "passwords.sh": password_script(passwords),
-        "create-cluster.sh": script("create-cluster.sh"),
+        "create-cluster.sh": create_cluster_script(spec),
         "server.sh": script("server.sh", __package__),
         "server.sql": roles_sql(passwords, (), spec),
         "server.conf": server_conf({**server_parameters(spec), **waits}),
         "server.pg_hba.conf": lines(hba_lines(spec)),
     }
-    return Parts(containers, {f"config/{name}": text for name, text in texts.items()}, passwords)
+    never_relaxed = {"sync": "exported as strict: nothing lets commits go on when the standbys are lost"}
+    coverage = Coverage(
+        (ROLES, "sync", "sync_strict", "sync_standbys"), never_relaxed if spec.sync == "on" and waits else {}
+    )
+    files = {f"config/{name}": text for name, text in texts.items()}
+    return Parts(containers, files, passwords, coverage=coverage | server_coverage(spec))
+
+
+def _synchronous(spec: ClusterSpec) -> dict[str, str]:
+    """Return the parameter that all servers share. It lists the primary too, for when that is a standby."""
+    first = spec.primary().name
+    standbys = eligible(spec, first)
+    if spec.sync == "off" or not standbys:
+        return {}
+    return {
+        "synchronous_standby_names": synchronous_standby_names(
+            spec.sync, (*standbys, first), spec.sync_standbys
+        )
+    }
 
 
 EXPORT: Final = ComposeExport(parts)

@@ -7,8 +7,10 @@ from dataclasses import dataclass, field
 from importlib.resources import files
 from typing import Final, Protocol, TypeAlias, runtime_checkable
 
+from outlast.clusters.export_coverage import Coverage
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.plugins.monitoring.exporter_service import ROLE
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.bootstrap import identifier
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.server import quote
@@ -17,6 +19,8 @@ POSTGRES_MAJOR: Final = 15
 """What Debian 12 has."""
 
 IMAGE: Final = "outlast-compose"
+"""The image of a container that runs the project's own. Each project appends a suffix of its own."""
+
 CONFIG: Final = "/etc/outlast"
 HOME: Final = "/var/lib/postgresql"
 """The home of the user postgres, as whom every program runs."""
@@ -25,8 +29,11 @@ DATA: Final = f"{HOME}/data"
 DCS_DATA: Final = "/srv/etcd"
 SUPERUSER_PASSWORD: Final = {SUPERUSER: "POSTGRES_PASSWORD"}
 
-_NOT_HERE: Final = ("log", "include", "unix_socket_directories")
-"""How parameters begin that are about a lab's folders. A container's server logs for ``docker logs``."""
+_NOT_HERE: Final = (
+    *("logging_collector", "log_directory", "log_filename", "log_file_mode"),
+    *("include", "include_dir", "include_if_exists", "unix_socket_directories"),
+)
+"""Parameters that are about a lab's folders. A container's server logs for ``docker logs``."""
 
 Container: TypeAlias = dict[str, object]
 """A service of the Compose file."""
@@ -37,12 +44,15 @@ class Parts:
     """What a system, or what watches it, brings to a project.
 
     files: by their path in the project. passwords: their names in the environment, by role; packages: Debian's.
+    coverage: the settings that it holds. build_steps: lines of the Dockerfile, run as root after the packages.
     """
 
     containers: Mapping[str, Container]
     files: Mapping[str, str]
     passwords: Mapping[str, str] = field(default_factory=dict)
     packages: tuple[str, ...] = ()
+    coverage: Coverage = field(default_factory=Coverage)
+    build_steps: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +88,7 @@ def container(
     return {
         "image": IMAGE,
         "hostname": member.name,
-        "command": command,
+        "command": [escaped(word) for word in command],
         "restart": "unless-stopped",
         "networks": {"default": {"ipv4_address": member.address}},
         "ports": [f"127.0.0.1:{port or ''}:{target}" for target, port in ports.items()],
@@ -99,6 +109,18 @@ def server(
         **container(member, command, ports, folder),
         "healthcheck": healthcheck("pg_isready", "--host=127.0.0.1", f"--port={port}"),
         "environment": {"PGDATA": DATA, **{name: f"${{{name}}}" for name in passwords.values()}},
+    }
+
+
+def escaped(text: str) -> str:
+    """Return text in which Compose interpolates no variable."""
+    return text.replace("$", "$$")
+
+
+def published(spec: ClusterSpec, name: str, targets: Mapping[str, int]) -> dict[int, int | None]:
+    """Return a member's ports as ``container`` takes them. targets: its own ports by purpose, "" for the main one."""
+    return {
+        port: spec.ports.get(f"{name}/{purpose}" if purpose else name) for purpose, port in targets.items()
     }
 
 
@@ -139,8 +161,24 @@ def password_script(passwords: Mapping[str, str]) -> str:
 
 def server_conf(parameters: Mapping[str, str]) -> str:
     """Return a lab's parameters as lines of postgresql.conf for a container."""
-    kept = {name: value for name, value in parameters.items() if not name.startswith(_NOT_HERE)}
+    kept = {name: value for name, value in parameters.items() if name not in _NOT_HERE}
     return "".join(f"{name} = {quote(value)}\n" for name, value in {"listen_addresses": "*", **kept}.items())
+
+
+def create_cluster_script(spec: ClusterSpec) -> str:
+    """Return the script that runs initdb and creates the roles."""
+    text = script("create-cluster.sh")
+    return text if spec.checksums else text.replace(" --data-checksums", "")
+
+
+def server_coverage(spec: ClusterSpec) -> Coverage:
+    """Return what ``server_conf``, pg_hba.conf and ``create_cluster_script`` hold."""
+    gaps = {
+        f"postgresql.parameters.{name}": "a container has its own paths, and logs to docker logs"
+        for name in POSTGRESQL.of(spec).parameters
+        if name in _NOT_HERE
+    }
+    return Coverage(("postgresql", "fsync", "checksums"), gaps)
 
 
 def lines(texts: Sequence[str]) -> str:

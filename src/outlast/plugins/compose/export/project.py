@@ -7,9 +7,14 @@ Source: Compose file reference (docs.docker.com/reference/compose-file), service
 
 from __future__ import annotations
 
+import hashlib
 import secrets
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
 from typing import Final, TypeGuard
 
+from outlast.clusters.export_coverage import Coverage, not_exported
 from outlast.clusters.exports import yaml_text
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
@@ -18,7 +23,9 @@ from outlast.plugins.compose.export.parts import (
     DCS_DATA,
     IMAGE,
     POSTGRES_MAJOR,
+    Container,
     HasComposeExport,
+    escaped,
     lines,
 )
 from outlast.plugins.monitoring import compose as monitoring
@@ -27,6 +34,7 @@ from outlast.systems.registry import SYSTEMS
 
 SECRET_FILE: Final = ".env"
 APP_PASSWORD: Final = "APP_PASSWORD"
+_HELD: Final = ("ports", "environment", "container_names", "database", "user", "version")
 
 _DOCKERFILE: Final = """\
 # Every program of the cluster, from Debian's packages; docker-compose.yml says which one a container runs.
@@ -36,14 +44,27 @@ RUN apt-get update \\
  && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \\
     {packages} \\
  && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/*
-RUN install --directory --owner postgres --group postgres --mode 0700 {folders}
+{steps}RUN install --directory --owner postgres --group postgres --mode 0700 {folders}
 ENV PATH=/usr/lib/postgresql/{major}/bin:$PATH
 USER postgres
 """
 
 
+@dataclass(frozen=True, slots=True)
+class ExportedProject:
+    """A project's files by name, and the settings that they do not hold, as reasons by key."""
+
+    files: dict[str, str]
+    not_exported: dict[str, str]
+
+
 def compose_project(spec: ClusterSpec) -> dict[str, str]:
     """Return a project's files by name, new passwords among them. Raises UnavailableError for what it cannot hold."""
+    return project_of(spec, Path()).files
+
+
+def project_of(spec: ClusterSpec, folder: Path) -> ExportedProject:
+    """Return the project to be written to folder. Raises UnavailableError for a cluster that it cannot run."""
     kind: object = SYSTEMS.get(spec.system)
     if not _is_exportable(kind):
         raise UnavailableError(
@@ -56,14 +77,18 @@ def compose_project(spec: ClusterSpec) -> dict[str, str]:
     system = kind.compose.parts(spec, roles)
     watchers = monitoring.parts(spec, system.passwords)
     containers = {**system.containers, **watchers.containers}
-    for node in spec.nodes:
-        own = containers[node.name].setdefault("environment", {})
-        assert isinstance(own, dict)
-        own |= spec.environment
-    ours = [name for name, container in containers.items() if container["image"] == IMAGE]
-    containers[ours[0]]["build"] = "."  # one builds the image, all run it
-    for name in ours[1:]:
-        containers[name]["depends_on"] = [ours[0]]
+    _add_environment(spec, containers)
+    for name in spec.container_names.keys() & containers.keys():
+        containers[name]["container_name"] = spec.container_names[name]
+    dockerfile = _DOCKERFILE.format(
+        packages=" ".join((f"postgresql-{POSTGRES_MAJOR}", *system.packages, *watchers.packages)),
+        steps=lines(system.build_steps),
+        folders=f"{DATA} {DCS_DATA}",
+        major=POSTGRES_MAJOR,
+    )
+    # A shared name would let one project's build replace another's image, and an old image outlive its Dockerfile.
+    identity = repr((str(folder.resolve()), spec.name, dockerfile))
+    _set_image(containers, f"{IMAGE}-{hashlib.sha256(identity.encode()).hexdigest()[:12]}")
     volumes = [volume for container in containers.values() for volume in _named_volumes(container["volumes"])]
     project = {
         "services": containers,
@@ -71,15 +96,43 @@ def compose_project(spec: ClusterSpec) -> dict[str, str]:
         "volumes": {name: {} for name in volumes},
     }
     passwords = dict.fromkeys((*system.passwords.values(), *watchers.passwords.values()))
-    packages = (f"postgresql-{POSTGRES_MAJOR}", *system.packages, *watchers.packages)
-    return {
+    files = {
         "docker-compose.yml": f"# The cluster {spec.name}: docker compose up --detach\n{yaml_text(project)}",
-        "Dockerfile": _DOCKERFILE.format(
-            packages=" ".join(packages), folders=f"{DATA} {DCS_DATA}", major=POSTGRES_MAJOR
-        ),
+        "Dockerfile": dockerfile,
         SECRET_FILE: lines([f"{name}={secrets.token_urlsafe(18)}" for name in passwords]),
         **system.files,
         **watchers.files,
+    }
+    coverage = system.coverage | watchers.coverage | Coverage(_HELD, _unpublished(spec, containers))
+    return ExportedProject(files, not_exported(spec, coverage))
+
+
+def _add_environment(spec: ClusterSpec, containers: Mapping[str, Container]) -> None:
+    for node in spec.nodes:
+        own = containers[node.name].setdefault("environment", {})
+        assert isinstance(own, dict)
+        if clashes := sorted(own.keys() & spec.environment.keys()):
+            raise UnavailableError(
+                f"environment.{clashes[0]} cannot be exported: the project sets that variable itself",
+                hint="remove it from environment; passwords belong in the project's .env",
+            )
+        own |= {name: escaped(value) for name, value in spec.environment.items()}
+
+
+def _set_image(containers: Mapping[str, Container], image: str) -> None:
+    """Name the project's own image. One container builds it, and all run it."""
+    builder, *others = (name for name, container in containers.items() if container["image"] == IMAGE)
+    containers[builder] |= {"image": image, "build": "."}
+    for name in others:
+        containers[name] |= {"image": image, "depends_on": [builder]}
+
+
+def _unpublished(spec: ClusterSpec, containers: Mapping[str, Container]) -> dict[str, str]:
+    mappings = str([container.get("ports") for container in containers.values()])
+    return {
+        f"ports.{name}": "the project does not publish this port"
+        for name, port in spec.ports.items()
+        if port and f"127.0.0.1:{port}:" not in mappings
     }
 
 
@@ -116,6 +169,8 @@ def _refusal(spec: ClusterSpec, own: str | None) -> UnavailableError | None:
         )
     if spec.links:
         return UnavailableError("a compose project cannot have links between zones", hint="--set links={}")
+    if spec.standby_cluster:
+        return UnavailableError("a standby cluster cannot be exported", hint="export each site as a cluster")
     if spec.bin:
         return UnavailableError("a compose project cannot have builds of this machine", hint="--set bin={}")
     if spec.version not in (None, POSTGRES_MAJOR):

@@ -22,5 +22,19 @@ if [ ! -e "$PGDATA/PG_VERSION" ]; then
         until pg_isready --quiet --host="$first"; do sleep 1; done
     fi
 fi
+
+apply_settings() {
+    for _ in $(seq 300); do
+        sleep 2
+        # The first command fails until the node has registered, and the monitor refuses changes during a transition.
+        if pg_autoctl get node candidate-priority >/dev/null 2>&1 && sh /etc/outlast/settings.sh; then
+            touch ~/settings-applied
+            return
+        fi
+    done
+    echo "settings.sh was not applied in 300 attempts: restart this container" >&2
+}
+[ -e ~/settings-applied ] || apply_settings &
+
 rm -rf "$PGDATA/postmaster.pid" /tmp/pg_autoctl  # of another life of this container: process numbers begin anew
 exec pg_autoctl "$@"

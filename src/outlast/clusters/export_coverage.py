@@ -1,0 +1,58 @@
+"""Which settings of a cluster file an export holds. Any other that the user stated is reported as not exported."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.config.serialise import to_document
+
+ROLES: Final = "nodes.role"
+PRIORITIES: Final = "nodes.priority"
+TAGS: Final = "nodes.tags"
+
+_ALWAYS_HELD: Final = ("name", "system", "nodes", "dcs", "services", "subnet", "ports_if_free")
+_NO_PLACE: Final = "the exported files have no place for it"
+_REASONS: Final = {
+    **dict.fromkeys(("dataset", "dataset_rows", "sample_rows"), "no data is exported"),
+    **dict.fromkeys(("runtime", "image", "network", "production_version"), "it applies only to a lab"),
+    "hostnames": "members advertise their addresses",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Coverage:
+    """What exported files hold of a cluster.
+
+    Attributes:
+        held: Keys of the cluster file that they hold. Those of nodes are ``ROLES``, ``PRIORITIES`` and ``TAGS``.
+        gaps: What they lack or change of those keys, as reasons by key. A key may be nested: ``pgpool.port``.
+    """
+
+    held: Iterable[str] = ()
+    gaps: Mapping[str, str] = field(default_factory=dict)
+
+    def __or__(self, other: Coverage) -> Coverage:
+        return Coverage((*self.held, *other.held), {**self.gaps, **other.gaps})
+
+
+def not_exported(spec: ClusterSpec, coverage: Coverage) -> dict[str, str]:
+    """Return the reason, by key, for each setting that differs from its default and that the files do not hold."""
+    held = {*_ALWAYS_HELD, *coverage.held}
+    missing = {key: _REASONS.get(key, _NO_PLACE) for key in _stated_keys(spec) if key not in held}
+    return missing | dict(coverage.gaps)
+
+
+def _stated_keys(spec: ClusterSpec) -> list[str]:
+    plain = to_document(ClusterSpec(name=spec.name, system=spec.system))
+    of_nodes = {
+        ROLES: spec.primary() != spec.nodes[0] or any(node.role == "read-only" for node in spec.nodes),
+        PRIORITIES: any(node.priority is not None for node in spec.nodes),
+        TAGS: any(node.tags for node in spec.nodes),
+    }
+    return [
+        *(key for key, stated in of_nodes.items() if stated),
+        *(key for key, value in to_document(spec).items() if value != plain.get(key)),
+    ]
