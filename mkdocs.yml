@@ -68,6 +68,7 @@ nav:
       - reference/checks.md
       - reference/python.md
       - reference/schemas.md
+      - files.md
       - json.md
       - compatibility.md
       - GLOSSARY.md

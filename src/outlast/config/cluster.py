@@ -49,6 +49,7 @@ from outlast.config.zones import LinkSpec, check_zones, link_ends
 from outlast.errors import PluginError
 from outlast.moved import moved_names
 from outlast.registry import default_system
+from outlast.units import as_number
 
 Role = Literal["primary", "standby", "read-only"]
 Sync = Literal["off", "on", "strict", "quorum"]
@@ -95,6 +96,7 @@ Members = int | list[str | NodeSpec]
 
 def _members(value: object, prefix: str, most: int) -> tuple[object, ...]:
     """Return node entries from a number of nodes or a list of names and entries; names are filled in."""
+    value = as_number(value)
     if isinstance(value, int) and not isinstance(value, bool):
         if not 0 <= value <= most:
             raise ValueError(f"must be a number of nodes from 0 to {most}, got {value}")

@@ -9,11 +9,13 @@ another process can't heal.
 
 from __future__ import annotations
 
+import contextlib
 import random
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
+from typing import cast
 
 from outlast.errors import ConfigError
 from outlast.faults.scope import Scope
@@ -21,6 +23,7 @@ from outlast.history.documents import Documented
 from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster
 from outlast.unavailable import MayBeUnavailable
+from outlast.units import as_number, as_switch, parse_duration_s, parse_size_bytes
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +34,27 @@ class Param:
     default: JSON
     unit: str
     about: str
+
+    def parse(self, value: JSON) -> JSON:
+        """Return a value such as ``"1m30s"``, ``"10%"`` or ``"yes"`` in this parameter's type and unit.
+
+        Any other value is returned unchanged, for the fault's ``check_params`` to judge.
+        """
+        if not isinstance(value, str) or not isinstance(self.default, int | float):
+            return value
+        if isinstance(self.default, bool):
+            return cast("JSON", as_switch(value))
+        plain = as_number(value.removesuffix("%") if self.unit == "%" else value)
+        if isinstance(plain, int | float):
+            return plain
+        with contextlib.suppress(ValueError):
+            if self.unit == "bytes":
+                return parse_size_bytes(value)
+            if self.unit in ("s", "ms"):
+                seconds = parse_duration_s(value.removeprefix("-")) * (-1 if value.startswith("-") else 1)
+                amount = round(seconds * (1000 if self.unit == "ms" else 1), 9)
+                return int(amount) if amount.is_integer() else amount
+        return value
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,7 +199,9 @@ def with_defaults(fault: Fault, given: Mapping[str, JSON]) -> dict[str, JSON]:
                 f"the fault {fault.name} has no parameter {name}",
                 hint=f"it has: {', '.join(known) or 'none'}",
             )
-    params = {**known, **given}
+    params = known | {
+        param.name: param.parse(given[param.name]) for param in fault.params if param.name in given
+    }
     fault.check_params(params)
     return params
 

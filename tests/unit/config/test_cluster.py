@@ -126,7 +126,7 @@ def test_environment_stays_out_of_the_repr():
         ("nodes: 33\n", "nodes", 1, "from 0 to 32"),
         ("nodes: -1\n", "nodes", 1, "from 0 to 32"),
         ("nodes: true\n", "nodes", 1, "a number of nodes or a list"),
-        ("nodes: '3'\n", "nodes", 1, "got the text '3'"),
+        ("nodes: three\n", "nodes", 1, "got the text 'three'"),
         ("\ndcs: 2\n", "dcs", 2, "1, 3, 5 or 7"),
         ("dcs: [a, b]\n", "dcs", 1, "1, 3, 5 or 7"),
         ("dcs: 0\n", "dcs", 1, "1, 3, 5 or 7"),

@@ -8,6 +8,7 @@ from outlast.config import load_cluster, load_drill, load_env_file
 from outlast.config.document import parse_document, read_document, read_text
 from outlast.config.importers.base import Source
 from outlast.errors import ConfigError
+from outlast.faults.base import Param
 from outlast.units import parse_duration_s
 
 ENCODINGS = ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"]
@@ -99,7 +100,25 @@ def test_sync_is_read_in_any_spelling(tmp_path, written, sync):
 
 
 def test_a_number_may_be_quoted(tmp_path):
-    assert load_cluster(saved(tmp_path, "version: '16'\n")).version == 16
+    spec = load_cluster(saved(tmp_path, "version: '16'\nnodes: '2'\n"))
+    assert (spec.version, len(spec.nodes)) == (16, 2)
+
+
+@pytest.mark.parametrize(
+    ("default", "unit", "written", "value"),
+    [
+        (100, "ms", "1.5s", 1500),
+        (100, "ms", "250", 250),
+        (60.0, "s", "-1m30s", -90),
+        (10, "%", "2.5%", 2.5),
+        (0, "bytes", "4MiB", 4 << 20),
+        (True, "", "No", False),
+        (100, "ms", "10%", "10%"),
+        ("all", "", "5432", "5432"),
+    ],
+)
+def test_a_faults_parameter_is_converted_to_its_own_unit(default, unit, written, value):
+    assert Param("amount", default, unit, "").parse(written) == value
 
 
 def test_merged_keys_yield_to_own_keys_and_earlier_parents_and_keep_their_lines():
