@@ -29,6 +29,15 @@ BYTES_MAX = 256 * 1024
 
 Parser = Callable[[str], tuple[object, Lines]]
 _BY_SUFFIX = {".yaml": "yaml", ".yml": "yaml", ".json": "json", ".toml": "toml"}
+_SLIPS = (
+    (r"^```", "remove the ``` lines of Markdown"),
+    (r"\u00a0", "a no-break space (U+00A0) is on this line or the one before; type a plain space instead"),
+    (r"[\u201c\u201d]", 'use straight quotes (") instead of curly ones'),
+    (r"^\s*+(//|/\*)", "JSON has no comments; in YAML and TOML they begin with #"),
+    (r'["\d\]}el],\s*+[}\]]', "remove the comma before the closing bracket"),
+    (r"^ *+\t[\w-]", "indent with spaces, not tabs"),
+)
+"""What copying from a web page or another format leaves on the line of a syntax error, and the fix."""
 _TOML_START = re.compile(r"\s*(\[\[?[^\[\],{}]+\]\]?|[A-Za-z0-9_.\"'-]+\s*=.*)\s*(#.*)?")
 
 
@@ -134,7 +143,8 @@ def _syntax_error(error: ReadError, text: str, file: str) -> ConfigError:
     for line in (error.line, error.line - 1) if error.line else ():
         if placeholder := placeholder_on_line(text, line, quoted=False):
             return unfilled(placeholder, file=file, line=line)
-    hint = "indent with spaces, not tabs" if "character '\\t'" in error.message else None
+    before = "\n".join(text.split("\n")[max(error.line - 2, 0) : error.line]) if error.line else ""
+    hint = next((fix for slip, fix in _SLIPS if re.search(slip, before, re.MULTILINE)), None)
     return ConfigError(error.message, file=file, line=error.line, hint=hint)
 
 

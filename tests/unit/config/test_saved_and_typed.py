@@ -121,6 +121,24 @@ def test_a_faults_parameter_is_converted_to_its_own_unit(default, unit, written,
     assert Param("amount", default, unit, "").parse(written) == value
 
 
+@pytest.mark.parametrize(
+    ("text", "suffix", "fix"),
+    [
+        ("```yaml\na: 1\n```\n", ".yaml", "Markdown"),
+        ("a:\u00a01\nb: 2\n", ".yaml", "no-break space"),
+        ("a:\n\u00a0\u00a0b: 2\n", ".yaml", "no-break space"),
+        ("a:\n\tb: 2\n", ".yaml", "not tabs"),
+        ("a = \u201cb\u201d\n", ".toml", "straight quotes"),
+        ('{"a": 1,\n}', ".json", "remove the comma"),
+        ('// note\n{"a": 1}', ".json", "no comments"),
+    ],
+)
+def test_what_pasting_leaves_behind_is_refused_with_the_fix(text, suffix, fix):
+    with pytest.raises(ConfigError) as caught:
+        parse_document(text, file="f", suffix=suffix)
+    assert fix in str(caught.value.hint)
+
+
 def test_merged_keys_yield_to_own_keys_and_earlier_parents_and_keep_their_lines():
     text = "a: &a\n  x: 1\n  y:\n    deep: 1\nb: &b {x: 2, z: 2, w: 2}\nc:\n  w: 3\n  <<: [*a, *b]\n"
     document = parse_document(text, file="f")

@@ -117,6 +117,8 @@ class _Builder:
             if not isinstance(event, ScalarEvent) or (event.tag is not None and not self._tags):
                 raise ReadError("a key is plain text", _line(event))
             key = event.value
+            if event.implicit[0] and key.startswith("\u00a0"):  # it would silently move to an outer mapping
+                raise ReadError("is indented with no-break spaces", _line(event))
             if key == "<<" and event.implicit[0]:
                 if parents is not None:
                     raise ReadError("the key '<<' appears twice here; write <<: [*a, *b]", _line(event))
