@@ -98,7 +98,9 @@ def test_pg_auto_failover_gets_the_settings_that_its_create_command_has_no_optio
         project.up()
         for node in spec.nodes:
             inside = partial(project.ask, "exec", "-T", node.name)
-            until(partial(inside, "find", HOME, "-maxdepth", "1", "-name", "settings-applied"), "settings", 240)
+            until(
+                partial(inside, "find", HOME, "-maxdepth", "1", "-name", "settings-applied"), "settings", 240
+            )
             assert inside("pg_autoctl", "config", "get", "timeout.network_partition_timeout") == "7"
         assert inside("pg_autoctl", "get", "formation", "number-sync-standbys") == "0"
     finally:

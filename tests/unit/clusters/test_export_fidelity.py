@@ -16,7 +16,15 @@ from outlast.plugins.compose.export.project import ExportedProject, exportable_s
 
 HERE = Path("project")
 CHANGES = (
-    *("sync=off", "profile=fast", "fsync=off", "checksums=off", "database=shop", "user=clerk", "dataset=shop"),
+    *(
+        "sync=off",
+        "profile=fast",
+        "fsync=off",
+        "checksums=off",
+        "database=shop",
+        "user=clerk",
+        "dataset=shop",
+    ),
     *("network=other", "runtime=docker", "hostnames=dns", "production_version='15.4'", "environment={A: b}"),
     *("zones={a: [n1], b: [n2]}", "container_names={n1: first}", "ports={n1: 15432}", "etcd=embedded"),
     *("postgresql.parameters={logical_decoding_work_mem: 1MB}", "postgresql.parameters={log_filename: x}"),
@@ -56,7 +64,7 @@ def test_every_setting_changes_the_files_or_is_reported(system: str, command: st
             continue  # a setting of another system
         tried += 1
         files, omitted = export(spec)
-        key = change.partition("=")[0]
+        key = change.partition("=")[0].partition(".")[0]
         is_default = (command, system, change) == ("config", "pgpool", "sync=off")
         assert files != before or is_default or any(name.startswith(key) for name in omitted), change
     assert tried >= 20
@@ -68,12 +76,16 @@ def test_an_ordinary_cluster_has_nothing_to_report() -> None:
 
 
 def test_the_command_reports_what_it_left_out(tmp_path: Path) -> None:
-    done = outlast_in_process("export", "compose", "patroni", "--set=dataset=shop", "-o", str(tmp_path), "--json")
+    done = outlast_in_process(
+        "export", "compose", "patroni", "--set=dataset=shop", "-o", str(tmp_path), "--json"
+    )
     assert done.json["not_exported"] == {"dataset": "no data is exported"}
     assert "not exported: dataset" in done.err
 
 
-@pytest.mark.parametrize("setting", ["sync=quorum", "nodes=[a, {name: b, priority: 5}]", "patroni={member_slots_ttl: 60}"])
+@pytest.mark.parametrize(
+    "setting", ["sync=quorum", "nodes=[a, {name: b, priority: 5}]", "patroni={member_slots_ttl: 60}"]
+)
 def test_a_newer_patroni_is_installed_for_what_debian_s_would_ignore(setting: str) -> None:
     assert "'patroni[etcd3]==4." in project("patroni", setting).files["Dockerfile"]
     assert "pip" not in project("patroni").files["Dockerfile"]
@@ -100,7 +112,9 @@ def test_a_variable_that_the_project_needs_is_refused() -> None:
 
 
 def test_commits_wait_for_the_stated_number_of_standbys_but_no_read_only_one() -> None:
-    exported = project("streaming", "nodes=[a, b, c, {name: d, role: read-only}]", "sync=strict", "sync_standbys=2")
+    exported = project(
+        "streaming", "nodes=[a, b, c, {name: d, role: read-only}]", "sync=strict", "sync_standbys=2"
+    )
     assert """synchronous_standby_names = 'FIRST 2 ("b", "c", "a")'""" in exported.files["config/server.conf"]
 
 

@@ -36,7 +36,8 @@ def config_coverage(spec: ClusterSpec) -> Coverage:
         return Coverage()
     gaps = {f"pgpool.{name}": "it applies only to a lab" for name in _COMMANDS if name in PGPOOL.of(spec)}
     only_numbers = all(node.tags.keys() <= {"node_id"} for node in spec.nodes)
-    return Coverage((ROLES, PRIORITIES, "profile", "pgpool", *([TAGS] if only_numbers else [])), gaps)
+    roles = [ROLES] if spec.primary() == spec.nodes[0] else []  # pgpool.conf names no primary
+    return Coverage((*roles, PRIORITIES, "profile", "pgpool", *([TAGS] if only_numbers else [])), gaps)
 
 
 def failover_command(spec: ClusterSpec, folder: str) -> str:
