@@ -20,8 +20,11 @@ from outlast.workloads.config import WorkerConfig
 from outlast.workloads.protocol_client import ClientFactory, Contents, Reply, addresses_of
 
 PAGE: Final = 5_000
-_NOT_DONE: Final = ("too many requests", "request is too large", "mvcc: database space exceeded")
-"""Errors that etcd gives before it proposes anything (server/etcdserver/v3_server.go)."""
+_NOT_DONE: Final = ("too many requests", "request is too large")
+"""Errors that etcd gives before it proposes anything (server/etcdserver/v3_server.go).
+
+"database space exceeded" is not one: the write that crosses the quota is applied first (apply/quota.go).
+"""
 
 
 class EtcdClient:
