@@ -89,6 +89,10 @@ def means(details: Mapping[str, JSON]) -> tuple[str, ...]:
     return tuple(str(name) for name in mechanisms) if isinstance(mechanisms, list) else ()
 
 
+NO_POSITION: Final = "running, position not shown"
+"""The state of a node that answers, but refuses to show its timeline or its position in the log."""
+
+
 @dataclass(frozen=True, slots=True)
 class NodeObservation:
     """What one node showed at one moment, sampled during the run.

@@ -24,7 +24,8 @@ from outlast.history.history import JSON
 from outlast.history.live import read_live
 from outlast.net.base import Rule
 from outlast.plugins.monitoring.exporter.sample import QUERY, NodeSample, sample_of
-from outlast.plugins.postgres.servers.views import Connection, fetch_within, server_view, within
+from outlast.plugins.postgres.servers.refused import allowed_rows
+from outlast.plugins.postgres.servers.views import Connection, server_view, within
 from outlast.systems.base import Cluster, HasLeaderRecord, HasServers, Role
 from outlast.systems.wait import stop_polling
 from outlast.web.lab_snapshot import (
@@ -163,7 +164,7 @@ class LabWatch:
         looks = 0
         while True:
             if looks % FIGURES_EVERY == 0:
-                (row,) = await fetch_within(connection, QUERY, LOOK_TIMEOUT_S)
+                (row,) = await within(connection, allowed_rows(connection, QUERY), LOOK_TIMEOUT_S)
                 sample = sample_of(row)
                 self._take(name, sample)
                 in_recovery, timeline = sample.in_recovery, sample.timeline

@@ -52,6 +52,7 @@ class WorkerConfig:
         pinned: Whether the clients stay with the DSN's one address, whichever node leads.
         target: What is written to: a topic, a prefix of keys or a subscriber.
         nodes: The nodes' names by address, for the recording.
+        refused: Functions that the servers refuse, which the clients' statements have to do without.
     """
 
     name: str
@@ -85,6 +86,7 @@ class WorkerConfig:
     pinned: bool = False
     target: str = ""
     nodes: Mapping[str, str] = field(default_factory=dict)
+    refused: Sequence[str] = field(default_factory=list)
 
     @property
     def processes(self) -> int:

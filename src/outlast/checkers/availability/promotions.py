@@ -9,16 +9,25 @@ from typing import ClassVar
 from outlast.checkers.availability.windows import fault_windows
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import EVIDENCE_MAX, seconds_in
-from outlast.history.history import History
+from outlast.history.history import NO_POSITION, History
 from outlast.units import NS_PER_S
 
 
 def _first_seen(history: History) -> dict[tuple[str, int], int]:
-    """Return when each node was first seen as the primary of each timeline, ns; the earliest first."""
+    """Return when each node was first seen as the primary of each timeline, ns; the earliest first.
+
+    Where timelines are not shown, each node that turns primary is taken to begin the next one.
+    """
     first: dict[tuple[str, int], int] = {}
+    roles: dict[str, str] = {}
     for seen in sorted(history.observations, key=lambda seen: seen.at_ns):
-        if seen.source == "node" and seen.role == "primary":
+        if seen.source != "node" or not seen.role:
+            continue
+        if seen.role == "primary" and (seen.timeline or seen.state != NO_POSITION):
             first.setdefault((seen.node, seen.timeline), seen.at_ns)
+        elif seen.role == "primary" and roles.get(seen.node) != "primary":
+            first[seen.node, len(first) + 1] = seen.at_ns
+        roles[seen.node] = seen.role
     return first
 
 

@@ -9,7 +9,7 @@ from typing import ClassVar, Final
 from outlast.checkers.availability.real_ends import healed_at_real_ends
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.durability.writes import seconds_in
-from outlast.history.history import FaultRecord, History, NodeObservation, excused_nodes
+from outlast.history.history import NO_POSITION, FaultRecord, History, NodeObservation, excused_nodes
 from outlast.history.op import NEVER
 from outlast.units import NS_PER_S
 
@@ -40,7 +40,7 @@ class Rejoin:
     def check(self, history: History, deadline: int) -> Finding:
         """Return the longest rejoin in seconds as value. O(faults · observations).
 
-        UNKNOWN when no healed fault had a node for a target.
+        UNKNOWN when no healed fault had a node for a target, or when nodes answer and do not show their positions.
         """
         history = replace(history, faults=healed_at_real_ends(history.faults))
         shown = {seen.node for seen in history.observations if seen.source == "node"}
@@ -63,6 +63,10 @@ class Rejoin:
         if not times:
             return Finding(self.name, Verdict.UNKNOWN, "no fault took a node that could rejoin", limit=limit)
         absent = sorted(node for node, seconds in times.items() if seconds is None)
+        hidden = any(seen.state == NO_POSITION for seen in history.observations)
+        if hidden and all(_answers_at_end(history, node) for node in absent):
+            summary = "the servers do not show their positions, so it is unknown when they followed again"
+            return Finding(self.name, Verdict.UNKNOWN, summary, limit=limit)
         if absent:
             evidence = tuple(_not_back(history, node) for node in absent)
             summary = f"{', '.join(absent)} did not rejoin while it was watched"
@@ -92,6 +96,11 @@ def operator_help(history: History, nodes: Collection[str]) -> str:
     ]
     more = [f"{len(actions) - HELP_SHOWN} more"] if len(actions) > HELP_SHOWN else []
     return ", ".join(listed + more)
+
+
+def _answers_at_end(history: History, node: str) -> bool:
+    own = (seen for seen in history.observations if seen.source == "node" and seen.node == node)
+    return bool(max(own, key=lambda seen: seen.at_ns).role)
 
 
 def _not_back(history: History, node: str) -> Evidence:

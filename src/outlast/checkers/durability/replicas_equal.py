@@ -56,7 +56,8 @@ class ReplicasEqual:
         if not history.ops.outcome_is(Outcome.OK).any():
             return nothing_acknowledged(self.name, True)
         rows = sum(final.contents[0].row_counts.values())
-        said = f"{len(final.contents)} nodes hold the same {rows} rows at {format_lsn(final.lsn)}"
+        said = f"{len(final.contents)} nodes hold the same {rows} rows"
+        said += f" at {format_lsn(final.lsn)}" if final.lsn else ""
         said += f"; not compared, because of heal: never: {left_out}" if left_out else ""
         return Finding(self.name, Verdict.PASS, said, value=True, limit=True)
 

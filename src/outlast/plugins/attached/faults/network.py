@@ -20,10 +20,11 @@ from outlast.net.ruleset import cut_table, pairs
 from outlast.pace import scaled
 from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault, actions_of
 from outlast.plugins.postgres.faults.sql_fault import rows
+from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
 from outlast.systems.base import Cluster
 
 KNOCK_S: Final = 0.5
-_STANDBYS: Final = "SELECT host(client_addr) FROM pg_stat_replication"
+_STANDBYS: Final = f"SELECT host(client_addr) FROM {STANDBYS} r"
 
 
 class CarriedCut(SteppedFault):

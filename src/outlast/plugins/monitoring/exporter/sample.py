@@ -11,17 +11,18 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from outlast.plugins.postgres.servers.views import LSN, TIMELINE
+from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
 
 QUERY: Final = f"""
 SELECT pg_is_in_recovery(),
        {TIMELINE},
-       pg_wal_lsn_diff({LSN}, '0/0')::int8,
+       ({LSN} - '0/0'::pg_lsn)::int8,
        (SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'),
        (SELECT coalesce(json_agg(json_build_array(application_name, client_addr, state, sync_state,
-               pg_wal_lsn_diff(pg_current_wal_lsn(), replay_lsn)::int8)), '[]')
-        FROM pg_stat_replication WHERE NOT pg_is_in_recovery()),
+               (pg_current_wal_lsn() - replay_lsn)::int8)), '[]')
+        FROM {STANDBYS} AS standbys WHERE NOT pg_is_in_recovery()),
        (SELECT coalesce(json_agg(json_build_array(slot_name, active,
-               pg_wal_lsn_diff({LSN}, restart_lsn)::int8)), '[]')
+               ({LSN} - restart_lsn)::int8)), '[]')
         FROM pg_replication_slots),
        backends.total, backends.reading, backends.writing, backends.idle_in_transaction,
        bases.inserted, bases.updated, bases.deleted, bases.committed, bases.rolled_back, tables.scans,
@@ -93,4 +94,4 @@ def sample_of(row: tuple[Any, ...]) -> NodeSample:
         StandbySample(name, address or "", state, sync, lag) for name, address, state, sync, lag in row[4]
     )
     slots = tuple(SlotSample(name, active, retained) for name, active, retained in row[5])
-    return NodeSample(row[0], row[1], row[2], row[3] > 0, standbys, slots, *row[6:])
+    return NodeSample(row[0], row[1] or 0, row[2] or 0, row[3] > 0, standbys, slots, *row[6:])

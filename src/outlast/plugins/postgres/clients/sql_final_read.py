@@ -18,7 +18,7 @@ from outlast.history.op import I64
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.settings import text
-from outlast.plugins.postgres.servers.views import Connection, server_view, timeline_starts
+from outlast.plugins.postgres.servers.views import Connection, ServerView, server_view, timeline_starts
 from outlast.plugins.postgres.workloads.soak_rows import ROWS
 from outlast.plugins.postgres.workloads.sql import Audited, SendsSql
 from outlast.systems.base import Cluster, HasServers
@@ -30,6 +30,8 @@ CATCH_UP_TIMEOUT_S: Final = 60.0
 LAST_LOOK_S: Final = 10.0
 EXCUSED_S: Final = 2.0
 POLL_S: Final = 0.05
+UNPOSITIONED_POLL_S: Final = 1.0
+"""Longer, because each attempt reads the tables."""
 # Transactions that began after this connection are not the load's: an attached cluster has other clients too.
 _WAITING: Final = """
 SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'
@@ -100,7 +102,7 @@ class SqlFinalRead:
         finally:
             await connection.close()
         names = [node.name for node in cluster.spec.nodes]
-        read = await asyncio.gather(*(self._content(name, shown.lsn, shown.timeline) for name in names))
+        read = await asyncio.gather(*(self._content(name, primary, shown) for name in names))
         contents = dict(zip(names, read, strict=True))
         return FinalRead(
             primary=primary,
@@ -141,8 +143,12 @@ class SqlFinalRead:
             await (await cluster.connect(node, timeout_s=scaled(EXCUSED_S))).close()
         return await cluster.connect(node, database=cluster.spec.database, timeout_s=scaled(READ_TIMEOUT_S))
 
-    async def _content(self, node: str, lsn: int, timeline: int) -> NodeContent | None:
-        """Return what a node holds once it has replayed up to lsn on timeline; None when it does not get there."""
+    async def _content(self, node: str, primary: str, goal: ServerView) -> NodeContent | None:
+        """Return what a node holds once it has replayed up to the primary's position; None when it does not get there.
+
+        Where positions are not shown, it has got there when it holds the same as the primary.
+        """
+        content = None
         patience_s = EXCUSED_S if node in self._excused else self._patience_s
         deadline = scaled_deadline_ns(patience_s)
         while now_ns() < deadline:
@@ -150,14 +156,22 @@ class SqlFinalRead:
                 connection = await self._connect(node)
                 try:
                     shown = await server_view(connection)
-                    if shown.timeline == timeline and shown.lsn >= lsn:
+                    if not (shown.has_position and goal.has_position):
+                        content = await _hashes(connection, node, goal.lsn, self._tables)
+                        if node == primary or content.table_hashes == await self._table_hashes(primary):
+                            return content
+                    elif shown.timeline == goal.timeline and shown.lsn >= goal.lsn:
                         return await _hashes(connection, node, shown.lsn, self._tables)
                 finally:
                     await connection.close()
             except (psycopg.Error, OSError, TimeoutError):
                 pass  # not up yet: what matters is whether it is up at the deadline
-            await asyncio.sleep(POLL_S)
+            await asyncio.sleep(POLL_S if content is None else UNPOSITIONED_POLL_S)
         return None
+
+    async def _table_hashes(self, node: str) -> Mapping[str, str]:
+        async with await self._connect(node) as connection:
+            return (await _hashes(connection, node, 0, self._tables)).table_hashes
 
 
 async def _waiting_commits(connection: Connection, primary: str) -> str:

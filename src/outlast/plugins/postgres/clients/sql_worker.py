@@ -30,6 +30,7 @@ from outlast.history.recorder import Recorder
 from outlast.plugins.postgres.clients.endpoints import endpoints
 from outlast.plugins.postgres.clients.outcome import READ_ONLY, error_text, outcome_of_error
 from outlast.plugins.postgres.clients.sql_client import STATEMENT_NAME, ClientState, Sockets, SqlClient
+from outlast.plugins.postgres.servers.refused import without
 from outlast.plugins.postgres.workloads.sql import Paced, SendsSql
 from outlast.units import NS_PER_S
 from outlast.workloads import WORKLOADS
@@ -64,7 +65,7 @@ class SqlWorker:
         workload = WORKLOADS[config.workload]
         self._config = config
         self._follows = targets.follows
-        self._statement = cast("SendsSql", workload).statement.encode()
+        self._statement = without(cast("SendsSql", workload).statement, config.refused).encode()
         self._paced = workload if isinstance(workload, Paced) else None
         self._pause_ns = int(config.pause_s * NS_PER_S)
         self._timeout_ns = int(config.query_timeout_s * NS_PER_S) or NEVER

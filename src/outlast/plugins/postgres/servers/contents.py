@@ -15,6 +15,7 @@ from psycopg import sql
 
 from outlast.clock import now_ns
 from outlast.pace import scaled, scaled_deadline_ns
+from outlast.plugins.postgres.servers.refused import POSITIONS, allowed_rows, find_refused
 from outlast.plugins.postgres.servers.views import Connection, server_view
 from outlast.units import parse_lsn
 
@@ -77,12 +78,12 @@ async def _compare_database(
         names = [sql.Identifier(*row) for row in tables]
         await connection.execute(f"SET LOCAL lock_timeout = {LOCK_TIMEOUT_MS}")
         await connection.execute(sql.SQL("LOCK TABLE {} IN SHARE MODE").format(sql.SQL(", ").join(names)))
-        row = await (await connection.execute("SELECT pg_current_wal_insert_lsn()::text")).fetchone()
-        assert row is not None
-        lsn = parse_lsn(row[0])
+        refused = await find_refused(connection)
+        ((position,),) = await allowed_rows(connection, "SELECT pg_current_wal_insert_lsn()::text")
         expected = await _hashes(connection, names)
+        goal = expected if position is None or refused & POSITIONS else parse_lsn(position)
         hashes = await asyncio.gather(
-            *(_standby_hashes(connect, node, database, names, lsn, timeout_s) for node in standbys)
+            *(_standby_hashes(connect, node, database, names, goal, timeout_s) for node in standbys)
         )
     differences = []
     for node, actual in zip(standbys, hashes, strict=True):
@@ -97,12 +98,24 @@ async def _compare_database(
 
 
 async def _standby_hashes(
-    connect: Connect, node: str, database: str, names: Sequence[sql.Identifier], lsn: int, timeout_s: float
+    connect: Connect,
+    node: str,
+    database: str,
+    names: Sequence[sql.Identifier],
+    goal: int | list[str],
+    timeout_s: float,
 ) -> list[str]:
+    """Return a standby's hashes once it has reached goal: an LSN or, where none is shown, the primary's hashes."""
     connection = await connect(node, database)
     async with connection:
         deadline = scaled_deadline_ns(timeout_s)
-        while (await server_view(connection)).lsn < lsn:
+        if isinstance(goal, list):
+            while (hashes := await _hashes(connection, names)) != goal:
+                if now_ns() > deadline:
+                    break
+                await asyncio.sleep(POLL_S)
+            return hashes
+        while (await server_view(connection)).lsn < goal:
             if now_ns() > deadline:
                 raise TimeoutError(f"{node} did not replay the primary's position in {scaled(timeout_s):g} s")
             await asyncio.sleep(POLL_S)

@@ -6,16 +6,20 @@ they decide, not the lag. Source: PostgreSQL manual, "Synchronous Replication".
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from outlast.plugins.postgres.servers.inspection import SeenStandby, Survey
+from outlast.plugins.postgres.servers.refused import REPLICATION
+from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS
 
 WAITED_FOR: Final = ("sync", "quorum")
 """States of a standby that commits wait for, alone or with others."""
 
-_WAITING: Final = ("on", "remote_write", "remote_apply")
+WAITING: Final = ("on", "remote_write", "remote_apply")
+"""Values of synchronous_commit with which a commit waits for standbys."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,15 +60,22 @@ def best(primary: Survey, losses: Sequence[ExpectedLoss]) -> ExpectedLoss:
     """Return the least loss that a failover now could have, with the reason when there is nowhere to go."""
     if losses:
         return losses[0]
-    if primary.standbys:
+    if REPLICATION in primary.refused:
+        why = f"the standbys are unknown: the primary refuses {REPLICATION}"
+    elif primary.standbys:
         why = "this user is not shown the standbys' positions: GRANT pg_monitor TO it"
     else:
         why = "no standby is connected: without the primary there is only what backups hold"
+        why += "".join(f"; {one.name} is {CONSUMERS[one.kind]}" for one in primary.consumers)
     return ExpectedLoss(None, None, None, False, why)
 
 
 def _loss(primary: Survey, standby: SeenStandby, rate: float | None) -> ExpectedLoss:
-    missing = None if standby.flushed is None else max(0, primary.received - standby.flushed)
+    missing = (
+        None
+        if standby.flushed is None or not primary.received
+        else max(0, primary.received - standby.flushed)
+    )
     if missing == 0:
         seconds: float | None = 0.0
     elif standby.flush_lag_s is not None:
@@ -82,14 +93,17 @@ def _safety(primary: Survey, standby: SeenStandby) -> tuple[bool, str]:
         return False, f"it does not stream but is in state {standby.state}"
     if not names:
         return False, "commits wait for no standby (synchronous_standby_names is empty)"
-    if commit not in _WAITING:
+    if commit not in WAITING:
         return False, f"commits do not wait (synchronous_commit = {commit}), though standbys are named"
     if standby.sync not in WAITED_FOR:
         return False, f"commits do not wait for it (it is {standby.sync}), but for another"
-    if standby.sync == "quorum" and sum(standby.sync == "quorum" for standby in primary.standbys) > _quorum(
-        names
-    ):
-        return False, f"commits wait for {_quorum(names)} of several ({names}), and it need not be among them"
+    # An archiver cannot be promoted, but its confirmation counts towards the quorum like any other.
+    voters = sum(one.sync == "quorum" for one in (*primary.standbys, *primary.consumers))
+    if standby.sync == "quorum" and voters > standbys_required(names):
+        return (
+            False,
+            f"commits wait for {standbys_required(names)} of several ({names}), and it need not be among them",
+        )
     if primary.own_commit:
         return False, f"commits wait for it, but not all: {'; '.join(primary.own_commit)}"
     if commit == "remote_write":
@@ -97,8 +111,7 @@ def _safety(primary: Survey, standby: SeenStandby) -> tuple[bool, str]:
     return True, f"commits wait for it (synchronous_commit = {commit}); what is missing was not acknowledged"
 
 
-def _quorum(names: str) -> int:
-    """Return k of ``ANY k (…)``; 1 when that is not how it is written."""
-    tokens = names.replace("(", " ").split()
-    numbers = [int(word) for word in tokens[:2] if word.isdecimal()]
-    return numbers[0] if numbers else 1
+def standbys_required(names: str) -> int:
+    """Return how many confirmations a commit waits for with this synchronous_standby_names."""
+    counted = re.match(r"(?i)\s*(?:(?:any|first)\s+)?(\d+)\s*\(", names)
+    return int(counted[1]) if counted else int(bool(names.strip()))

@@ -15,7 +15,9 @@ from typing import Final
 from outlast.errors import ClusterError
 from outlast.plugins.postgres.servers.failover_cost import WAITED_FOR, ExpectedLoss, best, failovers
 from outlast.plugins.postgres.servers.inspection import SeenSlot, SeenStandby, Survey
+from outlast.plugins.postgres.servers.refused import RECEIVER, REPLICATION, missing_figures
 from outlast.plugins.postgres.servers.sighting import SERVERS_MAX, ServerSighting, ask, is_local, servers_of
+from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS
 from outlast.systems.base import ClusterView, NodeView, Role
 
 RATE_LOOK_S: Final = 0.5
@@ -81,7 +83,7 @@ def describe(asked: tuple[str, ...], seen: Sequence[ServerSighting], later: Surv
         loss, missing = ExpectedLoss(None, None, None, False, why), why
     else:
         now = newest[1]
-        if later is not None:
+        if later is not None and now.view.lsn:
             rate = round(max(0, later.view.lsn - now.view.lsn) / RATE_LOOK_S, 1)
         losses = failovers([now, later] if later is not None else [now], rate)
         loss = best(newest[1], losses)
@@ -183,11 +185,11 @@ def _reached(
         role = Role.PRIMARY
     else:
         role = Role.STANDBY
-        own = "streaming" if facts.upstream else "not streaming" if facts.sees_all else HIDDEN
+        is_shown = facts.sees_all and RECEIVER not in facts.refused
+        own = "streaming" if facts.upstream else "not streaming" if is_shown else HIDDEN
         state = (told.state if told else None) or own
         state = "replay paused" if facts.paused else state
         healthy = state == "streaming"
-    lag = newest[1].view.lsn - facts.view.lsn if newest and role is Role.STANDBY else None
     return NodeView(
         name,
         role,
@@ -196,19 +198,22 @@ def _reached(
         None,
         state,
         healthy,
-        timeline=facts.view.timeline,
-        lsn=facts.view.lsn,
+        timeline=facts.view.timeline or None,
+        lsn=facts.view.lsn or None,
         write_lag_s=told.write_lag_s if told else None,
         flush_lag_s=told.flush_lag_s if told else None,
         replay_lag_s=told.replay_lag_s if told else None,
-        lag_bytes=None if lag is None else max(0, lag),
+        lag_bytes=_lag_bytes(newest, facts.view.lsn) if role is Role.STANDBY else None,
         sync=told.sync if told else None,
         slot_active=told.slot is not None if told else None,
     )
 
 
+def _lag_bytes(newest: tuple[ServerSighting, Survey] | None, replayed: int | None) -> int | None:
+    return max(0, newest[1].view.lsn - replayed) if newest and newest[1].view.lsn and replayed else None
+
+
 def _only_told(standby: SeenStandby, newest: tuple[ServerSighting, Survey] | None) -> NodeView:
-    lag = newest[1].view.lsn - standby.replayed if newest and standby.replayed is not None else None
     return NodeView(
         standby.name,
         Role.STANDBY,
@@ -221,7 +226,7 @@ def _only_told(standby: SeenStandby, newest: tuple[ServerSighting, Survey] | Non
         write_lag_s=standby.write_lag_s,
         flush_lag_s=standby.flush_lag_s,
         replay_lag_s=standby.replay_lag_s,
-        lag_bytes=None if lag is None else max(0, lag),
+        lag_bytes=_lag_bytes(newest, standby.replayed),
         sync=standby.sync,
         slot_active=standby.slot is not None,
     )
@@ -240,7 +245,7 @@ def _remarks(
     answered: Sequence[tuple[ServerSighting, Survey]], primaries: Sequence[tuple[ServerSighting, Survey]]
 ) -> list[str]:
     remarks = []
-    if len({facts.system_id for _one, facts in answered}) > 1:
+    if len({facts.system_id for _one, facts in answered if facts.system_id}) > 1:
         remarks.append("the servers belong to different clusters: their system identifiers differ")
     if len(primaries) > 1:
         remarks.append(
@@ -250,6 +255,12 @@ def _remarks(
         remarks += [f"{sighting.place}: {remark}" for remark in _of_settings(facts)]
         if not facts.sees_all:
             remarks.append(f"{sighting.place}: this user is not shown everything: GRANT pg_monitor TO it")
+        if facts.refused:
+            remarks.append(f"{sighting.place} {missing_figures(facts.refused)}")
+        remarks += [
+            f"{sighting.place}: {one.name} is {CONSUMERS[one.kind]}, and cannot take over"
+            for one in facts.consumers
+        ]
         for slot in facts.slots:
             if slot.wal_status in ("unreserved", "lost"):
                 remarks.append(
@@ -284,11 +295,12 @@ def _of_settings(facts: Survey) -> list[str]:
             f"max_slot_wal_keep_size = -1, and nobody uses {idle}: its WAL is kept until the disk is full"
         )
     names = setting("synchronous_standby_names")
-    if names and not facts.view.in_recovery and facts.sees_all:
-        waited_for = [standby.name for standby in facts.standbys if standby.sync in WAITED_FOR]
+    if names and not facts.view.in_recovery and facts.sees_all and REPLICATION not in facts.refused:
+        senders = (*facts.standbys, *facts.consumers)
+        waited_for = [one.name for one in senders if one.sync in WAITED_FOR]
         if not waited_for:
             remarks.append(f"commits wait for {names}, and no such standby is connected: writes hang")
-        elif len(waited_for) == len(facts.standbys):
+        elif all(standby.sync in WAITED_FOR for standby in facts.standbys):
             remarks.append(
                 f"commits wait for {', '.join(waited_for)}, and no other standby could take its place"
             )

@@ -13,7 +13,9 @@ from typing import Any, Final
 
 import psycopg
 
+from outlast.plugins.postgres.servers.refused import allowed_rows, find_refused
 from outlast.plugins.postgres.servers.views import REPLAY_PAUSED, ServerView, server_view
+from outlast.plugins.postgres.servers.wal_consumers import CONSUMERS, SENDERS
 from outlast.units import parse_lsn
 
 STATEMENT_TIMEOUT_MS: Final = 3000
@@ -42,16 +44,16 @@ SETTINGS: Final = (
 """What decides how a cluster replicates, and what a failover costs."""
 
 # Whole rows as JSON, because versions differ in their columns; lags as seconds beside them.
-_STANDBYS: Final = """
+_STANDBYS: Final = f"""
 SELECT row_to_json(r), host(r.client_addr), extract(epoch FROM r.write_lag)::float8,
        extract(epoch FROM r.flush_lag)::float8, extract(epoch FROM r.replay_lag)::float8,
        (SELECT min(s.slot_name) FROM pg_replication_slots s WHERE s.active_pid = r.pid)
-FROM pg_stat_replication r ORDER BY r.application_name
+FROM {SENDERS} r ORDER BY r.application_name
 """
 _SLOTS: Final = """
 SELECT row_to_json(s),
        CASE WHEN pg_is_in_recovery() THEN NULL
-            ELSE pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn)::int8 END
+            ELSE (pg_current_wal_lsn() - s.restart_lsn)::int8 END
 FROM pg_replication_slots s ORDER BY s.slot_name
 """
 _RECEIVER: Final = "SELECT row_to_json(w) FROM pg_stat_wal_receiver w"
@@ -78,7 +80,7 @@ SELECT current_setting('server_version'), (SELECT system_identifier::text FROM p
 class SeenStandby:
     """A standby as its upstream shows it. LSNs in bytes and lags in seconds, None where they are not shown.
 
-    slot: the replication slot it uses, None without one.
+    slot: the replication slot it uses, None without one. kind: see ``wal_consumers``.
     """
 
     name: str
@@ -92,6 +94,7 @@ class SeenStandby:
     flush_lag_s: float | None
     replay_lag_s: float | None
     slot: str | None
+    kind: str = "standby"
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,7 +115,8 @@ class Survey:
     received: bytes it has safely (a primary's own flushed WAL, what a standby has received); upstream: (host, port) a
     standby follows, None when it does not say; slot: the one it uses there; calls_itself: its application_name there,
     as far as it is shown; replayed_ago_s: age of the last replayed commit; sees_all: whether this user is shown other
-    users' replication.
+    users' replication; consumers: clients that stream WAL and cannot be promoted; refused: functions and views that
+    this user may not use; system_id is "" and received 0 where they are refused.
     """
 
     view: ServerView
@@ -129,6 +133,8 @@ class Survey:
     slots: tuple[SeenSlot, ...]
     settings: Mapping[str, str]
     own_commit: tuple[str, ...]
+    consumers: tuple[SeenStandby, ...] = ()
+    refused: frozenset[str] = frozenset()
 
 
 async def survey(connection: psycopg.AsyncConnection[Any]) -> Survey:
@@ -141,22 +147,26 @@ async def survey(connection: psycopg.AsyncConnection[Any]) -> Survey:
             raise psycopg.NotSupportedError(
                 f"PostgreSQL {connection.info.server_version // 10000} is older than the 12 that this looks at"
             )
+        refused = await find_refused(connection)
         view = await server_view(connection)
-        (about,) = await _rows(connection, _ABOUT)
-        receivers = await _rows(connection, _RECEIVER)
+        (about,) = await allowed_rows(connection, _ABOUT)
+        receivers = await allowed_rows(connection, _RECEIVER)
+        senders = [_standby(*row) for row in await allowed_rows(connection, _STANDBYS)]
         return Survey(
             view=view,
             version=about[0],
-            system_id=about[1],
+            system_id=about[1] or "",
             received=parse_lsn(about[3]) if about[3] else view.lsn,
             replayed_ago_s=about[2],
-            paused=about[4],
+            paused=bool(about[4]),
             sees_all=about[5],
             calls_itself=about[6],
             upstream=_upstream(receivers[0][0]) if receivers else None,
             slot=receivers[0][0].get("slot_name") if receivers else None,
-            standbys=tuple(_standby(*row) for row in await _rows(connection, _STANDBYS)),
-            slots=tuple(_slot(*row) for row in await _rows(connection, _SLOTS)),
+            standbys=tuple(one for one in senders if one.kind not in CONSUMERS),
+            consumers=tuple(one for one in senders if one.kind in CONSUMERS),
+            refused=refused,
+            slots=tuple(_slot(*row) for row in await allowed_rows(connection, _SLOTS)),
             settings=dict(await _rows(connection, _SETTINGS, (list(SETTINGS),))),
             own_commit=tuple(
                 f"{role} in {database}: {setting}"
@@ -191,6 +201,7 @@ def _standby(
         flush_lag_s,
         replay_lag_s,
         slot,
+        row["kind"],
     )
 
 

@@ -11,9 +11,17 @@ import psycopg
 
 from outlast.clock import now_ns, seconds_between
 from outlast.errors import HostError
-from outlast.history.history import NodeObservation
+from outlast.history.history import NO_POSITION, NodeObservation
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres.servers import views
+from outlast.plugins.postgres.servers.refused import (
+    POSITIONS,
+    RECEIVER,
+    RECOVERY,
+    TIMELINES,
+    allowed_rows,
+    known_refused,
+)
 from outlast.plugins.postgres.servers.views import Connection, fetch_within, within
 from outlast.systems.base import ClusterView, HasServers, NodeView, Role
 from outlast.systems.probes import ObservationSink
@@ -36,6 +44,9 @@ _MOVE: Final = "SELECT txid_current()"
 class ProbedServers(ABC):
     """Gives a cluster that can connect to its servers the capabilities of ``outlast.systems.probes``."""
 
+    synchronous_commit = ""
+    """The value that clients get, if it is known to differ from that in the servers' files."""
+
     @abstractmethod
     async def connect(
         self, node: str, *, database: str = ..., user: str = ..., timeout_s: float = ...
@@ -52,7 +63,7 @@ class ProbedServers(ABC):
                 await asyncio.sleep(RECONNECT_S)
                 continue
             try:
-                await _sample(node, connection, sink)
+                await _sample(node, connection, sink, self.synchronous_commit)
             except (psycopg.Error, OSError, TimeoutError):
                 sink.note(NodeObservation(now_ns(), node, "node", "", 0, 0, "unreachable"))
             finally:
@@ -63,14 +74,14 @@ class ProbedServers(ABC):
         if view.primary is None:
             return "no primary"
         try:
-            await _asked(self, view.primary, _MOVE)
+            ((transaction,),) = await _asked(self, view.primary, _MOVE)
             goal = await _position(self, view.primary)
         except (psycopg.Error, OSError, TimeoutError) as error:
             return f"{view.primary} does not write: {str(error).strip()}"
         others = [
             node for node in view.nodes if node.name not in (view.primary, *without) and _should_follow(node)
         ]
-        troubles = await asyncio.gather(*(_behind(self, node.name, goal) for node in others))
+        troubles = await asyncio.gather(*(_behind(self, node.name, goal, transaction) for node in others))
         return "; ".join(filter(None, troubles))
 
     async def wall_clock_s(self, node: str) -> float:
@@ -82,9 +93,9 @@ class ProbedServers(ABC):
         return cast("float", seconds)
 
 
-async def _sample(node: str, connection: Connection, sink: ObservationSink) -> None:
+async def _sample(node: str, connection: Connection, sink: ObservationSink, commit: str) -> None:
     try:
-        commit = await _text(connection, views.COMMIT_SETTING)
+        commit = commit or await _text(connection, views.COMMIT_SETTING)
     except psycopg.errors.InsufficientPrivilege:
         commit = ""  # only superusers see the files: PostgreSQL's default is assumed
     synced = await _text(connection, views.FSYNC) != "off"
@@ -97,9 +108,10 @@ async def _sample(node: str, connection: Connection, sink: ObservationSink) -> N
         if not seen.in_recovery:
             names = await within(connection, _text(connection, views.STANDBY_NAMES), SAMPLE_TIMEOUT_S)
             role, waits = "primary", durability(commit, names)
+        state = NO_POSITION if _refuses_position(connection) else "running"
         sink.note(
             NodeObservation(
-                now_ns(), node, "node", role, seen.timeline, seen.lsn, "running", waits, synced=synced
+                now_ns(), node, "node", role, seen.timeline, seen.lsn, state, waits, synced=synced
             )
         )
         if now_ns() >= lags_ns:
@@ -131,15 +143,26 @@ def _should_follow(node: NodeView) -> bool:
     return node.role in _SERVING and node.state not in _NOT_STREAMED
 
 
-async def _behind(cluster: HasServers, node: str, goal: tuple[int, int]) -> str:
-    """Return what keeps a server from having reached goal, a (timeline, LSN), within ARRIVAL_S; "" once it has."""
+async def _behind(cluster: HasServers, node: str, goal: tuple[int, int] | None, transaction: object) -> str:
+    """Return what keeps a server from having reached goal, a (timeline, LSN), within ARRIVAL_S; "" once it has.
+
+    Where positions are not shown, it has to see the primary's transaction instead.
+    """
+    sees = f"SELECT txid_visible_in_snapshot({transaction}, txid_current_snapshot())"
     deadline = scaled_deadline_ns(ARRIVAL_S)
     while True:
         try:
-            timeline, lsn = await _position(cluster, node)
-            said = f"{node} is on timeline {timeline}, {goal[1] - lsn} bytes behind the primary's {goal[0]}"
-            if timeline == goal[0] and lsn >= goal[1]:
-                return ""
+            if goal and (position := await _position(cluster, node)):
+                timeline, lsn = position
+                said = (
+                    f"{node} is on timeline {timeline}, {goal[1] - lsn} bytes behind the primary's {goal[0]}"
+                )
+                if timeline == goal[0] and lsn >= goal[1]:
+                    return ""
+            else:
+                said = f"{node} does not see the primary's latest transaction"
+                if await _asked(cluster, node, sees) == [(True,)]:
+                    return ""
         except (psycopg.Error, OSError, TimeoutError) as error:
             said = f"{node} does not answer: {str(error).strip()}"
         if now_ns() > deadline:
@@ -147,10 +170,23 @@ async def _behind(cluster: HasServers, node: str, goal: tuple[int, int]) -> str:
         await asyncio.sleep(POLL_S)
 
 
-async def _position(cluster: HasServers, node: str) -> tuple[int, int]:
-    (row,) = await _asked(cluster, node, views.RECEIVED)
-    timeline, lsn = cast("tuple[int, str]", row)
-    return timeline, parse_lsn(lsn)
+async def _position(cluster: HasServers, node: str) -> tuple[int, int] | None:
+    """Return a server's timeline and how much WAL it holds; None if it refuses to show them."""
+    connection = await cluster.connect(node, timeout_s=LOOK_TIMEOUT_S)
+    try:
+        ((timeline, lsn),) = await within(
+            connection, allowed_rows(connection, views.RECEIVED), LOOK_TIMEOUT_S
+        )
+        return None if timeline is None or _refuses_position(connection) else (timeline, parse_lsn(lsn))
+    finally:
+        await connection.close()
+
+
+def _refuses_position(connection: Connection) -> bool:
+    refused = known_refused(connection)
+    if {RECEIVER, RECOVERY} <= refused:  # a standby's timeline comes from one of these
+        return True
+    return TIMELINES in refused or bool(refused & POSITIONS)
 
 
 async def _asked(

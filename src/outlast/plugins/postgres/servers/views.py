@@ -16,6 +16,8 @@ from typing import Any, Final, TypeVar, cast
 
 import psycopg
 
+from outlast.plugins.postgres.servers.refused import POSITIONS, TIMELINES, allowed_rows, known_refused
+from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
 from outlast.units import parse_lsn
 
 T = TypeVar("T")
@@ -61,15 +63,14 @@ STANDBY_NAMES: Final = "SELECT current_setting('synchronous_standby_names')"
 FSYNC: Final = "SELECT current_setting('fsync')"
 CLOCK: Final = "SELECT extract(epoch FROM clock_timestamp())::float8"
 
-_STANDBYS: Final = """
+_STANDBYS: Final = f"""
 SELECT r.application_name, r.state, r.sync_state,
        extract(epoch FROM r.write_lag)::float8, extract(epoch FROM r.flush_lag)::float8,
        extract(epoch FROM r.replay_lag)::float8,
-       pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery()
-                            THEN coalesce(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
-                            ELSE pg_current_wal_lsn() END, r.replay_lsn)::int8,
+       (CASE WHEN pg_is_in_recovery() THEN coalesce(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
+             ELSE pg_current_wal_lsn() END - r.replay_lsn)::int8,
        coalesce(s.active, false), host(r.client_addr)
-FROM pg_stat_replication r
+FROM {STANDBYS} r
 LEFT JOIN pg_replication_slots s ON s.active_pid = r.pid
 """
 
@@ -81,11 +82,19 @@ _TIMELINE_HISTORY: Final = (
 
 @dataclass(frozen=True, slots=True)
 class ServerView:
-    """What one server says of itself. lsn: written on a primary, replayed on a standby; bytes."""
+    """What one server says of itself. lsn: written on a primary, replayed on a standby; bytes.
+
+    The timeline and the LSN are 0 where the server refuses to show them.
+    """
 
     in_recovery: bool
     timeline: int
     lsn: int
+
+    @property
+    def has_position(self) -> bool:
+        """Whether both the timeline and the LSN are known."""
+        return bool(self.timeline and self.lsn)
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,15 +175,18 @@ async def _rows(connection: Connection, query: str) -> list[tuple[Any, ...]]:
 
 async def server_view(connection: Connection) -> ServerView:
     """Return what the server says of itself. Raises psycopg.Error."""
-    cursor = await connection.execute(_SERVER)
-    row = cast("tuple[bool, int, str]", await cursor.fetchone())
-    return ServerView(row[0], row[1], parse_lsn(row[2]))
+    ((in_recovery, timeline, lsn),) = await allowed_rows(connection, _SERVER)
+    refused = known_refused(connection)
+    return ServerView(
+        in_recovery,
+        0 if TIMELINES in refused else timeline or 0,
+        0 if refused & POSITIONS else parse_lsn(lsn),
+    )
 
 
 async def standby_views(connection: Connection) -> tuple[StandbyView, ...]:
     """Return what a server says of the standbys that stream from it. Raises psycopg.Error."""
-    cursor = await connection.execute(_STANDBYS)
-    return tuple(StandbyView(*row) for row in await cursor.fetchall())
+    return tuple(StandbyView(*row) for row in await allowed_rows(connection, _STANDBYS))
 
 
 async def timeline_starts(connection: Connection, timeline: int) -> tuple[tuple[int, int], ...]:

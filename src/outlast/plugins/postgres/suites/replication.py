@@ -16,6 +16,7 @@ from outlast.errors import UnavailableError
 from outlast.experiments.suites import toolkit
 from outlast.experiments.suites.suite import Stage, SuiteCheck, expect
 from outlast.experiments.suites.toolkit import injected, within_limit
+from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
 from outlast.plugins.postgres.suites import queries
 from outlast.plugins.postgres.suites.queries import ask, ask_above, make_table
 from outlast.systems.base import Role
@@ -40,7 +41,7 @@ async def _slots(stage: Stage) -> Sequence[Finding]:
 
 async def _streaming(stage: Stage) -> Sequence[Finding]:
     leads, following = await toolkit.primary(stage), await toolkit.standbys(stage)
-    rows = await ask_above(stage, leads, "SELECT application_name, state FROM pg_stat_replication ORDER BY 1")
+    rows = await ask_above(stage, leads, f"SELECT application_name, state FROM {STANDBYS} r ORDER BY 1")
     states = ", ".join(f"{name} {state}" for name, state in rows)
     good = [name for name, state in rows if state == "streaming"]
     view = await stage.cluster.view()
@@ -74,9 +75,7 @@ async def _synchronous(stage: Stage) -> Sequence[Finding]:
     if stage.cluster.spec.sync == "off":
         raise UnavailableError("sync is off: no standby is waited for; --set sync=on")
     leads = await toolkit.primary(stage)
-    rows = await ask_above(
-        stage, leads, "SELECT application_name, sync_state FROM pg_stat_replication ORDER BY 1"
-    )
+    rows = await ask_above(stage, leads, f"SELECT application_name, sync_state FROM {STANDBYS} r ORDER BY 1")
     waited = [name for name, state in rows if state in ("sync", "quorum")]
     states = ", ".join(f"{name} {state}" for name, state in rows)
     return [

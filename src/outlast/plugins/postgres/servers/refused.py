@@ -1,0 +1,135 @@
+"""Finds the functions that a server refuses, and rewrites our SQL to do without them.
+
+Managed services revoke some functions and make others raise an error. PostgreSQL checks the privilege even for a branch
+of CASE that is not taken, so a refused call has to leave the text of the query.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Any, Final, NamedTuple
+from weakref import WeakKeyDictionary
+
+import psycopg
+
+_NO_LSN: Final = "NULL::pg_lsn"
+_ON_PRIMARY: Final = "SELECT {} WHERE NOT pg_is_in_recovery()"
+_ON_STANDBY: Final = "SELECT {} WHERE pg_is_in_recovery()"
+_TABLE: Final = "SELECT count(*) FROM {}"
+_WAL_FILE: Final = "pg_walfile_name(pg_current_wal_insert_lsn())"
+_ANY_WAL_FILE: Final = "pg_walfile_name('0/1')"
+"""The name begins with the current timeline, whichever position is given."""
+
+
+class _Optional(NamedTuple):
+    """A function or view. probe: tries it. stand_in: replaces it, "" for a view. figure: what is unknown without it."""
+
+    probe: str
+    stand_in: str
+    figure: str
+
+
+def _no_row(column: str) -> str:
+    return f"(SELECT NULL::int AS {column}) AS refused"
+
+
+_OPTIONAL: Final[Mapping[str, _Optional]] = {
+    "pg_current_wal_lsn()": _Optional(_ON_PRIMARY, _NO_LSN, "WAL positions and lag in bytes"),
+    "pg_last_wal_replay_lsn()": _Optional(_ON_STANDBY, _NO_LSN, "WAL positions and lag in bytes"),
+    "pg_current_wal_flush_lsn()": _Optional(_ON_PRIMARY, _NO_LSN, "flushed WAL"),
+    "pg_current_wal_insert_lsn()": _Optional(_ON_PRIMARY, _NO_LSN, "the WAL position of each write"),
+    "pg_last_wal_receive_lsn()": _Optional(_ON_STANDBY, _NO_LSN, "received WAL"),
+    _ANY_WAL_FILE: _Optional(_ON_PRIMARY, "'00000000'::text", "timelines"),
+    "pg_last_xact_replay_timestamp()": _Optional(
+        _ON_STANDBY, "NULL::timestamptz", "the time of the last replay"
+    ),
+    "pg_is_wal_replay_paused()": _Optional(_ON_STANDBY, "NULL::bool", "whether replay is paused"),
+    "pg_control_system()": _Optional(_TABLE, _no_row("system_identifier"), "the system identifier"),
+    "pg_control_recovery()": _Optional(
+        _TABLE, _no_row("min_recovery_end_timeline"), "the timeline of a standby that does not stream"
+    ),
+    "pg_control_checkpoint()": _Optional(
+        _TABLE, _no_row("timeline_id"), "the timeline of a standby that does not stream"
+    ),
+    "pg_stat_wal_receiver": _Optional(_TABLE, "", "whom a standby follows"),
+    "pg_stat_replication": _Optional(_TABLE, "", "which standbys stream, and their lag in seconds"),
+    "pg_replication_slots": _Optional(_TABLE, "", "replication slots"),
+}
+
+POSITIONS: Final = frozenset({"pg_current_wal_lsn()", "pg_last_wal_replay_lsn()"})
+"""Positions are compared between servers, so without one of these none is used."""
+TIMELINES: Final = _ANY_WAL_FILE
+RECOVERY: Final = "pg_control_recovery()"
+RECEIVER: Final = "pg_stat_wal_receiver"
+REPLICATION: Final = "pg_stat_replication"
+
+# No privilege or no such function, not supported, not in this configuration, and an error without a code of its own.
+_REFUSALS: Final = ("42501", "42883", "0A000", "55000", "XX000", "P0001")
+_KNOWN: Final[WeakKeyDictionary[object, frozenset[str]]] = WeakKeyDictionary()
+
+
+def without(query: str, refused: Collection[str]) -> str:
+    """Return a query in which refused functions give NULL and refused views no rows."""
+    if not refused:
+        return query
+    if TIMELINES in refused or "pg_current_wal_insert_lsn()" in refused:
+        query = query.replace(_WAL_FILE, _ANY_WAL_FILE)
+    if RECOVERY in refused:  # the last checkpoint alone may show a timeline that the standby has left
+        refused = {*refused, "pg_control_checkpoint()"}
+    empty = []
+    for name in sorted(refused):
+        if stand_in := _OPTIONAL[name].stand_in:
+            query = query.replace(name, stand_in)
+        elif name in query:
+            empty.append(f"{name} AS (SELECT (NULL::pg_catalog.{name}).* WHERE false)")
+    return f"WITH {', '.join(empty)} {query}" if empty else query
+
+
+def missing_figures(refused: Collection[str]) -> str:
+    """Return a sentence that names what is refused and what is unknown as a result."""
+    names = [name for name in _OPTIONAL if name in refused]
+    figures = dict.fromkeys(_OPTIONAL[name].figure for name in names)
+    return f"refuses {', '.join(name.partition('(')[0] for name in names)}; unknown: {'; '.join(figures)}"
+
+
+def known_refused(connection: psycopg.AsyncConnection[Any]) -> frozenset[str]:
+    """Return what has been found to be refused on a connection so far."""
+    return _KNOWN.get(connection, frozenset())
+
+
+async def find_refused(connection: psycopg.AsyncConnection[Any]) -> frozenset[str]:
+    """Return what the server refuses to this connection's role; one query if nothing. Raises psycopg.Error."""
+    probes = {name: optional.probe.format(name) for name, optional in _OPTIONAL.items()}
+    refused = []
+    if await _is_refused(connection, "SELECT " + ", ".join(f"({probe})" for probe in probes.values())):
+        refused = [name for name, probe in probes.items() if await _is_refused(connection, probe)]
+    _KNOWN[connection] = frozenset(refused)
+    return frozenset(refused)
+
+
+async def allowed_rows(connection: psycopg.AsyncConnection[Any], query: str) -> list[tuple[Any, ...]]:
+    """Return a query's rows as far as the server allows. In a transaction, call ``find_refused`` first.
+
+    Raises psycopg.Error.
+    """
+    known = known_refused(connection)
+    try:
+        cursor = await connection.execute(without(query, known).encode())
+    except psycopg.Error as error:
+        if error.sqlstate not in _REFUSALS or not connection.autocommit:
+            raise
+        if (refused := await find_refused(connection)) <= known:
+            raise
+        cursor = await connection.execute(without(query, refused).encode())
+    return await cursor.fetchall()
+
+
+async def _is_refused(connection: psycopg.AsyncConnection[Any], probe: str) -> bool:
+    try:
+        async with connection.transaction():
+            await connection.execute(probe.encode())
+    except psycopg.Error as error:
+        if error.sqlstate not in _REFUSALS:
+            raise
+        return True
+    return False

@@ -1,0 +1,33 @@
+"""Tells standbys from the other clients in pg_stat_replication. Whoever reads that view does so through this module.
+
+A standby reports how far it has replayed. pg_receivewal, and so Barman, never does, whatever it calls itself. A logical
+consumer does too, but is connected to a database. Without pg_monitor a user sees only names, slots and databases.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+_KIND: Final = """
+CASE WHEN EXISTS (SELECT FROM pg_stat_activity a WHERE a.pid = w.pid AND a.datid IS NOT NULL) THEN 'logical'
+     WHEN w.replay_lsn IS NOT NULL THEN 'standby'
+     WHEN w.state = 'backup' OR w.application_name IN ('pg_basebackup', 'barman_streaming_backup') THEN 'backup'
+     WHEN w.write_lsn IS NOT NULL
+       OR w.application_name IN ('pg_receivewal', 'pg_receivexlog', 'barman_receive_wal') THEN 'archiver'
+     WHEN w.state IS NULL THEN 'hidden'
+     ELSE 'silent' END"""
+
+SENDERS: Final = f"(SELECT w.*, {_KIND} AS kind FROM pg_stat_replication w)"
+"""SQL for pg_stat_replication with the column ``kind``: ``standby``, ``hidden`` from this user, or one of CONSUMERS."""
+
+STANDBYS: Final = f"(SELECT * FROM {SENDERS} AS senders WHERE kind IN ('standby', 'hidden', 'silent'))"
+"""SQL for the rows that are or may be standbys. One that has just connected has not reported a position yet."""
+
+CONSUMERS: Final[Mapping[str, str]] = {
+    "archiver": "a WAL archiver",
+    "backup": "a base backup",
+    "logical": "a logical consumer",
+    "silent": "a client that has reported no position",
+}
+"""The kinds that are not candidates for a failover."""
