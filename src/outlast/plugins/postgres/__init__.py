@@ -78,6 +78,7 @@ PLUGIN = Plugin(
     importers={
         "haproxy": ".importers.haproxy:HaproxyImporter",
         "pgbouncer": ".importers.pgbouncer:PgbouncerImporter",
+        "postgresql": ".importers.postgresql_conf:PostgresqlImporter",
     },
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",

@@ -7,6 +7,7 @@ PLUGIN = Plugin(
     traits={"repmgr": ".traits:TRAITS"},
     sections={"repmgr": ".section:REPMGR"},
     services={"witness": ".system:WitnessService"},
+    importers={"repmgr": ".importer:RepmgrImporter"},
     attachments={"repmgr": ".attachment:RepmgrAttachment"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",

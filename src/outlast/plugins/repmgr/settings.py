@@ -45,7 +45,7 @@ CONNECTION_OPTIONS: Final = (
     f"connect_timeout={CONNECT_TIMEOUT_S} keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=4000"
 )
 """Without these, a repmgrd that is in a query when its primary vanishes waits until the kernel gives up."""
-_CONNECTION_MAXIMA: Final = {
+CONNECTION_MAXIMA: Final = {
     "connect_timeout": 86_400,
     "keepalives": 1,
     "keepalives_idle": 32_767,
@@ -141,12 +141,12 @@ def _illegal_conninfo(spec: ClusterSpec) -> str | None:
     except ProgrammingError:  # its message may quote a password
         return 'repmgr.conninfo must be options of libpq, such as "connect_timeout=2 keepalives_idle=5"'
     for name, value in options.items():
-        if name not in _CONNECTION_MAXIMA:
+        if name not in CONNECTION_MAXIMA:
             return (
                 f"repmgr.conninfo cannot have {name}: Outlast sets each node's address, login and TLS; "
-                f"it may have {', '.join(_CONNECTION_MAXIMA)}"
+                f"it may have {', '.join(CONNECTION_MAXIMA)}"
             )
-        least, most = int(name.startswith("keepalives_")), _CONNECTION_MAXIMA[name]
+        least, most = int(name.startswith("keepalives_")), CONNECTION_MAXIMA[name]
         if not (re.fullmatch("[0-9]{1,9}", value) and least <= int(value) <= most):
             return f"repmgr.conninfo: {name} must be a whole number from {least} to {most}, got {value}"
     return None

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers import settings as servers
 from outlast.plugins.streaming.promotion import synchronous_standby_names
 from outlast.systems.base import OutageModel
@@ -33,10 +35,18 @@ PACES: Final[Mapping[str, OperatorPace]] = {
 }
 
 
+def _silence_s(spec: ClusterSpec) -> float:
+    """Return how long a standby may still report a lost primary as connected."""
+    stated = str(POSTGRESQL.of(spec).parameters.get("wal_receiver_timeout", ""))
+    match = re.fullmatch(r"([0-9]+) *(ms|s|min|)", stated)
+    stated_s = int(match[1]) * {"s": 1.0, "min": 60.0}.get(match[2], 0.001) if match else 0.0
+    return max(stated_s, PACES[spec.profile].silence_s)
+
+
 def outage_model(spec: ClusterSpec) -> OutageModel:
     """Return what the operator promises: to see it, and to act."""
     pace = PACES[spec.profile]
-    seen_s = pace.look_s * (pace.bad_looks + 1) + pace.silence_s
+    seen_s = pace.look_s * (pace.bad_looks + 1) + _silence_s(spec)
     return OutageModel(
         seen_s + MARGIN_S,
         f"no manager: an operator who looks every {pace.look_s:g} s and acts after {pace.bad_looks} bad looks: "

@@ -24,6 +24,8 @@ SETS: Mapping[str, tuple[str, ...]] = {
     "haproxy": ("haproxy.cfg",),
     "pgbouncer": ("pgbouncer.ini",),
     "pgpool": ("pgpool.conf",),
+    "postgresql": ("postgresql.conf",),
+    "repmgr": ("repmgr/repmgr-1.conf", "repmgr/repmgr-2.conf"),
     "compose": ("compose/docker-compose.yml",),
     "autobase": ("autobase/inventory", "autobase/main.yml"),
     "operator": ("operator.yaml",),

@@ -1,0 +1,99 @@
+"""Files in the syntax of postgresql.conf, which repmgr and Pgpool-II share, and the files that they include.
+
+Source: PostgreSQL manual, "Setting Parameters" and "Managing Configuration File Contents".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Final
+
+from outlast.config.importers.assignments import Assignment
+from outlast.config.importers.base import At, Source, shown
+from outlast.plugins.postgres.importers.draft import Draft
+
+INCLUDED_MAX: Final = 100
+"""Files that one file may include, at any depth. This also ends a file that includes itself."""
+
+_QUOTED: Final = r"'((?:[^'\\]|\\.|'')*)'"
+_LINE: Final = re.compile(rf"([A-Za-z_][\w.]*)(?:\s*=\s*|\s+)(?:{_QUOTED}\s*;?\s*|([^'#][^#]*|))(?:#.*)?")
+_OPTION: Final = re.compile(rf"(\w+)\s*=\s*(?:{_QUOTED}|(\S*))")
+_VERSION: Final = re.compile(r"(?:postgresql|pgsql|postgres|pg)[/-]?(9\.\d|[12]\d)(?![\d])")
+
+
+def read_conf(source: Source, draft: Draft) -> dict[str, Assignment]:
+    """Return the line that decides each setting, by its name in lower case. Raises ConfigError for bad syntax."""
+    return last_lines(_expanded(source, draft, []), draft)
+
+
+def last_lines(lines: Iterable[Assignment], draft: Draft) -> dict[str, Assignment]:
+    """Return the last line of each name, and note the earlier ones as overridden."""
+    last: dict[str, Assignment] = {}
+    for line in lines:
+        if line.name in last:
+            draft.leave_out(last[line.name].at, f"{line.at.file}:{line.at.line} overrides it")
+        last[line.name] = line
+    return last
+
+
+def _expanded(source: Source, draft: Draft, seen: list[Path]) -> Iterator[Assignment]:
+    for number, text in enumerate(source.text.splitlines(), start=1):
+        if not text.strip() or text.lstrip().startswith("#"):
+            continue
+        match = _LINE.fullmatch(text.strip())
+        if match is None:
+            template = "{{" in text or "{%" in text
+            raise At(source.file, number, "").error(
+                "is an unfilled template" if template else "is not an assignment",
+                hint="import the rendered file" if template else "a line is NAME = VALUE or a # comment",
+            )
+        at, name = At(source.file, number, match[1]), match[1].lower()
+        value = match[3].strip() if match[2] is None else _unescaped(match[2])
+        if name in ("include", "include_if_exists", "include_dir"):
+            for other in included(draft, at, value, seen, folder=name == "include_dir"):
+                yield from _expanded(other, draft, seen)
+        else:
+            yield Assignment(at, "", name, value)
+
+
+def _unescaped(text: str) -> str:
+    return re.sub(r"\\(['\\])|'(')", lambda match: match[1] or match[2], text)
+
+
+def included(draft: Draft, at: At, target: str, seen: list[Path], *, folder: bool = False) -> list[Source]:
+    """Return the files that an include names, or warn that they are missing.
+
+    An absolute path belongs to the user's server, not to this machine. So it is looked for beside the including file.
+    """
+    beside, parts = Path(at.file).parent, Path(target).parts
+    tails = [parts[start:] for start in range(1, len(parts))] if target.startswith("/") else [parts]
+    exists = Path.is_dir if folder else Path.is_file
+    try:
+        path = next(filter(exists, (beside.joinpath(*tail) for tail in tails if tail)), None)
+    except OSError:
+        path = None
+    if path is None:
+        draft.leave_out(at, f"{shown(target)} was not found")
+        draft.warn(at, f"the settings in {shown(target)} were not read: copy it beside this file")
+        return []
+    files = sorted(file for file in path.glob("[!.]*.conf") if file.is_file()) if folder else [path]
+    seen += files
+    if len(seen) > INCLUDED_MAX:
+        raise at.error(f"includes more than {INCLUDED_MAX} files", hint="does a file include itself?")
+    draft.accept(at, f"{shown(target)} is read here")
+    return [Source.read(str(file)) for file in files]
+
+
+def connection_options(text: str) -> dict[str, str]:
+    """Return the options in a connection string of ``name=value`` pairs, or the host, port and query of a URI."""
+    if uri := re.match(r"postgres(?:ql)?://(?:.*@)?([^/:?]*)(?::(\d+))?[^?]*\??(.*)", text):
+        return {"host": uri[1], "port": uri[2] or "5432", **connection_options(uri[3].replace("&", " "))}
+    return {name: _unescaped(quoted) or plain for name, quoted, plain in _OPTION.findall(text)}
+
+
+def version_in(path: str) -> str | None:
+    """Return the PostgreSQL version in a path such as /usr/pgsql-16/bin, or None."""
+    match = _VERSION.search(path)
+    return match[1] if match else None

@@ -1,0 +1,187 @@
+"""postgresql.conf, postgresql.auto.conf and recovery.conf: parameters, synchronous standbys and the upstream server.
+
+Source: PostgreSQL manual, "Server Configuration".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from outlast.config.importers.assignments import Assignment
+from outlast.config.importers.base import At, Source, shown
+from outlast.plugins.postgres.importers.conf_file import connection_options, last_lines, read_conf, version_in
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode, is_address
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.postgres import take_parameters, take_version
+from outlast.plugins.postgres.importers.synchronous import parse_standby_names, take_standby_names
+
+AUTO_CONF: Final = "postgresql.auto.conf"
+_NAMES: Final = "synchronous_standby_names"
+_TYPICAL: Final = re.compile(
+    r"^[ \t]*(wal_level|max_wal_senders|shared_buffers|hot_standby|primary_conninfo|max_connections|standby_mode"
+    rf"|{_NAMES}|synchronous_commit|shared_preload_libraries)[ \t]*=",
+    re.MULTILINE,
+)
+_DEFAULTS: Final = {
+    "wal_sender_timeout": "60s",
+    "wal_receiver_timeout": "60s",
+    "wal_retrieve_retry_interval": "5s",
+}
+"""PostgreSQL's defaults that matter in a failure and that labs shorten."""
+_NO_STANDBYS: Final = {"wal_level": ("minimal",), "max_wal_senders": ("0",), "hot_standby": ("off", "false")}
+_OWN_NODE: Final = ("primary_conninfo", _NAMES)
+
+
+class PostgresqlImporter:
+    """Reads one server's postgresql.conf, postgresql.auto.conf or recovery.conf."""
+
+    name = "postgresql"
+    rank = 80
+
+    def fits(self, source: Source) -> bool:
+        """It has one of those names, or sets a parameter that only PostgreSQL has."""
+        named = re.fullmatch(r"postgresql.*\.conf|recovery\.conf", source.name)
+        return named is not None or _TYPICAL.search(source.text) is not None
+
+    def read(self, source: Source, draft: Draft) -> None:
+        """Take the settings, and the manager and nodes that they imply if no other file names any."""
+        lines = _server_lines(draft, _with_siblings(source))
+        if not lines:
+            draft.warn(At(source.file, None, ""), "sets nothing")
+            return
+        _claim(draft, source, lines)
+        if all(node.at.key.lower() in _OWN_NODE for node in draft.nodes):
+            _take_nodes(draft, lines)
+        _take_settings(draft, lines, is_complete=source.name not in (AUTO_CONF, "recovery.conf"))
+
+
+def take_server_files(draft: Draft, sources: Sequence[Source]) -> None:
+    """Take the settings in the files of one server whose node and manager the caller knows."""
+    _take_settings(draft, _server_lines(draft, sources), is_complete=True)
+
+
+def _with_siblings(source: Source) -> list[Source]:
+    """Return the files that a server reads together, so that each of them gives the same result."""
+    names, path = ("postgresql.conf", AUTO_CONF, "recovery.conf"), Path(source.file)
+    if path.name not in names:
+        return [source]
+    return [
+        source if name == path.name else Source.read(str(path.with_name(name)))
+        for name in names
+        if name == path.name or path.with_name(name).is_file()
+    ]
+
+
+def _server_lines(draft: Draft, sources: Sequence[Source]) -> dict[str, Assignment]:
+    auto_last = sorted(sources, key=lambda source: source.name == AUTO_CONF)
+    return last_lines((line for source in auto_last for line in read_conf(source, draft).values()), draft)
+
+
+def _claim(draft: Draft, source: Source, lines: Mapping[str, Assignment]) -> None:
+    at, preload = At(source.file, None, ""), lines.get("shared_preload_libraries")
+    if preload is not None and re.search(r"\brepmgr", preload.value):
+        draft.claim("repmgr", 6, preload.at)
+    elif "overwritten by Patroni" in source.text:
+        draft.claim("patroni", 6, at)
+    elif "postgresql-auto-failover" in source.text or "pgautofailover_" in source.text:
+        draft.claim("pg_auto_failover", 6, at)
+    elif not draft.claims:
+        draft.claim("streaming", 1, at)
+        draft.assume(Fact.MANAGER, "PostgreSQL's own files name no manager", at)
+
+
+def _take_nodes(draft: Draft, lines: Mapping[str, Assignment]) -> None:
+    """Add the primary, and the standbys that ``synchronous_standby_names`` lists or whose file this is."""
+    if (line := lines.get("primary_conninfo")) and line.value:
+        options = connection_options(line.value)
+        primary, host = _primary(draft, line.at), options.get("host", "").split(",")[0]
+        if not primary.hosts and re.fullmatch(r"[A-Za-z][\w-]{0,62}", host) and host != "localhost":
+            _name(draft, primary, host)
+        elif is_address(host):
+            primary.hosts.add(host)
+        own = options.get("application_name", "")
+        if own or not any(node.hosts for node in draft.nodes[1:]):
+            _standby(draft, own, line.at)
+    if line := lines.get(_NAMES):
+        try:
+            wanted = parse_standby_names(line.value)
+        except ValueError:
+            return  # reported with the settings
+        if wanted is None:
+            return
+        if named := [name for name in wanted.names if name != "*"]:
+            _primary(draft, line.at)
+            for name in named:
+                _standby(draft, name, line.at)
+        while "*" in wanted.names and (wanted.count > 2 or named) and len(draft.nodes) <= wanted.count:
+            draft.node("", "", None, line.at)
+    if draft.nodes:
+        draft.assume(Fact.NODES, "the primary and the standbys that these files mention")
+
+
+def _primary(draft: Draft, at: At) -> DraftNode:
+    if not draft.nodes:
+        draft.node("", "", None, at).role = "primary"
+    return draft.nodes[0]
+
+
+def _standby(draft: Draft, name: str, at: At) -> None:
+    """Add a standby, unless it is known by its name or may be one whose file gives no name."""
+    if any(name in node.hosts or (not name and node.at == at and node.role is None) for node in draft.nodes):
+        return
+    unnamed = next((node for node in draft.nodes[1:] if not node.hosts), None)
+    if name and unnamed is not None:
+        _name(draft, unnamed, name)
+    else:
+        draft.node(name, "", None, at)
+
+
+def _name(draft: Draft, node: DraftNode, name: str) -> None:
+    node.hosts.add(name)
+    if re.fullmatch(r"[A-Za-z0-9]([\w-]{0,61}[A-Za-z0-9])?", name) and all(
+        other.name != name for other in draft.nodes
+    ):
+        node.name = name
+
+
+def _take_settings(draft: Draft, lines: Mapping[str, Assignment], *, is_complete: bool) -> None:
+    values = {name: line.value for name, line in lines.items()}
+    for name, line in lines.items():
+        if line.value.lower() in _NO_STANDBYS.get(name, ()):
+            reason = f"{name} = {shown(line.value)} is not applied: a lab's standbys stream and serve reads"
+        elif name == "recovery_min_apply_delay" and re.match(r"0*[1-9]", line.value):
+            reason = f"this standby applies WAL {shown(line.value)} late, but no standby of the lab does"
+        else:
+            continue
+        draft.leave_out(line.at, reason)
+        draft.warn(line.at, reason)
+        del values[name]
+    if values.pop(_NAMES, None) is not None:
+        _take_sync(draft, lines[_NAMES], values.get("synchronous_commit"))
+    elif is_complete and draft.system in ("streaming", "repmgr", "pgpool"):
+        draft.default(("sync",), "off", "PostgreSQL's default")
+    if "repmgr" in (preload := values.get("shared_preload_libraries", "")):
+        others = [name for name in re.findall(r"[^,\s]+", preload) if not name.startswith("repmgr")]
+        values["shared_preload_libraries"] = ",".join(others)
+    take_parameters(draft, values, lambda name: lines[name].at)
+    for name in ("data_directory", "hba_file", "cluster_name"):
+        if ("production_version",) not in draft.settings and (version := version_in(values.get(name, ""))):
+            take_version(draft, version, lines[name].at)
+    for name, value in _DEFAULTS.items() if is_complete else ():
+        draft.default(("postgresql", "parameters", name), value, "PostgreSQL's default")
+
+
+def _take_sync(draft: Draft, line: Assignment, commit: str | None) -> None:
+    mode, stated_at = draft.settings.get(("sync",), ("off", line.at))
+    is_managed = draft.system == "pg_auto_failover" or (draft.system == "patroni" and mode != "off")
+    if is_managed and stated_at.key.lower() != _NAMES:
+        draft.leave_out(line.at, "the cluster manager sets it")
+        return
+    if not line.value.strip():
+        draft.default(("sync",), "off", f"{_NAMES} is empty")
+    elif mode == "off":
+        draft.retract(("sync",), f"{line.at.file}:{line.at.line} makes commits wait all the same")
+    take_standby_names(draft, line.at, line.value, commit)
