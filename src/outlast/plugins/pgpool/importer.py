@@ -6,12 +6,16 @@ Source: Pgpool-II documentation, "Server Configuration".
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from typing import Final
 
-from outlast.config.importers.assignments import Assignment, assignments
+from outlast.config.importers.assignments import Assignment
 from outlast.config.importers.base import At, Source, is_secret, shown
-from outlast.plugins.pgpool.refusals import refusals
+from outlast.plugins.pgpool.defaults import PGPOOL
+from outlast.plugins.pgpool.refusals import BACKEND_FLAGS, refusals
+from outlast.plugins.postgres.importers.conf_file import read_conf
 from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed_nodes
 
 _BACKEND: Final = re.compile(r"backend_(hostname|port|weight|flag|application_name|data_directory)(\d+)")
 _COMMANDS: Final = {
@@ -23,14 +27,33 @@ _COMMANDS: Final = {
     "recovery_2nd_stage_command": "outlast reseed copies a node",
 }
 _RENAMED: Final = {
+    "fail_over_on_backend_error": "failover_on_backend_error",
     "white_function_list": "read_only_function_list",
     "black_function_list": "write_function_list",
     "black_query_pattern_list": "primary_routing_query_pattern_list",
     "white_memqcache_table_list": "cache_safe_memqcache_table_list",
     "black_memqcache_table_list": "cache_unsafe_memqcache_table_list",
 }
-"""What Pgpool-II 4.2 and 4.3 call otherwise. Source: release notes of Pgpool-II 4.2."""
+"""Old names and current ones. Source: release notes of Pgpool-II 4.0 and 4.2."""
 
+_ON: Final = ("on", "true", "yes", "1")
+_UNITS_MS: Final = {"ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
+_CHECK_TIMES: Final = (
+    "health_check_period",
+    "health_check_timeout",
+    "health_check_retry_delay",
+    "connect_timeout",
+)
+_DEFAULTS: Final = (
+    *_CHECK_TIMES,
+    *("health_check_max_retries", "failover_on_backend_error", "search_primary_node_timeout"),
+    "statement_level_load_balance",
+)
+"""Settings for which a lab has other values than Pgpool-II's defaults."""
+_WATCHDOG_DEFAULTS: Final = ("wd_interval", "wd_heartbeat_keepalive", "wd_heartbeat_deadtime")
+_WATCHDOG_TIMING: Final = re.compile(
+    r"wd_(interval|heartbeat_(keepalive|deadtime)|life_point|lifecheck_method|remove_shutdown_nodes|\w+_removal_timeout)"
+)
 _LOGS: Final = ("log_destination", "log_directory", "log_filename", "logging_collector", "logdir")
 _OURS: Final = (
     *(
@@ -75,53 +98,151 @@ class PgpoolImporter:
 
     def read(self, source: Source, draft: Draft) -> None:
         """Take the backends as nodes and what Pgpool-II does with them."""
-        lines = list(assignments(source))
-        draft.claim("pgpool", 7, At(source.file, None, ""))
-        draft.service("pgpool", "pgpool", At(source.file, None, ""))
-        backends: dict[int, dict[str, Assignment]] = {}
-        for line in lines:
-            if match := _BACKEND.fullmatch(line.name):
-                backends.setdefault(int(match[2]), {})[match[1]] = line
-        for number, parts in sorted(backends.items()):
-            _backend(draft, number, parts)
-        for line in lines:
-            if not _BACKEND.fullmatch(line.name):
+        lines = read_conf(source, draft)
+        at = lines["backend_hostname0"].at if "backend_hostname0" in lines else At(source.file, None, "")
+        draft.claim("pgpool", 7, at)
+        is_manager = (draft.options.system or draft.system) == "pgpool"
+        _check_mode(draft, lines)
+        _take_backends(draft, lines, is_manager=is_manager)
+        if not is_manager:
+            manager = draft.options.system or draft.system
+            draft.warn(
+                at, f"a lab of {manager} has no Pgpool-II, so only the backends of this file are taken"
+            )
+            return
+        draft.service("pgpool", "pgpool", at)
+        has_watchdog = _take_watchdog(draft, lines)
+        for line in lines.values():
+            is_superseded = _RENAMED.get(line.name) in lines
+            if is_superseded:
+                draft.leave_out(line.at, f"{_RENAMED[line.name]} replaces it")
+            elif has_watchdog and _WATCHDOG_TIMING.fullmatch(line.name):
+                draft.take(line.at, ("pgpool", line.name), line.value)
+            elif not _BACKEND.fullmatch(line.name) and line.name != "use_watchdog":
                 _setting(draft, line)
-        if not any(line.name == "health_check_period" for line in lines):
-            draft.change(
-                At(source.file, None, "health_check_period"),
-                "without it Pgpool-II checks no server and nothing fails over, so the profile's checks apply",
+        for name in (*_DEFAULTS, *(_WATCHDOG_DEFAULTS if has_watchdog else ())):
+            draft.default(("pgpool", name), PGPOOL.defaults[name], "Pgpool-II's default")
+        if draft.settings.get(("pgpool", "health_check_period"), ("0",))[0] == "0":
+            draft.warn(
+                lines["health_check_period"].at if "health_check_period" in lines else At(at.file, None, ""),
+                "health_check_period is 0, so Pgpool-II notices a failed server only when a client uses it",
+            )
+        if not _value(lines, "failover_command"):
+            draft.warn(
+                At(at.file, None, "failover_command"),
+                "without it Pgpool-II promotes no standby, but the lab's does; "
+                "if another manager promotes, name it with --system",
             )
 
 
-def _backend(draft: Draft, number: int, parts: dict[str, Assignment]) -> None:
-    hostname = parts.get("hostname")
-    if hostname is None:
-        for line in parts.values():
-            draft.leave_out(line.at, f"backend {number} has no hostname")
+def _value(lines: Mapping[str, Assignment], name: str) -> str:
+    return lines[name].value.lower() if name in lines else ""
+
+
+def _check_mode(draft: Draft, lines: Mapping[str, Assignment]) -> None:
+    """Refuse a cluster whose servers do not use streaming replication, unless ``--system`` asks for one that does."""
+    if line := lines.get("backend_clustering_mode"):
+        mode = line.value.lower()
+    elif _value(lines, "replication_mode") in _ON:
+        line, mode = lines["replication_mode"], "native_replication"
+    elif line := lines.get("master_slave_mode"):
+        mode = _value(lines, "master_slave_sub_mode") or "stream" if line.value.lower() in _ON else "raw"
+    if line is None or mode in ("streaming_replication", "stream"):
         return
-    port = parts.get("port")
+    text = f"the mode is {shown(mode)}, but a lab's Pgpool-II has only streaming_replication"
+    if mode != "raw" and draft.options.system is None:
+        raise line.at.error(text, hint="--system pgpool imports the servers as a primary and its standbys")
+    draft.warn(line.at, text)
+
+
+def _take_backends(draft: Draft, lines: Mapping[str, Assignment], *, is_manager: bool) -> None:
+    backends: dict[int, dict[str, Assignment]] = {}
+    for line in lines.values():
+        if match := _BACKEND.fullmatch(line.name):
+            backends.setdefault(int(match[2]), {})[match[1]] = line
+    servers = {}
+    for number, parts in sorted(backends.items()):
+        host = _value(parts, "hostname")
+        if host and not re.search("haproxy|bouncer", host):
+            servers[number] = _server(parts)
+            continue
+        for line in parts.values():
+            draft.leave_out(line.at, f"backend {number} names no PostgreSQL server")
+        if host:
+            draft.warn(
+                parts["hostname"].at, f"{shown(host)} is taken for a proxy, and does not become a node"
+            )
+    nodes = listed_nodes(draft, [list(servers.values())])
+    for place, (number, server) in enumerate(servers.items()):
+        node, parts = nodes[server], backends[number]
+        draft.accept(server.at, f"the node {node.name}, Pgpool-II's {number}")
+        for part, line in parts.items():
+            if part == "port":
+                note = draft.accept if line.value == "5432" else draft.change
+                note(line.at, "the lab's servers listen on port 5432, each on its own host")
+            elif part == "application_name":
+                draft.accept(line.at, "the node's name")
+            elif part == "data_directory":
+                draft.leave_out(line.at, "the lab decides where its files are")
+            elif part != "hostname" and is_manager:
+                value = _flags(line) if part == "flag" else line.value
+                why = "" if value == line.value else f"{shown(line.value)} in the file"
+                draft.take(line.at, ("pgpool", f"backend_{part}{place}"), value, why=why)
+        if is_manager:
+            node.tags["node_id"] = place
+        is_primary = re.search("always_(primary|master)", _value(parts, "flag")) is not None
+        if is_primary and not any(other.role == "primary" for other in draft.nodes):
+            node.role = "primary"
+            if is_manager:
+                draft.warn(parts["flag"].at, "Pgpool-II sends writes to this backend even after a failover")
+
+
+def _server(parts: Mapping[str, Assignment]) -> ListedServer:
+    hostname, port = parts["hostname"], parts.get("port")
+    if port is not None and not re.fullmatch("[0-9]{1,5}", port.value):
+        raise port.at.error(f"must be a port, got {shown(port.value)}")
     name = parts["application_name"].value if "application_name" in parts else ""
-    text = port.value if port is not None else "5432"
-    if not text.isdecimal():
-        assert port is not None
-        raise port.at.error(f"must be a port, got {shown(text)}")
-    host = hostname.value if not hostname.value.startswith("/") else ""
-    node = draft.node(name or ("" if re.fullmatch(r"[\d.]*", host) else host), host, int(text), hostname.at)
-    node.tags["node_id"] = number
-    draft.accept(hostname.at, f"the node {node.name}, Pgpool-II's {number}")
-    if port is not None:
-        say = draft.accept if text == "5432" else draft.change
-        say(port.at, "the lab's servers listen on port 5432, each on its own host")
-    for part, reason in (("data_directory", "the lab decides where its files are"),):
-        if part in parts:
-            draft.leave_out(parts[part].at, reason)
-    if "application_name" in parts:
-        draft.accept(parts["application_name"].at, "the node's name")
-    for part in ("weight", "flag"):
-        if part in parts:
-            line = parts[part]
-            draft.take(line.at, ("pgpool", line.name), line.value)
+    host = "localhost" if hostname.value.startswith("/") else hostname.value
+    return ListedServer(hostname.at, name, host, int(port.value) if port else 5432)
+
+
+def _flags(line: Assignment) -> str:
+    flags = line.value.upper().replace("ALWAYS_MASTER", "ALWAYS_PRIMARY") or BACKEND_FLAGS[0]
+    if not set(flags.split("|")) <= set(BACKEND_FLAGS):
+        raise line.at.error(f"must be of {', '.join(BACKEND_FLAGS)}, got {shown(line.value)}")
+    return flags
+
+
+def _take_watchdog(draft: Draft, lines: Mapping[str, Assignment]) -> bool:
+    """Add a Pgpool-II for each member of the watchdog. Return whether there are several."""
+    line = lines.get("use_watchdog")
+    if line is None:
+        return False
+    if line.value.lower() not in _ON:
+        draft.accept(line.at, "off, as with one Pgpool-II in a lab")
+        return False
+    named = [name for name, member in lines.items() if member.value]
+    count = sum(re.fullmatch(r"hostname\d+", name) is not None for name in named) or 1 + sum(
+        name.startswith("other_pgpool_hostname") for name in named
+    )
+    if count < 2:
+        draft.leave_out(line.at, "the watchdog has one member")
+        draft.warn(line.at, "the file names one member of the watchdog, so the lab has one Pgpool-II")
+        return False
+    for number in range(2, count + 1):
+        if sum(kind == "pgpool" for kind, _ in draft.services.values()) < count:
+            draft.services[f"pgpool-{number}"] = ("pgpool", line.at)
+    draft.accept(line.at, f"a watchdog of {count} Pgpool-II")
+    return True
+
+
+def _in_units(line: Assignment) -> str:
+    """Return a time of the health check as a whole number of the setting's own unit."""
+    match = re.fullmatch(r"([0-9]{1,9}) *(ms|s|min|h|d|)", line.value)
+    if match is None:
+        raise line.at.error(f"must be a whole number, got {shown(line.value)}")
+    own_ms = 1 if line.name == "connect_timeout" else 1000
+    return str(int(match[1]) * _UNITS_MS.get(match[2], own_ms) // own_ms)
 
 
 def _setting(draft: Draft, line: Assignment) -> None:
@@ -137,33 +258,24 @@ def _setting(draft: Draft, line: Assignment) -> None:
         draft.leave_out(at, "outlast logs shows what it writes")
     elif name == "enable_pool_hba":
         draft.leave_out(at, "the lab's Pgpool-II always asks for passwords")
-    elif name in _CHECKED_AS:
+    elif name.rstrip("0123456789") in _CHECKED_AS:
         draft.leave_out(at, "the lab's Pgpool-II logs in to its servers as the superuser")
-    elif name == "use_watchdog":
-        if line.value.lower() in ("on", "true", "yes", "1"):
-            draft.leave_out(at, "an import has one Pgpool-II; the preset pgpool-watchdog has three")
-        else:
-            draft.accept(at, "off, as with one Pgpool-II in a lab")
     elif name.startswith(
         ("wd_", "hostname", "pgpool_port", "heartbeat_", "other_", "delegate_", "if_", "arping_", "trusted_")
     ):
-        draft.leave_out(at, "for the watchdog, which needs several Pgpool-II")
+        draft.leave_out(at, "the lab sets the addresses and commands of a watchdog")
     elif name == "backend_clustering_mode":
-        if line.value == "streaming_replication":
-            draft.accept(at, "the lab's servers use streaming replication")
-        else:
-            draft.change(
-                at, f"streaming_replication, not {shown(line.value)}: the lab's servers replicate themselves"
-            )
+        note = draft.accept if line.value == "streaming_replication" else draft.change
+        note(at, "the lab's servers use streaming replication")
     elif name in _GONE:
         draft.leave_out(at, "Pgpool-II 4.2 replaced it with backend_clustering_mode")
     elif name.startswith("ssl"):
         draft.leave_out(at, "the lab does not have your certificates; tls=on generates some")
-    elif name == "include":
-        draft.leave_out(at, "import that file too")
+    elif name in _CHECK_TIMES:
+        draft.take(at, ("pgpool", name), _in_units(line))
     elif line.value == "" or "/" in line.value:
         draft.leave_out(at, "it is empty" if line.value == "" else "a path on your machines")
     elif name in _RENAMED:
-        draft.take(at, ("pgpool", _RENAMED[name]), line.value, why=f"{name} until Pgpool-II 4.1")
+        draft.take(at, ("pgpool", _RENAMED[name]), line.value, why=f"{name} in older releases")
     else:
         draft.take(at, ("pgpool", name), line.value)

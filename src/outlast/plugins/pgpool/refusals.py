@@ -16,6 +16,7 @@ from outlast.plugins.postgres.servers.settings import text
 from outlast.systems.programs import missing, program
 
 ANSWER_TIMEOUT_S: Final = 5.0
+BACKEND_FLAGS: Final = ("ALLOW_TO_FAILOVER", "DISALLOW_TO_FAILOVER", "ALWAYS_PRIMARY")
 _FATAL: Final = re.compile(r"FATAL:\s+(?P<words>.*?parameter \"(?P<name>\w+)\".*)")
 
 
@@ -26,6 +27,9 @@ def refusals(parameters: Mapping[str, object]) -> dict[str, str]:
     at the first value that it refuses. Cost: a run of some milliseconds for each refused value, and one more.
     """
     refused_by_name = dict.fromkeys(unknown(parameters), "Pgpool-II has no such setting")
+    for name, value in parameters.items():  # Pgpool-II's own error does not name the setting
+        if name.startswith("backend_flag") and not set(text(value).upper().split("|")) <= set(BACKEND_FLAGS):
+            refused_by_name[name] = f"must be of {', '.join(BACKEND_FLAGS)}, got {value}"
     left = {name: text(value) for name, value in parameters.items() if name not in refused_by_name}
     if not left or missing(SERVICE):
         return refused_by_name

@@ -1,4 +1,4 @@
-"""haproxy.cfg: how servers are checked, how long is waited, and which nodes there are.
+"""haproxy.cfg: the nodes behind its PostgreSQL backends, their manager, the health checks and the timeouts.
 
 Source: HAProxy configuration manual, "Proxies", "server and default-server options".
 """
@@ -6,50 +6,45 @@ Source: HAProxy configuration manual, "Proxies", "server and default-server opti
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
 from typing import Final
 
 from pydantic import JsonValue
 
 from outlast.config.importers.base import At, Source, shown
 from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, host_and_port
-
-WRITE, READ = "write_check", "read_check"
-"""Which check of ours a section's is."""
-
-_SECTIONS: Final = (
-    *(
-        "global",
-        "defaults",
-        "frontend",
-        "backend",
-        "listen",
-        "userlist",
-        "peers",
-        "resolvers",
-        "mailers",
-        "ring",
-    ),
-    *("program", "cache", "http-errors", "log-forward", "crt-store", "traces"),
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.haproxy_file import (
+    PATRONI_PORT,
+    READ_PATHS,
+    WRITE,
+    WRITE_PATHS,
+    Line,
+    Section,
+    Server,
+    read_sections,
 )
-_WRITE_PATHS: Final = ("primary", "master", "leader", "read-write", "standby-leader", "")
-_WRITE_NAME: Final = re.compile(r"primary|master|leader|write|rw|main", re.IGNORECASE)
-_READ_NAME: Final = re.compile(r"replica|standby|slave|secondary|read|ro(?![a-z])", re.IGNORECASE)
-_REQUEST: Final = re.compile(r"(?:GET|OPTIONS|HEAD) (/\S*)")
-_TIMEOUTS: Final = ("connect", "check", "queue", "client", "server")
+from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed_nodes
+
 _BALANCE: Final = ("roundrobin", "static-rr", "leastconn", "first", "source")
-_SERVER_WORDS: Final = {
-    "inter": "inter",
-    "fastinter": "fastinter",
-    "downinter": "downinter",
-    "fall": "fall",
-    "rise": "rise",
+_SERVER_OPTIONS: Final = {
+    **{name: name for name in ("inter", "fastinter", "downinter", "fall", "rise")},
+    "maxconn": "server_maxconn",
+    "on-marked-down": "shutdown_sessions",
 }
-_UNSAID: Final[Mapping[str, JsonValue]] = {"inter": "2s", "fall": 3, "rise": 2, "shutdown_sessions": False}
-"""HAProxy's own, for what a file does not say."""
-_REST: Final[Mapping[str, str]] = {
+_DEFAULTS: Final[Mapping[str, JsonValue]] = {
+    "inter": "2s",
+    "fall": 3,
+    "rise": 2,
+    "shutdown_sessions": False,
+    **dict.fromkeys(("timeout_connect", "timeout_client", "timeout_server"), "0"),  # no timeout
+}
+_FOLLOWS: Final = {
+    **dict.fromkeys(("fastinter", "downinter", "timeout_check"), "inter"),
+    "timeout_queue": "timeout_connect",
+}
+"""Settings that default to the value of another."""
+_LEFT_OUT: Final[Mapping[str, str]] = {
     **dict.fromkeys(
         ("log", "log-format", "log-tag", "user", "group", "chroot", "daemon", "pidfile"), "the lab decides it"
     ),
@@ -60,56 +55,16 @@ _REST: Final[Mapping[str, str]] = {
         ("acl", "use_backend", "tcp-request", "http-request"),
         "the lab's ports lead to the primary or to the standbys, without rules",
     ),
+    "maxconn": "the lab has one limit: maxconn of global",
+    "bind": "the lab's HAProxy has its own ports for writes, reads and statistics",
+}
+_NOT_NODES: Final = {
+    "other": "its servers are not PostgreSQL",
+    "pooler": "its servers are poolers or proxies, and do not become nodes",
+    "unknown": "no port, name or check shows that its servers are PostgreSQL, so they do not become nodes",
 }
 
-
-@dataclass(frozen=True, slots=True)
-class Line:
-    """A line of a section. at.key: its first words."""
-
-    at: At
-    words: Sequence[str]
-
-
-@dataclass(slots=True)
-class Section:
-    """A section with its lines."""
-
-    kind: str
-    name: str
-    at: At
-    lines: list[Line] = field(default_factory=list)
-
-    def all(self, *beginning: str) -> Iterator[Line]:
-        """Yield the lines that begin with these words."""
-        return (line for line in self.lines if tuple(line.words[: len(beginning)]) == beginning)
-
-    @property
-    def path(self) -> str | None:
-        """The path that its HTTP check asks for, None where it has none."""
-        for line in self.all("tcp-check", "send"):  # HTTP by hand: GET\\ /primary\\ HTTP/1.1…
-            if match := _REQUEST.match(line.words[-1]):
-                return match[1]
-        if not any(self.all("option", "httpchk")):
-            return None
-        for line in self.lines:
-            if line.words[:2] == ["option", "httpchk"] and len(line.words) > 2:
-                return line.words[2] if line.words[2].startswith("/") else "".join(line.words[3:4])
-            if line.words[:2] == ["http-check", "send"] and "uri" in line.words[:-1]:
-                return line.words[line.words.index("uri") + 1]
-        return ""
-
-    @property
-    def role(self) -> str | None:
-        """Which port of the lab it is, None where it leads to no servers."""
-        if not any(self.all("server")) and not any(self.all("server-template")):
-            return None
-        asked = (self.path or "").strip("/").split("?")[0]
-        if asked in _WRITE_PATHS and asked:
-            return WRITE
-        if asked and asked not in _WRITE_PATHS:
-            return READ
-        return READ if _READ_NAME.search(self.name) and not _WRITE_NAME.search(self.name) else WRITE
+Setting = tuple[str, JsonValue, At]
 
 
 class HaproxyImporter:
@@ -120,95 +75,186 @@ class HaproxyImporter:
 
     def fits(self, source: Source) -> bool:
         """It has a section of proxies."""
-        return re.search(r"^(listen|backend|frontend|defaults)\b", source.text, re.M) is not None
+        header = r"^[ \t]*((listen|backend|frontend)[ \t]+[\w\"']|defaults[ \t\r]*$)"
+        return re.search(header, source.text, re.M) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take servers as nodes, and checks and times as settings of the lab's HAProxy."""
-        sections = list(_sections(source))
-        proxies = [proxy for proxy in sections if proxy.role is not None]
-        if not proxies:
-            raise At(source.file, None, "").error(
-                "names no servers", hint="a server line per node is what is read"
-            )
-        draft.service("haproxy", "haproxy", proxies[0].at)
-        seen: set[str] = set()
-        for section in sorted(proxies, key=lambda proxy: proxy.role or "", reverse=True):
-            role = section.role or WRITE
-            if role in seen:
-                draft.leave_out(
-                    section.at, f"a lab's HAProxy has one port for {'writes' if role == WRITE else 'reads'}"
-                )
-                _servers(draft, section)
+        """Take the servers of PostgreSQL backends as nodes, and their checks and timeouts for the lab's HAProxy."""
+        sections = read_sections(source)
+        backends = _backends(draft, source, sections)
+        draft.service("haproxy", "haproxy", backends[0].at)
+        if backends[0].leads_to == "postgresql":
+            _take_nodes(draft, backends)
+        _claim(draft, backends)
+        ports: dict[str, Section] = {}
+        for backend in backends:
+            if ports.setdefault(backend.role, backend) is backend:
+                _take_port(draft, backend, _frontends(backend, sections))
+            else:
+                draft.leave_out(backend.at, f"a lab's HAProxy has one port for {_purpose(backend)}")
+        _take_settings(draft, list(ports.values()), sections)
+        _note_the_rest(draft, sections, backends)
+
+
+def _purpose(backend: Section) -> str:
+    return "writes" if backend.role == WRITE else "reads"
+
+
+def _frontends(backend: Section, sections: Sequence[Section]) -> list[Section]:
+    """Return the sections that accept a backend's clients."""
+    return [
+        section
+        for section in sections
+        if (section is backend and section.kind == "listen")
+        or any(section.all("default_backend", backend.name))
+        or any(section.all("use_backend", backend.name))
+    ]
+
+
+def _backends(draft: Draft, source: Source, sections: Sequence[Section]) -> list[Section]:
+    """Return the backends of the cluster to import, those for writes first."""
+    proxies = [section for section in sections if section.kind in ("listen", "backend") and section.servers]
+    databases = [proxy for proxy in proxies if proxy.leads_to == "postgresql"]
+    poolers = [proxy for proxy in proxies if proxy.leads_to == "pooler"]
+    if not databases and not poolers:
+        raise At(source.file, None, "").error(
+            "has no backend with a PostgreSQL port, name or check" if proxies else "names no servers",
+            hint="a server line per node is what is read; mark their backend with option pgsql-check",
+        )
+    chosen = _cluster(draft, databases) if databases else poolers
+    for proxy in proxies:
+        if proxy.leads_to in _NOT_NODES:
+            draft.leave_out(proxy.at, _NOT_NODES[proxy.leads_to])
+            if proxy.leads_to == "unknown" or not databases:
+                draft.warn(proxy.at, _NOT_NODES[proxy.leads_to])
+    return sorted(chosen, key=lambda proxy: (proxy.role != WRITE, not proxy.asks_patroni))
+
+
+def _places(backend: Section) -> set[tuple[str, int]]:
+    """Return the hosts and ports, of service or of check, by which two backends are seen to share a server."""
+    return {
+        (server.database_host, port)
+        for server in backend.servers
+        for port in (server.port or 5432, backend.check_port(server))
+        if port is not None
+    }
+
+
+def _cluster(draft: Draft, backends: Sequence[Section]) -> list[Section]:
+    """Return the backends of one cluster. Those that share a server belong together."""
+    groups: list[list[Section]] = []
+    for backend in backends:
+        joined = [group for group in groups if any(_places(backend) & _places(other) for other in group)]
+        groups = [group for group in groups if group not in joined]
+        groups.append([*(other for group in joined for other in group), backend])
+    writable = [group for group in groups if any(backend.role == WRITE for backend in group)]
+    if len(writable) < 2:  # a fixed list of standbys shares no server with its primary's backend
+        return list(backends)
+    named = {next(one.name for one in group if one.role == WRITE): group for group in writable}
+    hosts = {host for node in draft.nodes for host in node.hosts}
+    known = [
+        name
+        for name, group in named.items()
+        if any(server.database_host in hosts for backend in group for server in backend.servers)
+    ]
+    if len(known) == 1 and draft.options.cluster not in named:
+        name = known[0]
+    elif all(len({server.host for one in group for server in one.servers}) == 1 for group in groups) and all(
+        _is_known(group, hosts) for group in groups
+    ):
+        return list(backends)  # a port for each node of the cluster that the other files describe
+    else:
+        name = draft.select({name: group[0].at for name, group in named.items()})
+    for group in groups:
+        if group is not named[name]:
+            say = draft.leave_out if group in writable else draft.warn
+            say(group[0].at, f"its servers are not taken for part of the cluster behind {name}")
+    return named[name]
+
+
+def _is_known(group: Sequence[Section], hosts: set[str]) -> bool:
+    return all(server.database_host in hosts for backend in group for server in backend.servers)
+
+
+def _take_nodes(draft: Draft, backends: Sequence[Section]) -> None:
+    lists = []
+    for backend in backends:
+        if template := backend.last("server-template"):
+            if draft.nodes and not lists:
+                draft.leave_out(template.at, "the other files name the nodes")
                 continue
-            seen.add(role)
-            _proxy(draft, section, role)
-        for section in sections:
-            if section not in proxies:
-                _other(draft, section)
-        _say_unsaid(draft, proxies[0].at)
+            draft.assume(Fact.NODES, "one for each slot of server-template", template.at)
+            if draft.options.nodes is None:
+                draft.warn(template.at, "DNS may fill fewer slots; state the number of nodes with --nodes")
+        lists.append([_listed(backend, server) for server in backend.servers])
+    nodes = listed_nodes(draft, lists)
+    for server, node in nodes.items():
+        draft.accept(server.at, f"the node {node.name}")
+    first = backends[0]
+    if pooled := [server for server in first.servers if server.is_pooler]:
+        draft.warn(pooled[0].at, "the lab's HAProxy reaches PostgreSQL directly, not through this pooler")
+    active = [server for server in first.servers if "backup" not in server.options]
+    is_fixed = first.role == WRITE and first.path is None and len(active) == 1
+    writer = nodes.get(_listed(first, active[0])) if is_fixed else None
+    if writer is not None and not any(node.role == "primary" for node in draft.nodes):
+        writer.role = "primary"
+        draft.assume(Fact.ROLES, "the only server that gets writes is the primary", active[0].at)
 
 
-def _sections(source: Source) -> Iterator[Section]:
-    here: Section | None = None
-    for number, text in enumerate(source.text.splitlines(), start=1):
-        try:
-            tokens = shlex.split(text, comments=True)
-        except ValueError:
-            tokens = text.split("#", 1)[0].split()
-        if not tokens:
-            continue
-        at = At(source.file, number, " ".join(tokens[:2]))
-        if tokens[0] in _SECTIONS and not text[:1].isspace():
-            if here is not None:
-                yield here
-            here = Section(tokens[0], "".join(tokens[1:2]), At(source.file, number, " ".join(tokens[:2])))
-        elif here is None:
-            raise at.error("stands before any section", hint="a file begins with global, defaults or a proxy")
-        else:
-            here.lines.append(Line(at, tokens))
-    if here is not None:
-        yield here
+def _listed(backend: Section, server: Server) -> ListedServer:
+    is_own_port = not server.is_pooler or server.host in LOOPBACK
+    port = (server.port or 5432) if is_own_port else None
+    is_shared = sum(other.database_host == server.database_host for other in backend.servers) > 1
+    return ListedServer(server.at, server.name, server.database_host, server.port if is_shared else port)
 
 
-def _proxy(draft: Draft, section: Section, role: str) -> None:
-    path = section.path
-    port_8008 = any("8008" in line.words for line in (*section.all("server"), *section.all("tcp-check")))
-    elsewhere = any(
-        "addr" in line.words for line in section.all("server")
-    )  # a program of the person's is asked
-    is_patroni = port_8008 or (path not in (None, "", "/") and not elsewhere)
-    draft.claim("patroni" if is_patroni else "streaming", 5 if path else 2, section.at)
-    draft.accept(section.at, f"the lab's port for {'writes' if role == WRITE else 'reads'}")
-    for line in section.lines:
-        if line.words[0] in ("server", "server-template"):
-            continue
-        if line.words[:2] == ["option", "httpchk"]:
-            if path:
-                draft.take(line.at, ("haproxy", role), path)
-            else:
-                draft.accept(line.at, "nodes are asked over HTTP for the port's role")
-        elif line.words[0] in ("tcp-check", "http-check"):
-            draft.accept(line.at, "the lab's check: 200, or the node is down")
-        elif line.words[0] == "option" and line.words[1:2] in (
-            ["pgsql-check"],
-            ["tcp-check"],
-            ["external-check"],
-        ):
-            if path is not None:
-                draft.take(line.at, ("haproxy", role), path)
-            else:
-                draft.change(
-                    line.at,
-                    f"{line.words[1]} cannot tell a primary from a standby: the lab's HAProxy asks over HTTP",
+def _claim(draft: Draft, backends: Sequence[Section]) -> None:
+    """Infer the manager from the health check."""
+    for backend in backends:
+        if backend.asks_patroni and backend.check is not None:
+            is_only_evidence = not draft.claims
+            draft.claim("patroni", 6, backend.check.at)
+            if is_only_evidence and PATRONI_PORT not in map(backend.check_port, backend.servers):
+                draft.assume(
+                    Fact.MANAGER, f"/{backend.endpoint} is a path of Patroni's API", backend.check.at
                 )
-        elif line.words[0] == "bind":
-            purpose = "" if role == WRITE else "/read"
-            name = "haproxy" + purpose
-            _bound(draft, line, purpose)
-            draft.change(line.at, f'a free port on 127.0.0.1, unless ports: {{"{name}": …}} names one')
+            return
+    at = backends[0].check.at if backends[0].check else backends[0].at
+    if not draft.claims:
+        draft.claim("streaming", 2, at)
+        draft.assume(Fact.MANAGER, "HAProxy's check asks no manager", at)
+
+
+def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> None:
+    draft.accept(backend.at, f"the lab's port for {_purpose(backend)}")
+    purpose = "" if backend.role == WRITE else "/read"
+    for line in (line for frontend in frontends for line in frontend.all("bind")):
+        _bound(draft, line, purpose)
+        draft.change(line.at, f'a free port on 127.0.0.1, unless ports: {{"haproxy{purpose}": …}} names one')
+    at = backend.check.at if backend.check else backend.at
+    kind = backend.check.words[1] if backend.check else "a plain connection"
+    is_patroni = backend.asks_patroni and not backend.is_inverted
+    is_checked = any({"check", "track"} & server.options.keys() for server in backend.servers)
+    if is_checked and is_patroni and backend.endpoint in (*WRITE_PATHS, *READ_PATHS):
+        draft.take(at, ("haproxy", backend.role), backend.path)
+    elif is_checked and is_patroni and not backend.endpoint and backend.role == WRITE:
+        draft.accept(at, "Patroni answers / as it does /primary")
+    else:
+        draft.change(at, "the lab's HAProxy asks for each node's role over HTTP")
+        if backend.role != WRITE:
+            return
+        if not is_checked:
+            draft.warn(at, "its servers are not checked, but the lab's HAProxy follows the primary")
+        elif backend.path is None or (backend.asks_patroni and backend.endpoint not in READ_PATHS):
+            draft.warn(
+                at,
+                f"{backend.path or kind} may not tell a primary from a standby, "
+                "but the lab's HAProxy sends writes to the primary only",
+            )
         else:
-            _setting(draft, line)
-    _servers(draft, section)
+            draft.warn(
+                at, "the lab replaces the program that answers this check with its own check of the role"
+            )
 
 
 def _bound(draft: Draft, line: Line, purpose: str) -> None:
@@ -217,114 +263,74 @@ def _bound(draft: Draft, line: Line, purpose: str) -> None:
         draft.binds[port] = purpose
 
 
-def _servers(draft: Draft, section: Section) -> None:
-    for line in section.all("server-template"):
-        draft.leave_out(line.at, "its servers are found by DNS: say how many with --nodes")
-    for line in section.all("server"):
-        if len(line.words) < 3:
-            raise line.at.error("names no address", hint="server NAME ADDRESS:PORT [check …]")
-        host, port = host_and_port(line.words[2], 5432)
-        known = port if port == 5432 or host in LOOPBACK else None
-        node = draft.node(line.words[1], host, known, line.at)
-        if port in (6432, 6431):
-            draft.change(
-                line.at,
-                f"the node {node.name}, reached directly: in the lab PgBouncer is in front of HAProxy, not behind it",
-            )
+def _number(text: str) -> JsonValue:
+    return int(text) if re.fullmatch("[0-9]{1,9}", text) else text
+
+
+def _settings(backend: Section, frontends: Sequence[Section]) -> Iterator[Setting]:
+    """Yield what applies to a backend, its frontend and each of its servers."""
+    for name in ("connect", "check", "queue", "client", "server"):
+        holder = frontends[0] if name == "client" and frontends else backend
+        tunnel = backend.last("timeout", "tunnel") if name in ("client", "server") else None
+        if (line := tunnel or holder.last("timeout", name)) and len(line.words) == 3:
+            yield f"timeout_{name}", line.words[2], line.at
+    if line := backend.last("retries"):
+        yield "retries", _number(line.words[-1]), line.at
+    if (line := backend.last("balance")) and line.words[-1] in _BALANCE:
+        yield "balance", line.words[-1], line.at
+    for server in backend.servers:
+        for option, name in _SERVER_OPTIONS.items():
+            if option in server.options:
+                text, at = server.options[option]
+                if option == "on-marked-down":
+                    yield name, text == "shutdown-sessions", at
+                elif option != "maxconn" or text != "0":
+                    yield name, text if option.endswith("inter") else _number(text), at
+
+
+def _take_settings(draft: Draft, backends: Sequence[Section], sections: Sequence[Section]) -> None:
+    """Take the settings of the first backend, since a lab has one set of them. Only ``balance`` is the read port's."""
+    first, *others = (list(_settings(backend, _frontends(backend, sections))) for backend in backends)
+    rest = [setting for settings in others for setting in settings]
+    chosen: dict[str, JsonValue] = {}
+    for name, value, at in (*(setting for setting in rest if setting[0] == "balance"), *first):
+        if chosen.setdefault(name, value) == value:
+            draft.take(at, ("haproxy", name), value)
+        elif name != "balance":
+            draft.warn(at, f"all of the lab's servers get {name} {shown(chosen[name])}, not {shown(value)}")
+    for name, value, at in rest:
+        if chosen.get(name) == value:
+            draft.accept(at, f"haproxy.{name}: {shown(value)}")
         else:
-            draft.accept(line.at, f"the node {node.name}")
-        _server_words(draft, line, line.words[3:])
+            draft.leave_out(at, f"{name} {shown(value)}: the lab's read port has the write port's settings")
+    effective = {**_DEFAULTS, **chosen}
+    for name, value in {**_DEFAULTS, **{name: effective[other] for name, other in _FOLLOWS.items()}}.items():
+        draft.default(("haproxy", name), value, "HAProxy's default")
+    for server in (server for backend in backends for server in backend.servers):
+        for option, (text, at) in server.options.items():
+            if option not in (*_SERVER_OPTIONS, "check", "port", "addr"):
+                draft.leave_out(at, f"{shown(f'{option} {text}')}: not a setting of the lab's HAProxy")
 
 
-def _server_words(draft: Draft, line: Line, options: Sequence[str]) -> None:
-    left = list(options)
-    while left:
-        word = left.pop(0)
-        if word in _SERVER_WORDS and left:
-            value = left.pop(0)
-            number = word in ("fall", "rise")
-            draft.take(line.at, ("haproxy", word), int(value) if number and value.isdecimal() else value)
-        elif word == "maxconn" and left:
-            value = left.pop(0)
-            draft.take(line.at, ("haproxy", "server_maxconn"), int(value) if value.isdecimal() else value)
-        elif word == "on-marked-down" and left:
-            draft.take(line.at, ("haproxy", "shutdown_sessions"), left.pop(0) == "shutdown-sessions")
-        elif word in ("check", "no-check", "check-ssl"):
-            continue
-        elif word in (
-            "port",
-            "addr",
-            "weight",
-            "maxqueue",
-            "resolve-prefer",
-            "resolvers",
-            "init-addr",
-            "slowstart",
-            "verify",
-            "on-marked-up",
-            "ca-file",
-        ):
-            value = left.pop(0) if left else ""
-            if word not in ("port", "addr"):
-                draft.leave_out(line.at, f"{word} {shown(value)}: not a setting of the lab's HAProxy")
-        elif word == "backup":
-            draft.leave_out(line.at, "backup: the lab's reads go to the primary only while no standby is up")
-        else:
-            draft.leave_out(line.at, f"{shown(word)}: not a setting of the lab's HAProxy")
-
-
-def _setting(draft: Draft, line: Line) -> None:
-    tokens = line.words
-    value = tokens[-1] if len(tokens) > 1 else ""
-    if tokens[0] == "timeout" and tokens[1:2] and tokens[1] in _TIMEOUTS and len(tokens) == 3:
-        draft.take(line.at, ("haproxy", f"timeout_{tokens[1]}"), value)
-    elif tokens[0] == "retries" and value.isdecimal():
-        draft.take(line.at, ("haproxy", "retries"), int(value))
-    elif tokens[0] == "balance" and value in _BALANCE:
-        draft.take(line.at, ("haproxy", "balance"), value)
-    elif tokens[0] == "default-server":
-        _server_words(draft, line, tokens[1:])
-    elif tokens == ["mode", "tcp"] or tokens[0] == "default_backend":
-        draft.accept(line.at, "the same in the lab")
-    else:
-        draft.leave_out(line.at, _REST.get(tokens[0], "not a setting of the lab's HAProxy"))
-
-
-def _other(draft: Draft, section: Section) -> None:
-    """Read a section that leads to no servers: global, defaults, the front of a back end, statistics."""
-    for line in section.lines:
-        if (
-            section.kind == "global"
-            and line.words[0] == "maxconn"
-            and line.words[1:2]
-            and line.words[1].isdecimal()
-        ):
-            draft.take(line.at, ("haproxy", "maxconn"), int(line.words[1]))
-        elif line.words[0] == "bind":
-            if any(section.all("stats")):
+def _note_the_rest(draft: Draft, sections: Sequence[Section], backends: Sequence[Section]) -> None:
+    noted = {note.at for note in draft.notes}
+    for section in sections:
+        is_used = section in backends or section.kind in ("global", "defaults", "frontend")
+        for line in section.lines:
+            word = line.words[0]
+            if line.at in noted:
+                continue
+            if word == "bind" and any(line.words[0] == "stats" for line in section.lines):
                 _bound(draft, line, "/stats")
-            draft.leave_out(line.at, "the lab's HAProxy has its own ports for writes, reads and statistics")
-        elif line.words[0] == "maxconn":
-            draft.leave_out(line.at, "the lab has one limit: maxconn of global")
-        elif section.kind in ("global", "defaults", "frontend"):
-            _setting(draft, line)
-        else:
-            draft.leave_out(line.at, f"part of {section.kind} {section.name}, which has no servers")
-
-
-def _say_unsaid(draft: Draft, at: At) -> None:
-    """Set what the file leaves to HAProxy: a lab's own defaults are quicker than HAProxy's."""
-    unsaid: dict[str, JsonValue] = {
-        name: value for name, value in _UNSAID.items() if ("haproxy", name) not in draft.settings
-    }
-    inter = draft.settings.get(("haproxy", "inter"), (_UNSAID["inter"], at))[0]
-    for name in ("fastinter", "downinter", "timeout_check"):
-        if ("haproxy", name) not in draft.settings:
-            unsaid[name] = inter
-    for name, value in unsaid.items():
-        draft.take(
-            At(at.file, None, name),
-            ("haproxy", name),
-            value,
-            f"haproxy.{name}: {shown(value)}, HAProxy's default",
-        )
+            if section.kind == "global" and word == "maxconn" and line.words[-1].isdecimal():
+                draft.take(line.at, ("haproxy", "maxconn"), _number(line.words[-1]))
+            elif not is_used:
+                draft.leave_out(
+                    line.at, f"part of {section.kind} {section.name}, which the lab does not have"
+                )
+            elif word in ("tcp-check", "http-check"):
+                draft.accept(line.at, "the lab's check: 200, or the node is down")
+            elif line.words == ["mode", "tcp"] or word == "default_backend":
+                draft.accept(line.at, "the same in the lab")
+            else:
+                draft.leave_out(line.at, _LEFT_OUT.get(word, "it does not apply to the lab's HAProxy"))

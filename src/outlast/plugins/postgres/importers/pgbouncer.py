@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 from outlast.config.importers.assignments import Assignment, assignments
-from outlast.config.importers.base import At, Source, is_secret
+from outlast.config.importers.base import At, Source, is_secret, shown
+from outlast.plugins.postgres.importers.conf_file import connection_options, included, last_lines
 from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 
 _OURS: Final = (
     "listen_addr",
@@ -36,6 +41,24 @@ _AUTH: Final = (
     "auth_ident_file",
 )
 _USERS: Final = ("admin_users", "stats_users", "user")
+_SECTIONS: Final = ("pgbouncer", "databases", "users")
+_BUILT_IN: Final = ("postgres", "template0", "template1", "pgbouncer")
+_DEFAULTS: Final = {
+    "pool_mode": "session",
+    "max_client_conn": "100",
+    "server_connect_timeout": "15",
+    "server_login_retry": "15",
+    "query_wait_timeout": "120",
+    "tcp_user_timeout": "0",
+}
+"""PgBouncer's defaults, where a lab has other values."""
+_OF_POOL: Final = {
+    **{name: name for name in ("pool_mode", "min_pool_size", "reserve_pool_size", "server_lifetime")},
+    **{name: name for name in ("max_db_connections", "max_user_connections")},
+    "pool_size": "default_pool_size",
+    "reserve_pool": "reserve_pool_size",
+}
+"""Options of a database or a user, and the general setting that each overrides."""
 _DATABASE: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9])?")
 
 
@@ -50,47 +73,85 @@ class PgbouncerImporter:
         return re.search(r"^\s*\[pgbouncer\]", source.text, re.M) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take the pool's settings, and the first database's name."""
-        draft.service("pgbouncer", "pgbouncer", At(source.file, None, ""))
-        for line in assignments(source):
-            if line.section == "databases":
-                _database(draft, line)
-            elif line.section == "pgbouncer":
-                _setting(draft, line)
-            else:
-                draft.leave_out(
-                    line.at, f"[{line.section}] is for single users and peers; a lab has one user"
-                )
+        """Take the pool's settings as they apply to the application's database."""
+        at = At(source.file, None, "")
+        draft.service("pgbouncer", "pgbouncer", at)
+        if not draft.claims:
+            draft.claim("streaming", 1, at)
+            draft.assume(Fact.MANAGER, "pgbouncer.ini names no manager", at)
+        lines = list(_expanded(source, draft, "", []))
+        settings, databases, users = (
+            last_lines((line for line in lines if line.section == section), draft) for section in _SECTIONS
+        )
+        for line in lines:
+            if line.section not in _SECTIONS:
+                draft.leave_out(line.at, f"a lab's PgBouncer has no [{line.section}]")
+        for line in settings.values():
+            _setting(draft, line)
+        database = _database(draft, databases)
+        _pool(draft, database, users)
+        for name, value in _DEFAULTS.items():
+            draft.default(("pgbouncer", name), value, "PgBouncer's default")
 
 
-def _database(draft: Draft, line: Assignment) -> None:
-    wanted = re.search(r"\bdbname\s*=\s*'?([^'\s]+)", line.value)
-    name = wanted[1] if wanted else line.name
-    if line.name == "*":
-        draft.accept(line.at, "every database, on the primary")
-    elif (
-        ("database",) in draft.settings
-        or not _DATABASE.fullmatch(name)
-        or name in ("postgres", "template1", "template0")
-    ):
-        draft.leave_out(line.at, "a lab has one database for the application, and every lab has postgres")
-    else:
-        draft.take(line.at, ("database",), name, why="it leads to the lab's HAProxy")
+def _expanded(source: Source, draft: Draft, section: str, seen: list[Path]) -> Iterator[Assignment]:
+    """Yield each line, with those of included files in place. ``section`` is the one that the file begins in."""
+    for line in assignments(source):
+        here = line.section.lower() or section
+        if line.value.startswith("%include"):
+            for other in included(draft, line.at, line.value.removeprefix("%include").strip(), seen):
+                yield from _expanded(other, draft, here, seen)
+        else:
+            yield replace(line, section=here, name=line.name.lower() if here == "pgbouncer" else line.name)
+
+
+def _database(draft: Draft, lines: Mapping[str, Assignment]) -> Assignment | None:
+    """Return the entry through which the application's database is reached."""
+    names = {name: connection_options(line.value).get("dbname", name) for name, line in lines.items()}
+    known = draft.settings.get(("database",), (None,))[0]
+    fitting = [
+        entry
+        for entry, name in names.items()
+        if name == known or (known is None and _DATABASE.fullmatch(name) and name not in _BUILT_IN)
+    ]
+    chosen = lines.get(next(iter(fitting or (["*"] if "*" in lines else lines)), ""))
+    for entry, line in lines.items():
+        if entry == "*":
+            draft.accept(line.at, "every database, on the primary")
+        elif line is chosen and fitting:
+            draft.take(line.at, ("database",), names[entry], why="it leads to the lab's HAProxy")
+        else:
+            draft.leave_out(line.at, "a lab has one database for the application, and every lab has postgres")
+    return chosen
+
+
+def _pool(draft: Draft, database: Assignment | None, users: Mapping[str, Assignment]) -> None:
+    """Take the pool's settings of the database, and above them those of the application's user."""
+    options = connection_options(database.value) if database else {}
+    user = users.get(options.get("user") or str(draft.settings.get(("user",), ("",))[0]))
+    for precedence, line in enumerate((database, user), start=Precedence.OVERRIDE):
+        for option, value in connection_options(line.value if line else "").items():
+            if line is not None and option in _OF_POOL:
+                draft.take(line.at, ("pgbouncer", _OF_POOL[option]), value, precedence=precedence)
+    mode = draft.settings.get(("pgbouncer", "pool_mode"), (_DEFAULTS["pool_mode"],))[0]
+    for line in users.values():
+        if line is not user:
+            draft.leave_out(line.at, "a lab has one user")
+            if (own := connection_options(line.value).get("pool_mode", mode)) != mode:
+                draft.warn(line.at, f"this user has pool_mode {shown(own)}, but the lab's user has {mode}")
 
 
 def _setting(draft: Draft, line: Assignment) -> None:
-    name = line.name.lower()
+    name = line.name
     if name in _OURS or name in _FILES:
         draft.leave_out(line.at, "the lab decides where its PgBouncer listens and writes")
     elif name in _AUTH or name in _USERS or is_secret(name):
         draft.leave_out(line.at, "the lab has its own roles and passwords")
     elif "_tls_" in name:
         draft.leave_out(line.at, "the lab does not have your certificates; tls=on generates some")
-    elif name == "include":
-        draft.leave_out(line.at, "import that file too")
     elif line.value == "":
         draft.leave_out(line.at, "it is empty")
-    elif name == "ignore_startup_parameters" and "options" not in line.value.split(","):
+    elif name == "ignore_startup_parameters" and "options" not in re.split(r"[,\s]+", line.value):
         why = "with options added, which Outlast's clients send"
         draft.take(line.at, ("pgbouncer", name), f"{line.value},options", why=why)
     else:

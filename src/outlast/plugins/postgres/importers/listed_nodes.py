@@ -1,0 +1,46 @@
+"""The servers that a proxy lists, as nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from outlast.config.importers.base import At
+from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, DraftNode
+
+
+@dataclass(frozen=True, slots=True)
+class ListedServer:
+    """A server in one of a proxy's lists. ``port`` is None if it is not PostgreSQL's own."""
+
+    at: At
+    name: str
+    host: str
+    port: int | None
+
+
+def listed_nodes(draft: Draft, lists: Sequence[Sequence[ListedServer]]) -> dict[ListedServer, DraftNode]:
+    """Return each server's node, added to the draft if it is new.
+
+    Two ports of one host in one list are two nodes, and so are two hosts that have the same label.
+    """
+    servers = [server for listed in lists for server in listed]
+    shared = {
+        one.host
+        for listed in lists
+        for one in listed
+        if any(other.host == one.host and other.port != one.port for other in listed)
+    }
+
+    def place(server: ListedServer) -> str:
+        is_shared = server.host in shared and server.host not in LOOPBACK
+        return f"{server.host}:{server.port}" if is_shared else server.host
+
+    nodes = {}
+    for server in servers:
+        is_reused = any(other.name == server.name and place(other) != place(server) for other in servers)
+        name = server.name if server.name and not is_reused else ""
+        if not name and server.host[:1].isalpha() and server.host not in (*shared, *LOOPBACK):
+            name = server.host
+        nodes[server] = draft.node(name, place(server), server.port, server.at)
+    return nodes
