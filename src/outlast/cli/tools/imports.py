@@ -1,19 +1,20 @@
-"""``outlast import``: a cluster file from people's own configurations."""
+"""``outlast import``: a cluster file from the user's own configuration."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from outlast.cli.console import ERR
 from outlast.cli.options import OutputFile, json_option
-from outlast.cli.output import print_json, write_file
-from outlast.clusters.spec_refusal import spec_refusal
+from outlast.cli.output import MANNER, print_json, write_file
 from outlast.config import to_document
-from outlast.config.importers.base import Action, ImportNote
+from outlast.config.importers.base import Action, At, ImportNote
 from outlast.config.importers.registry import IMPORTERS
-from outlast.config.writing import written
+from outlast.plugins.postgres.importers.cluster_file import checked, cluster_text
+from outlast.plugins.postgres.importers.evidence import ImportedFact, ImportOptions, location
 from outlast.plugins.postgres.importers.importing import Imported, import_files
 from outlast.plugins.postgres.importers.this_machine import ThisMachine
 from outlast.report.literal import literal_text
@@ -30,67 +31,87 @@ if TYPE_CHECKING:
 @click.option(
     "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write here instead of to stdout."
 )
+@click.option("--system", metavar="NAME", help="Override the cluster manager.")
 @click.option("--nodes", type=click.IntRange(1, 32), metavar="N", help="Override the number of nodes.")
+@click.option("--cluster", metavar="NAME", help="The cluster to import, if the files describe several.")
+@click.option("--set", "settings", multiple=True, metavar="KEY=VALUE", help="Override a key of the cluster.")
 @json_option
 def import_(
-    files: tuple[str, ...], format_: str | None, out_file: str | None, nodes: int | None, *, as_json: bool
+    files: tuple[str, ...],
+    format_: str | None,
+    out_file: str | None,
+    nodes: int | None,
+    *,
+    as_json: bool,
+    **stated: Any,
 ) -> None:
-    """Convert your configuration to a cluster file, and report how each line was used.
+    """Convert your configuration to a cluster file.
 
-    Several files make one cluster: a patroni.yml of each node, haproxy.cfg and pgbouncer.ini; a pgpool.conf; a
-    docker-compose.yml with what it mounts; an operator's manifest; an autobase inventory with its variables. Passwords
-    are left out.
+    All the files describe one cluster. The report gives its manager, nodes, roles, synchronous mode, timing and
+    PostgreSQL version, each as read, assumed or unknown. With -v it also shows how each line was used. Passwords are
+    left out.
     """
-    imported = import_files(files, ThisMachine(), format_=format_, nodes=nodes)
-    text = f"# Made by outlast import from {', '.join(files)}.\n{written(imported.spec)}"
-    illegal = spec_refusal(imported.spec)
+    options = ImportOptions(nodes=nodes, **stated)
+    imported = checked(import_files(files, ThisMachine(), format_=format_, options=options), files)
+    text = cluster_text(imported, files)
     if out_file is not None:
         write_file(out_file, text)
     if as_json:
-        print_json(
-            {
-                "file": out_file,
-                "name": imported.spec.name,
-                "system": imported.spec.system,
-                "cluster": to_document(imported.spec),
-                "text": text,
-                "refused": illegal,
-                "notes": [_document(note) for note in imported.notes],
-            }
-        )
+        print_json(_document(imported, out_file, text))
         return
-    for note in imported.notes:
-        ERR.print(literal_text(_line(note)))
-    ERR.print(literal_text(_summary(imported)))
-    if (major := imported.spec.version) is not None and ThisMachine().major(major) is None:
-        ERR.print(literal_text(f"this machine lacks PostgreSQL {major}: outlast install postgresql {major}"))
-    if illegal:
-        ERR.print(literal_text(f"outlast validate will refuse it: {illegal}"))
+    for line in _report(imported):
+        ERR.print(literal_text(line), soft_wrap=True)
     if out_file is None:
         click.echo(text, nl=False)
     else:
         ERR.print(literal_text(f"written: {out_file}"))
 
 
-def _document(note: ImportNote) -> dict[str, JSON]:
+def _report(imported: Imported) -> Iterator[str]:
+    yield from (f"{fact.name:8} {fact.value}  [{fact.source}]" for fact in imported.facts)
+    yield from (f"warning: {warning}" for warning in imported.warnings)
+    if MANNER.verbose:
+        yield from map(_note_line, imported.notes)
+    spec, counts = imported.spec, ", ".join(f"{len(imported.of(action))} {action}" for action in Action)
+    more = "" if MANNER.verbose else " (-v lists them)"
+    yield f"cluster {spec.name}: {spec.system}, {len(spec.nodes)} nodes; lines: {counts}{more}"
+
+
+def _note_line(note: ImportNote) -> str:
+    key = f" {note.at.key}" if note.at.key else ""
+    return f"{note.action.value:8}  {location(note.at)}{key}: {note.words}"
+
+
+def _document(imported: Imported, out_file: str | None, text: str) -> dict[str, JSON]:
     return {
-        "file": note.at.file,
-        "line": note.at.line,
-        "key": note.at.key,
-        "action": note.action.value,
-        "words": note.words,
+        "file": out_file,
+        "name": imported.spec.name,
+        "system": imported.spec.system,
+        "facts": {fact.name.value: _fact(fact) for fact in imported.facts},
+        "warnings": [{**_place(warning.at), "text": warning.text} for warning in imported.warnings],
+        "cluster": to_document(imported.spec),
+        "text": text,
+        "refused": None,  # a refused cluster is an error
+        "notes": [
+            {**_place(note.at), "action": note.action.value, "words": note.words} for note in imported.notes
+        ],
     }
 
 
-def _line(note: ImportNote) -> str:
-    place = note.at.file if note.at.line is None else f"{note.at.file}:{note.at.line}"
-    key = f" {note.at.key}" if note.at.key else ""
-    return f"{note.action.value:8}  {place}{key}: {note.words}"
+def _fact(fact: ImportedFact) -> dict[str, JSON]:
+    evidence = fact.evidence
+    return {
+        "value": fact.value,
+        "basis": evidence.basis.value,
+        "reason": evidence.reason or None,
+        **_place(evidence.at),
+    }
 
 
-def _summary(imported: Imported) -> str:
-    counts = ", ".join(f"{len(imported.of(action))} {action}" for action in Action)
-    return f"cluster {imported.spec.name}: {imported.spec.system}, {len(imported.spec.nodes)} nodes; lines: {counts}"
+def _place(at: At | None) -> dict[str, JSON]:
+    if at is None:
+        return {"file": None, "line": None, "key": None}
+    return {"file": at.file, "line": at.line, "key": at.key}
 
 
 COMMANDS: Final = (import_,)

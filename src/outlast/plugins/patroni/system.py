@@ -17,7 +17,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec, NodeSpec
@@ -40,7 +40,7 @@ from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.server import PostgresServer
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR, hba_lines, own_parameters
-from outlast.plugins.postgres.system import PostgresSystem
+from outlast.plugins.postgres.system import PostgresSystem, ProgramDefaults
 from outlast.systems import credentials, http
 from outlast.systems.base import Progress
 from outlast.systems.builds import printed_version
@@ -104,6 +104,16 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
 
     def __init__(self, timeouts: PatroniTimeouts = TIMEOUTS) -> None:
         self._timeouts = timeouts
+
+    def timing_settings(self, spec: ClusterSpec) -> Mapping[tuple[str, ...], str]:
+        """Return ttl, loop_wait and retry_timeout."""
+        return {("patroni", key): f"{value} s" for key, value in asdict(settings.timing(spec)).items()}
+
+    def program_defaults(self) -> ProgramDefaults:
+        """Patroni's own wal_keep_size is the lab's."""
+        defaults = super().program_defaults()
+        del defaults["postgresql", "parameters", "wal_keep_size"]
+        return defaults
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""

@@ -30,7 +30,7 @@ from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.seed import SUPERUSER, copy_seed, run_single_user
 from outlast.plugins.postgres.servers.server import PostgresServer, postmaster_pids
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR
-from outlast.plugins.postgres.system import PostgresSystem
+from outlast.plugins.postgres.system import PostgresSystem, ProgramDefaults
 from outlast.systems import credentials
 from outlast.systems.base import Progress, Role
 from outlast.systems.builds import printed_version, program_of
@@ -70,6 +70,15 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
 
     def __init__(self, timeouts: KeeperTimeouts = TIMEOUTS) -> None:
         self._timeouts = timeouts
+
+    def timing_settings(self, spec: ClusterSpec) -> Mapping[tuple[str, ...], str]:
+        """Return the monitor's timeouts that make up a failover."""
+        keys = ("health_check_period", "node_considered_unhealthy_timeout", "primary_demote_timeout")
+        return {("pg_auto_failover", key): f"{settings.pace(spec)[key] / 1000:g} s" for key in keys}
+
+    def program_defaults(self) -> ProgramDefaults:
+        """pg_auto_failover is synchronous by default."""
+        return {**super().program_defaults(), ("sync",): ("on", "pg_auto_failover's default")}
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""

@@ -59,6 +59,16 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
     compose = on_demand(".compose:EXPORT")
     monitoring = on_demand(".monitoring:MONITORING")
 
+    def timing_settings(self, spec: ClusterSpec) -> Mapping[tuple[str, ...], str]:
+        """Return the settings of the health check."""
+        pace = settings.pace(spec)
+        return {
+            ("pgpool", "health_check_period"): f"{pace.period_s} s",
+            ("pgpool", "health_check_timeout"): f"{pace.timeout_s} s",
+            ("pgpool", "health_check_max_retries"): str(pace.retries),
+            ("pgpool", "health_check_retry_delay"): f"{pace.delay_s} s",
+        }
+
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
         if not settings.balancers(spec):

@@ -26,7 +26,11 @@ class PostgresqlSpec:
 
 
 POSTGRESQL: Final = ClusterSection(
-    "postgresql", PostgresqlSpec, "settings of every server", needs_servers=True
+    "postgresql",
+    PostgresqlSpec,
+    "settings of every server",
+    needs_servers=True,
+    refusal="outlast.plugins.postgres.servers.hba:refused_rules",
 )
 
 

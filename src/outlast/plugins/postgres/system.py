@@ -25,6 +25,9 @@ from outlast.systems.on_demand import on_demand
 from outlast.systems.system import ClusterState, ClusterT, System
 from outlast.systems.weaknesses import Weakness
 
+ProgramDefaults = dict[tuple[str, ...], tuple[str | int | bool, str]]
+"""By key of the cluster file, a real program's default and a phrase that says whose it is."""
+
 
 class PostgresSystem(System[ClusterT]):
     """The base class of a PostgreSQL manager.
@@ -81,6 +84,18 @@ class PostgresSystem(System[ClusterT]):
         return (
             super().may_be_synchronous(spec) or "synchronous_standby_names" in POSTGRESQL.of(spec).parameters
         )
+
+    def timing_settings(self, spec: ClusterSpec) -> Mapping[tuple[str, ...], str]:
+        """Return the settings that decide when the manager fails over, by key, with their values and units."""
+        return {}
+
+    def program_defaults(self) -> ProgramDefaults:
+        """Return the real programs' defaults where a lab's differ. An import sets them unless a file states the key."""
+        reason = "PostgreSQL's default"
+        return {
+            ("postgresql", "parameters", "wal_retrieve_retry_interval"): ("5s", reason),
+            ("postgresql", "parameters", "wal_keep_size"): (0, reason),
+        }
 
     def reuse_obstacle(self, spec: ClusterSpec) -> str | None:
         """Everything but a backup repository can be reset."""

@@ -48,6 +48,13 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
     manager_starts_server = False
     rendered_programs = on_demand(".defaults:rendered")
 
+    def timing_settings(self, spec: ClusterSpec) -> Mapping[tuple[str, ...], str]:
+        """Return how often repmgrd checks the primary, and how it retries."""
+        return {
+            ("repmgr", key): str(value) if key == "reconnect_attempts" else f"{value} s"
+            for key, value in settings.timing(spec).items()
+        }
+
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
         return settings.illegal(spec) or refused_parameters(spec, settings.find)

@@ -52,11 +52,31 @@ class Evidence:
 
 
 @dataclass(frozen=True, slots=True)
+class ImportedFact:
+    """One of the six facts: its value in the cluster file, and how it is known."""
+
+    name: Fact
+    value: str
+    evidence: Evidence
+
+    @property
+    def source(self) -> str:
+        """How it is known, as a report prints it: ``read: patroni.yml:12`` or ``assumed: REASON``."""
+        basis, at, reason = self.evidence.basis, self.evidence.at, self.evidence.reason
+        if at is None:
+            return f"{basis}: {reason}"
+        return f"{basis}: {reason} ({location(at)})" if reason else f"{basis}: {location(at)}"
+
+
+@dataclass(frozen=True, slots=True)
 class Caveat:
     """A warning: a way in which the lab may behave differently from the user's cluster."""
 
     at: At | None
     text: str
+
+    def __str__(self) -> str:
+        return self.text if self.at is None else f"{location(self.at)}: {self.text}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,3 +94,8 @@ class ImportOptions:
     nodes: int | None = None
     cluster: str | None = None
     settings: tuple[str, ...] = ()
+
+
+def location(at: At) -> str:
+    """Return ``file:line``, or the file alone if the line is not known."""
+    return at.file if at.line is None else f"{at.file}:{at.line}"

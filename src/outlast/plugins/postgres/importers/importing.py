@@ -1,143 +1,173 @@
-"""Several files made into one cluster, as this machine can run it."""
+"""Reads a user's files as one cluster: collects the evidence, settles it, and derives the facts."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import Any
 
 from outlast.config.cluster import ClusterSpec
-from outlast.config.importers.base import Action, ImportNote, Source
+from outlast.config.document import dotted
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import Action, At, ImportNote, Source
 from outlast.config.importers.registry import importer_of
+from outlast.config.overrides import apply_overrides
 from outlast.config.validate import validate
 from outlast.errors import ConfigError
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.builds.chosen import PRELOADS as PRELOADS
+from outlast.plugins.postgres.importers import conflicts, sync_guard
+from outlast.plugins.postgres.importers.draft import Draft, cluster_name
+from outlast.plugins.postgres.importers.evidence import Basis, Caveat, Fact, ImportedFact, ImportOptions
+from outlast.plugins.postgres.importers.facts import facts_of
+from outlast.plugins.postgres.importers.fitting import fit_to_machine
 from outlast.plugins.postgres.importers.machine import Machine
+from outlast.plugins.postgres.importers.options import normalised, setting_option, withdraw_overridden
+from outlast.plugins.postgres.system import PostgresSystem
+from outlast.systems.registry import system
 
-PRELOADS = ("shared_preload_libraries", "session_preload_libraries", "local_preload_libraries")
+_CHECKSUMS_BY_DEFAULT = 18
+"""The first PostgreSQL whose initdb turns data checksums on."""
 
 
 @dataclass(frozen=True, slots=True)
 class Imported:
-    """What files came to. notes: in the order of the files and their lines."""
+    """The result of an import.
+
+    Attributes:
+        spec: The cluster.
+        notes: How each line was used, in the order of the files and their lines.
+        facts: The manager, nodes, roles, synchronous mode, timing and version, and how each is known.
+        warnings: How the lab may behave differently from the user's cluster.
+    """
 
     spec: ClusterSpec
     notes: tuple[ImportNote, ...]
+    facts: tuple[ImportedFact, ...] = ()
+    warnings: tuple[Caveat, ...] = ()
 
     def of(self, action: Action) -> tuple[ImportNote, ...]:
         """Return the notes of what was taken, changed or left out."""
         return tuple(note for note in self.notes if note.action is action)
 
+    def fact(self, name: Fact | str) -> ImportedFact:
+        """Return one of the six facts."""
+        return {str(fact.name): fact for fact in self.facts}[name]
+
 
 def import_files(
-    files: Sequence[str], machine: Machine, *, format_: str | None = None, nodes: int | None = None
+    files: Sequence[str],
+    machine: Machine,
+    *,
+    format_: str | None = None,
+    nodes: int | None = None,
+    options: ImportOptions | None = None,
 ) -> Imported:
-    """Return the cluster that files describe together. format_: what all of them are; guessed when None.
+    """Return the cluster that files describe together.
 
-    nodes: how many there are to be; else as many as the files name. Raises ConfigError naming file, line and key.
+    Args:
+        files: The paths of the files.
+        machine: The programs that the lab will run.
+        format_: The kind of all the files. By default, each file's kind is detected.
+        nodes: Short for ``options.nodes``.
+        options: What the user states beside the files.
+
+    Raises:
+        ConfigError: A file is invalid, or the evidence is missing or contradictory.
     """
+    options = options or ImportOptions()
+    options = normalised(options if nodes is None else replace(options, nodes=nodes))
     sources = [Source.read(file) for file in dict.fromkeys(files)]
-    draft = Draft(machine)
-    read = [(importer_of(source, format_), source) for source in sources]
-    for importer, source in sorted(read, key=lambda entry: entry[0].rank):
+    draft = _read_cluster(sources, machine, format_, options)
+    conflicts.check_manager(draft)
+    conflicts.check_understood(draft, files)
+    manager = system(draft.system)
+    rules = manager if isinstance(manager, PostgresSystem) else None
+    if rules is not None:
+        _add_program_defaults(draft, rules)
+    stated_sync = sync_guard.stated_sync(draft)
+    withdraw_overridden(draft)
+    conflicts.check_cluster(draft)
+    fit_to_machine(draft)
+    spec = _spec(draft, files)
+    timing = rules.timing_settings(spec) if rules is not None else {}
+    conflicts.check_settings(draft, timing)
+    result = Imported(spec, _sorted_notes(draft, files), facts_of(draft, spec, timing))
+    sync_guard.warn_if_weaker(draft, stated_sync, spec)
+    sync_guard.warn_if_unseen(draft, spec, result.fact(Fact.SYNC).evidence, sources)
+    _warn_of_substitutes(draft, result, timing)
+    return replace(result, warnings=tuple(dict.fromkeys(draft.warnings)))
+
+
+def _read(sources: Sequence[Source], machine: Machine, format_: str | None, options: ImportOptions) -> Draft:
+    draft = Draft(machine, options=options)
+    readers = [(importer_of(source, format_), source) for source in sources]
+    for importer, source in sorted(readers, key=lambda entry: entry[0].rank):
         importer.read(source, draft)
-    _fit_postgresql(draft)
-    _fit_programs(draft)
-    document = draft.document([source.file for source in sources], nodes)
-    if "name" not in document.data:
-        document = document.with_value(("name",), "imported", document.place(()))
-    try:
-        spec = validate(ClusterSpec, document)
-    except ConfigError as error:
-        raise ConfigError(
-            error.reason,
-            file=error.file,
-            key=error.key,
-            line=error.line,
-            hint=error.hint or "mend it in a copy of the file",
-        ) from error
-    rank = {source.file: place for place, source in enumerate(sources)}
-    notes = sorted(
-        dict.fromkeys(draft.notes), key=lambda entry: (rank.get(entry.at.file, len(rank)), entry.at.line or 0)
+    return draft
+
+
+def _read_cluster(
+    sources: Sequence[Source], machine: Machine, format_: str | None, options: ImportOptions
+) -> Draft:
+    """Read the files. If they name several clusters, read only those that fit ``--cluster``."""
+    draft = _read(sources, machine, format_, options)
+    if options.cluster is None or ("name",) not in draft.disputed:
+        return draft
+    wanted = cluster_name(options.cluster)
+    alone = {source: _read([source], machine, format_, options).settings.get(("name",)) for source in sources}
+    others = {source: name for source, name in alone.items() if name is not None and name[0] != wanted}
+    if all(source in others for source, name in alone.items() if name is not None):
+        return draft
+    draft = _read([source for source in sources if source not in others], machine, format_, options)
+    draft.selected = True
+    for name, at in others.values():
+        draft.leave_out(At(at.file, at.line, ""), f"the whole file: it describes the cluster {name}")
+    return draft
+
+
+def _add_program_defaults(draft: Draft, rules: PostgresSystem[Any]) -> None:
+    """Give the real programs' defaults to the keys for which a lab has its own."""
+    for path, (value, reason) in rules.program_defaults().items():
+        draft.default(path, value, reason)
+    version, _ = draft.settings.get(("production_version",), ("", None))
+    major = str(version).partition(".")[0]
+    if major.isdecimal() and int(major) < _CHECKSUMS_BY_DEFAULT:
+        draft.default(("checksums",), value=False, reason="initdb's default")
+
+
+def _spec(draft: Draft, files: Sequence[str]) -> ClusterSpec:
+    document = draft.document(files, draft.options.nodes)
+    document = apply_overrides(
+        document, draft.options.settings, has_setting=ClusterSpec.has_setting, what="cluster"
     )
-    return Imported(spec, tuple(notes))
+    try:
+        return validate(ClusterSpec, document)
+    except ConfigError as error:
+        override = f"--set {error.key or 'KEY'}=VALUE"
+        hint = f"correct it in a copy of the file, or override it with {override}" if error.line else None
+        raise ConfigError(
+            error.reason, file=error.file, key=error.key, line=error.line, hint=error.hint or hint
+        ) from error
 
 
-def _fit_postgresql(draft: Draft) -> None:
-    """Choose a version that has the libraries, leave out those that none has, and what PostgreSQL refuses."""
-    libraries: list[str] = []
-    for setting in PRELOADS:
-        value, _ = draft.settings.get(("postgresql", "parameters", setting), ("", None))
-        libraries += [name.strip().strip("'\"") for name in str(value).split(",") if name.strip()]
-    version = draft.settings.get(("version",))
-    major = version[0] if version is not None else None
-    assert major is None or isinstance(major, int)
-    wanted = tuple(libraries)
-    if major is None and (lacking := draft.machine.lacking(None, wanted)):
-        better = draft.machine.with_libraries(wanted)
-        if better is not None and len(draft.machine.lacking(better, wanted)) < len(lacking):
-            major = better
-            at = next(
-                draft.settings["postgresql", "parameters", library][1]
-                for library in PRELOADS
-                if ("postgresql", "parameters", library) in draft.settings
-            )
-            draft.take(
-                at, ("version",), major, why="the version on this machine that has the libraries to preload"
-            )
-    for setting in PRELOADS:
-        _fit_preload(draft, setting, major)
-    own = {
-        path[2]: value
-        for path, (value, _) in draft.settings.items()
-        if path[:2] == ("postgresql", "parameters")
-    }
-    preloads = {
-        str(name): "on" if value is True else "off" if value is False else str(value)
-        for name, value in own.items()
-    }
-    for name, reason in draft.machine.refused(major, preloads).items():
-        _drop(draft, ("postgresql", "parameters", name), reason)
+def _sorted_notes(draft: Draft, files: Sequence[str]) -> tuple[ImportNote, ...]:
+    rank = {file: place for place, file in enumerate(dict.fromkeys(files))}
+    return tuple(
+        sorted(
+            dict.fromkeys(draft.notes),
+            key=lambda note: (rank.get(note.at.file, len(rank)), note.at.line or 0),
+        )
+    )
 
 
-def _fit_preload(draft: Draft, setting: str, major: int | None) -> None:
-    path = ("postgresql", "parameters", setting)
-    if path not in draft.settings:
-        return
-    value, at = draft.settings[path]
-    names = [name.strip().strip("'\"") for name in str(value).split(",") if name.strip()]
-    lacking = draft.machine.lacking(major, tuple(names))
-    if not lacking:
-        return
-    kept = [name for name in names if name not in lacking]
-    other = draft.machine.with_libraries(lacking)
-    has = other is not None and not draft.machine.lacking(other, lacking)
-    offer = f"version={other} has it" if has else "no PostgreSQL on this machine has it"
-    why = f"{', '.join(lacking)} is not in the PostgreSQL that will run; {offer}"
-    if kept:
-        draft.settings[path] = (",".join(kept), at)
-        draft.notes[:] = [note for note in draft.notes if not note.words.startswith(f"{'.'.join(path)}:")]
-        draft.change(at, f"{setting}: {','.join(kept)}; {why}")
-    else:
-        _drop(draft, path, why)
-
-
-def _fit_programs(draft: Draft) -> None:
-    for kind, refused in (
-        ("pgpool", draft.machine.refused_by_pgpool),
-        ("pgbouncer", draft.machine.refused_by_pgbouncer),
-    ):
-        own = {str(path[1]): str(value) for path, (value, _) in draft.settings.items() if path[0] == kind}
-        for name, reason in refused(own).items():
-            _drop(draft, (kind, name), reason)
-
-
-def _drop(draft: Draft, path: tuple[str, ...], why: str) -> None:
-    """Leave out what a draft had taken, and say that instead."""
-    del draft.settings[path]
-    key = ".".join(path)
-    draft.notes[:] = [
-        replace(note, action=Action.LEFT_OUT, words=why)
-        if note.words.startswith(f"{key}:") and note.action is not Action.LEFT_OUT
-        else note
-        for note in draft.notes
-    ]
+def _warn_of_substitutes(draft: Draft, result: Imported, timing: Mapping[Path, str]) -> None:
+    """Warn where the lab runs another manager, version or timing than the user may expect."""
+    spec = result.spec
+    if result.fact(Fact.MANAGER).evidence.basis is Basis.UNKNOWN:
+        draft.warn(None, f"the manager is unknown, so the lab runs {spec.system}; --system chooses another")
+    stated, at = draft.settings.get(("production_version",), (None, None))
+    if stated is not None and str(stated).partition(".")[0] != str(spec.version):
+        draft.warn(at, f"the lab does not run your PostgreSQL {stated}")
+    pinned = [dotted(path) for path in timing if path in draft.settings or path in draft.defaults]
+    if pinned and (option := setting_option(draft, ("profile",))):
+        draft.warn(option, f"does not change {', '.join(pinned)}; --set those keys too")

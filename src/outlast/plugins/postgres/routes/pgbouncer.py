@@ -185,7 +185,13 @@ def refusals(parameters: Mapping[str, str]) -> dict[str, str]:
             )
             matches = [_REFUSED.search(line) for line in done.stderr.splitlines()]
             said = {(match[1] or match[2]): match[0] for match in reversed(matches) if match is not None}
-            return {name: f"PgBouncer says: {text}" for name, text in said.items() if name in parameters}
+            if refused := {
+                name: f"PgBouncer says: {text}" for name, text in said.items() if name in parameters
+            }:
+                # It stops at the first setting that it refuses.
+                return refused | refusals(
+                    {name: value for name, value in parameters.items() if name not in refused}
+                )
     return {}
 
 

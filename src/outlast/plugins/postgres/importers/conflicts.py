@@ -1,0 +1,81 @@
+"""Refuses an import whose evidence is missing or contradictory, and names the option that settles it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import Final
+
+from outlast.config.document import dotted
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import Action, At, shown
+from outlast.plugins.postgres.importers.draft import DEFINITE, Draft
+from outlast.plugins.postgres.importers.evidence import Basis, location
+
+_DECISIVE: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",), ("version",))
+
+
+def check_understood(draft: Draft, files: Sequence[str]) -> None:
+    """Raise ConfigError if the files gave no node, service, setting or fact."""
+    settings = set(draft.settings) - {("name",)}
+    has_read = any(item.basis is Basis.READ for items in draft.evidence.values() for item in items)
+    _, named_at = draft.settings.get(("name",), (None, None))
+    has_taken = any(note.action is Action.TAKEN and note.at != named_at for note in draft.notes)
+    has_members = bool(draft.nodes or draft.services or draft.dcs)
+    if not (has_members or settings or has_read or has_taken or draft.without_servers):
+        raise At(files[0], None, "").error(
+            "has no server or setting that Outlast understands",
+            hint="if it was taken for the wrong kind of file, name the right one with --format",
+        )
+
+
+def check_manager(draft: Draft) -> None:
+    """Raise ConfigError unless the evidence or ``--system`` decides on one manager."""
+    chosen = draft.options.system
+    for name, at in draft.unsupported.items():
+        if chosen is None:
+            raise at.error(
+                f"this cluster is managed by {name}, which Outlast cannot run",
+                hint="to test the same servers under another manager, choose one with --system",
+            )
+        draft.warn(at, f"{chosen} replaces {name}, so the failover of {name} is not tested")
+    needed = min(DEFINITE, max((strength for strength, _ in draft.claims.values()), default=0))
+    rivals = {name: at for name, (strength, at) in draft.claims.items() if strength >= needed}
+    if chosen is None and len(rivals) > 1:
+        found = " and ".join(f"{name} ({location(at)})" for name, at in rivals.items())
+        raise list(rivals.values())[-1].error(
+            f"the files describe different managers: {found}",
+            hint=f"choose one with {' or '.join(f'--system {name}' for name in rivals)}",
+        )
+    for name, at in rivals.items():
+        if chosen not in (None, name) and needed == DEFINITE:
+            draft.warn(at, f"the files describe {name}, but the lab runs {chosen} because of --system")
+
+
+def check_cluster(draft: Draft) -> None:
+    """Raise ConfigError if the files describe two clusters, or not the one that ``--cluster`` names."""
+    name, first = draft.settings.get(("name",), (None, None))
+    if first is not None and ("name",) in draft.disputed:
+        other, at = draft.disputed["name",]
+        raise at.error(
+            f"the files describe two clusters: {shown(name)} ({location(first)}) and {shown(other)}",
+            hint="choose one with --cluster NAME; if they are one cluster, use --set name=NAME",
+        )
+    wanted = draft.options.cluster
+    if wanted is not None and not draft.selected and name != wanted:
+        raise At(f"--cluster {wanted}", None, "").error(
+            "the files describe no cluster of that name",
+            hint=f"they describe {shown(name)}" if name else "they name no cluster, so leave the option out",
+        )
+
+
+def check_settings(draft: Draft, timing: Collection[Path]) -> None:
+    """Raise ConfigError if equal sources disagree on one of the six facts. Warn if they disagree on another key."""
+    for path, (other, at) in draft.disputed.items():
+        if path not in draft.settings:
+            continue
+        value, first = draft.settings[path]
+        key = dotted(path)
+        text = f"{key} is {shown(other)} here, but {shown(value)} at {location(first)}"
+        if path in _DECISIVE or path in timing:
+            raise at.error(text, hint=f"choose with --set {key}={shown(value)} or --set {key}={shown(other)}")
+        draft.warn(at, f"{text}; the lab uses {shown(value)} unless you --set {key}")

@@ -1,0 +1,155 @@
+"""Derives the six facts from the finished cluster, and finds how each one is known."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import At, shown
+from outlast.plugins.postgres.importers.draft import DEFINITE, Draft
+from outlast.plugins.postgres.importers.evidence import Basis, Evidence, Fact, ImportedFact, Precedence
+from outlast.plugins.postgres.importers.options import setting_option
+from outlast.plugins.postgres.section import POSTGRESQL
+
+SYNC_KEYS: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",))
+_NAMES_SHOWN: Final = 5
+
+
+def facts_of(draft: Draft, spec: ClusterSpec, timing: Mapping[Path, str]) -> tuple[ImportedFact, ...]:
+    """Return the six facts. timing: the manager's timing settings with their values in the cluster."""
+    has_manager_config = draft.claims.get(spec.system, (0,))[0] >= DEFINITE
+    unseen = Evidence(Basis.UNKNOWN, reason="none of these files sets it")
+    default = Evidence(Basis.ASSUMED, reason=f"{spec.traits.title or spec.system}'s default")
+    unstated = default if has_manager_config else unseen
+    newest = Evidence(Basis.UNKNOWN, reason="no file states it; --set version=N does")
+    paces = ", ".join(f"{path[-1]} {value}" for path, value in timing.items())
+    no_timing = Evidence(Basis.ASSUMED, reason="no manager sets it, so Outlast's operator fails over")
+    return (
+        ImportedFact(Fact.MANAGER, spec.system, _manager(draft)),
+        ImportedFact(Fact.NODES, _nodes_text(spec), _nodes(draft)),
+        ImportedFact(Fact.ROLES, _roles_text(spec), _roles(draft)),
+        ImportedFact(Fact.SYNC, _sync_text(spec), _setting(draft, Fact.SYNC, SYNC_KEYS, unstated)),
+        ImportedFact(
+            Fact.TIMING,
+            paces or f"profile {spec.profile}",
+            _setting(draft, Fact.TIMING, [*timing, ("profile",)], unstated if timing else no_timing),
+        ),
+        ImportedFact(
+            Fact.VERSION,
+            _version_text(draft, spec),
+            _setting(draft, Fact.VERSION, [("version",), ("production_version",)], newest),
+        ),
+    )
+
+
+def _recorded(draft: Draft, fact: Fact, *bases: Basis) -> Evidence | None:
+    """Return the first evidence that a reader recorded, trying the bases in order."""
+    items = draft.evidence.get(fact, [])
+    return next((item for basis in bases for item in items if item.basis is basis), None)
+
+
+def _option(text: str) -> Evidence:
+    return Evidence(Basis.READ, At(text, None, ""))
+
+
+def _setting(draft: Draft, fact: Fact, paths: Sequence[Path], otherwise: Evidence) -> Evidence:
+    """Return how a fact that consists of settings is known."""
+    if option := next(filter(None, (setting_option(draft, path) for path in paths)), None):
+        return Evidence(Basis.READ, option)
+    if path := next((path for path in paths if path in draft.settings), None):
+        at = draft.settings[path][1]
+        is_weak = draft.precedences.get(path, Precedence.FILE) < Precedence.FILE
+        assumed = (item for item in draft.evidence.get(fact, []) if item.basis is Basis.ASSUMED)
+        return next((item for item in assumed if is_weak or item.at == at), Evidence(Basis.READ, at))
+    defaults = (
+        Evidence(Basis.ASSUMED, reason=draft.defaults[path][1]) for path in paths if path in draft.defaults
+    )
+    return _recorded(draft, fact, Basis.READ, Basis.UNKNOWN, Basis.ASSUMED) or next(defaults, otherwise)
+
+
+def _manager(draft: Draft) -> Evidence:
+    if draft.options.system is not None:
+        return _option(f"--system {draft.options.system}")
+    if recorded := _recorded(draft, Fact.MANAGER, Basis.READ):
+        return recorded
+    strength, at = draft.claims.get(draft.system, (0, None))
+    assumed = _recorded(draft, Fact.MANAGER, Basis.ASSUMED)
+    if strength >= DEFINITE:
+        return assumed or Evidence(Basis.READ, at)
+    if recorded := assumed or _recorded(draft, Fact.MANAGER, Basis.UNKNOWN):
+        return recorded
+    if at is None:
+        return Evidence(Basis.UNKNOWN, reason="no file names one")
+    if any(kind == draft.system for kind, _ in draft.services.values()):
+        return Evidence(Basis.READ, at)  # the proxy is the manager
+    return Evidence(Basis.ASSUMED, at, "the closest match; --system chooses another")
+
+
+def _nodes(draft: Draft) -> Evidence:
+    if draft.options.nodes is not None:
+        return _option(f"--nodes {draft.options.nodes}")
+    described = len(draft.nodes) - draft.added_nodes
+    if not described:
+        no_server = Evidence(Basis.UNKNOWN, reason="the files name no server; --nodes sets the number")
+        return _recorded(draft, Fact.NODES, Basis.UNKNOWN) or no_server
+    if draft.added_nodes:
+        return Evidence(
+            Basis.ASSUMED, draft.nodes[0].at, "the files describe one node; --nodes sets the number"
+        )
+    return _recorded(draft, Fact.NODES, Basis.READ, Basis.ASSUMED) or Evidence(Basis.READ, draft.nodes[0].at)
+
+
+def _roles(draft: Draft) -> Evidence:
+    if option := setting_option(draft, ("nodes",)):
+        return Evidence(Basis.READ, option)
+    if recorded := _recorded(draft, Fact.ROLES, Basis.READ, Basis.ASSUMED):
+        return recorded
+    if primary := next((node for node in draft.nodes if node.role == "primary"), None):
+        return Evidence(Basis.READ, primary.at)
+    first = Evidence(
+        Basis.ASSUMED, reason="no file names the primary, so the first eligible node starts as it"
+    )
+    return _recorded(draft, Fact.ROLES, Basis.UNKNOWN) or first
+
+
+def _listed(names: Sequence[str]) -> str:
+    return ", ".join([*names[:_NAMES_SHOWN], *(["…"] if len(names) > _NAMES_SHOWN else [])])
+
+
+def _nodes_text(spec: ClusterSpec) -> str:
+    text = f"{len(spec.nodes)} ({_listed([node.name for node in spec.nodes])})"
+    others = [f"{len(spec.dcs)} {spec.traits.dcs}"] if spec.dcs else []
+    others += dict.fromkeys(service.kind for service in spec.services)
+    return f"{text} with {', '.join(others)}" if others else text
+
+
+def _roles_text(spec: ClusterSpec) -> str:
+    parts = [f"primary {spec.primary().name}"]
+    for role in ("standby", "read-only"):
+        if names := [node.name for node in spec.nodes if node.role == role]:
+            parts.append(f"{role} {_listed(names)}")
+    if priorities := [f"{node.name} {node.priority}" for node in spec.nodes if node.priority is not None]:
+        parts.append(f"priority {_listed(priorities)}")
+    return "; ".join(parts)
+
+
+def _sync_text(spec: ClusterSpec) -> str:
+    if spec.sync == "off":
+        return "off"
+    parts: list[str] = [spec.sync]
+    if spec.sync == "quorum" and spec.sync_strict:
+        parts.append("strict")
+    if spec.sync_standbys > 1:
+        parts.append(f"{spec.sync_standbys} standbys")
+    commit = shown(POSTGRESQL.of(spec).parameters.get("synchronous_commit", "on"))
+    return ", ".join(parts if commit == "on" else [*parts, f"synchronous_commit {commit}"])
+
+
+def _version_text(draft: Draft, spec: ClusterSpec) -> str:
+    runs = spec.version or draft.machine.major(None)
+    stated = spec.production_version
+    if stated is None or stated.partition(".")[0] == str(spec.version):
+        return str(stated or spec.version or f"the newest installed{f' ({runs})' if runs else ''}")
+    return f"{runs or 'the newest installed'}, in place of {stated}"

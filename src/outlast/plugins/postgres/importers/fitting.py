@@ -1,0 +1,124 @@
+"""Fits a draft to this machine: leaves out the settings that its programs would refuse."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from pydantic import JsonValue
+
+from outlast.config.importers.base import Action, shown
+from outlast.config.importers.importer import ChecksSettings
+from outlast.config.importers.registry import IMPORTERS
+from outlast.plugins.postgres.builds.chosen import PRELOADS
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.servers.hba import rule_error
+
+
+def fit_to_machine(draft: Draft) -> None:
+    """Leave out what would keep the lab from starting, with a note for each line."""
+    _fit_postgresql(draft)
+    _fit_hba(draft)
+    _fit_programs(draft)
+
+
+def _fit_postgresql(draft: Draft) -> None:
+    """Choose a version that has the libraries to preload. Leave out missing libraries and refused parameters."""
+    libraries: list[str] = []
+    for setting in PRELOADS:
+        value, _ = draft.settings.get(("postgresql", "parameters", setting), ("", None))
+        libraries += [name.strip().strip("'\"") for name in str(value).split(",") if name.strip()]
+    version = draft.settings.get(("version",))
+    major = version[0] if version is not None else None
+    assert major is None or isinstance(major, int)
+    wanted = tuple(libraries)
+    if major is None and (lacking := draft.machine.lacking(None, wanted)):
+        better = draft.machine.with_libraries(wanted)
+        if better is not None and len(draft.machine.lacking(better, wanted)) < len(lacking):
+            major = better
+            at = next(
+                draft.settings["postgresql", "parameters", library][1]
+                for library in PRELOADS
+                if ("postgresql", "parameters", library) in draft.settings
+            )
+            why = "the version on this machine that has the libraries to preload"
+            draft.take(at, ("version",), major, why=why)
+            draft.assume(Fact.VERSION, why, at)
+    for setting in PRELOADS:
+        _fit_preload(draft, setting, major)
+    own = {
+        path[2]: value
+        for path, (value, _) in draft.settings.items()
+        if path[:2] == ("postgresql", "parameters")
+    }
+    preloads = {
+        str(name): "on" if value is True else "off" if value is False else str(value)
+        for name, value in own.items()
+    }
+    _drop_refused(draft, ("postgresql", "parameters"), draft.machine.refused(major, preloads))
+
+
+def _fit_preload(draft: Draft, setting: str, major: int | None) -> None:
+    path = ("postgresql", "parameters", setting)
+    if path not in draft.settings:
+        return
+    value, at = draft.settings[path]
+    names = [name.strip().strip("'\"") for name in str(value).split(",") if name.strip()]
+    lacking = draft.machine.lacking(major, tuple(names))
+    if not lacking:
+        return
+    kept = [name for name in names if name not in lacking]
+    other = draft.machine.with_libraries(lacking)
+    has = other is not None and not draft.machine.lacking(other, lacking)
+    offer = f"version={other} has it" if has else "no PostgreSQL on this machine has it"
+    why = f"{', '.join(lacking)} is not in the PostgreSQL that will run; {offer}"
+    if kept:
+        draft.settings[path] = (",".join(kept), at)
+        draft.notes[:] = [note for note in draft.notes if not note.words.startswith(f"{'.'.join(path)}:")]
+        draft.change(at, f"{setting}: {','.join(kept)}; {why}")
+    else:
+        draft.retract(path, why)
+
+
+def _fit_hba(draft: Draft) -> None:
+    path = ("postgresql", "pg_hba")
+    rules, first = draft.settings.get(path, (None, None))
+    if not isinstance(rules, list) or first is None:
+        return
+    kept: list[JsonValue] = []
+    for rule in rules:
+        if (error := rule_error(str(rule))) is None:
+            kept.append(rule)
+            continue
+        why = f"PostgreSQL cannot load the rule {shown(rule)}: {error}"
+        taken = [
+            index
+            for index, note in enumerate(draft.notes)
+            if note.words == f"postgresql.pg_hba: {shown(rule)}" or note.words.startswith(f"{rule};")
+        ]
+        for index in taken:
+            draft.notes[index] = replace(draft.notes[index], action=Action.LEFT_OUT, words=why)
+        draft.warn(draft.notes[taken[0]].at if taken else first, f"{why}; it is left out")
+    draft.settings[path] = (kept, first)
+
+
+def _fit_programs(draft: Draft) -> None:
+    """Ask each program about its section: through the machine, or else through its importer."""
+    for section in dict.fromkeys(str(path[0]) for path in draft.settings if len(path) == 2):
+        refusals = getattr(draft.machine, f"refused_by_{section}", None)
+        if refusals is None and isinstance(importer := IMPORTERS.get(section), ChecksSettings):
+            refusals = importer.refusals
+        if refusals is not None:
+            own = {
+                str(path[1]): str(value) for path, (value, _) in draft.settings.items() if path[0] == section
+            }
+            _drop_refused(draft, (section,), refusals(own))
+
+
+def _drop_refused(draft: Draft, section: tuple[str, ...], reasons: Mapping[str, str]) -> None:
+    if reasons:
+        _, at = draft.settings[*section, next(iter(reasons))]
+        draft.warn(at, f"left out, because this machine's {section[0]} refuses them: {', '.join(reasons)}")
+    for name, reason in reasons.items():
+        draft.retract((*section, name), reason)

@@ -1,0 +1,222 @@
+"""Completes a draft's members and network, and turns it into a cluster document."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Sequence
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.document import Document, Place
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import At
+from outlast.config.sections import SECTIONS
+from outlast.config.traits import traits_of
+from outlast.plugins.postgres.importers.draft import NODES_DEFAULT, SUBNET, Draft, DraftNode, is_address
+from outlast.plugins.postgres.servers.access import own_rules
+from outlast.registry import Registry
+
+_PREFIX_MIN: Final = 16
+_PREFIX_MAX: Final = 24
+
+
+def lay_out(draft: Draft, files: Sequence[str], nodes: int | None) -> Document:
+    """Return the cluster as a document in which each value keeps its place in the user's files."""
+    if draft.without_servers is not None and not draft.nodes:
+        raise draft.without_servers.error(
+            "no container can be told to be a PostgreSQL server, by its image, build, command or name",
+            hint="name the configurations of the servers too: patroni.yml, haproxy.cfg, pgpool.conf",
+        )
+    if nodes is not None:
+        _remove_nodes(draft, nodes)
+    _add_nodes(draft, nodes, At(files[0], None, ""))
+    _drop_foreign_services(draft)
+    _drop_foreign_sections(draft)
+    _add_haproxy(draft)
+    network = _network(draft)
+    _drop_own_rules(draft, network or SUBNET)
+
+    places: dict[Path, Place] = {(): Place(files[0])}
+    data: dict[str, JsonValue] = {"name": "imported", "system": draft.system}
+    if draft.system in draft.claims:
+        places[("system",)] = _place(draft.claims[draft.system][1])
+    if network is not None:
+        data["subnet"] = network
+    data["nodes"] = [_member(draft, node, placed=network is not None) for node in draft.nodes]
+    places |= {("nodes", index): _place(node.at) for index, node in enumerate(draft.nodes)}
+    if traits_of(draft.system).dcs:
+        data["dcs"] = _dcs(draft, placed=network is not None)
+    inner_first = sorted(draft.services.items(), key=lambda entry: entry[1][0] == "pgbouncer")
+    data["services"] = [{"name": name, "kind": kind} for name, (kind, _) in inner_first]
+    for path, (value, _) in draft.defaults.items():
+        if path not in draft.settings:
+            _put(data, path, value)
+    for path, (value, at) in draft.settings.items():
+        _put(data, path, value)
+        places[path] = _place(at)
+    return Document(data, places)
+
+
+def _remove_nodes(draft: Draft, wanted: int) -> None:
+    """Remove the last nodes until the wanted number is left. The primary stays."""
+    for node in sorted(draft.nodes, key=lambda node: node.role != "primary")[wanted:]:
+        draft.nodes.remove(node)
+        draft.leave_out(node.at, f"the node {node.name}: --nodes {wanted}")
+        _drop_ports(draft, node.name)
+
+
+def _add_nodes(draft: Draft, wanted: int | None, fallback: At) -> None:
+    described = len(draft.nodes)
+    if wanted is not None:
+        reason = f"--nodes {wanted}"
+    elif described < 2:
+        standbys, _ = draft.settings.get(("sync_standbys",), (1, None))
+        wanted = max(NODES_DEFAULT, standbys + 1 if isinstance(standbys, int) else 0)
+        reason = "one server has nothing to fail over to" if described else "the files name no server"
+    while len(draft.nodes) < (wanted or 0):
+        at = draft.nodes[0].at if draft.nodes else fallback
+        draft.nodes.append(DraftNode(draft.free_name("", at), at))
+        draft.added_nodes += 1
+        draft.change(at, f"the node {draft.nodes[-1].name} is added: {reason}")
+
+
+def _owners(kind: str, name: str) -> list[str]:
+    """Return the systems of the plugin that provides a service or a section. Empty if every system can have it."""
+    owner = Registry(kind).plugin_of(name)
+    return list(owner.plugin.systems) if owner else []
+
+
+def _drop_foreign_services(draft: Draft) -> None:
+    """Leave out the services that only another system runs."""
+    for name, (kind, at) in list(draft.services.items()):
+        owners = _owners("services", kind)
+        if owners and draft.system not in owners:
+            text = f"the lab has no {kind} {name}: only the system {owners[0]} runs one"
+            draft.change(at, text)
+            draft.warn(at, f"{text}; --system {owners[0]} tests it instead of {draft.system}")
+            del draft.services[name]
+            _drop_ports(draft, name)
+
+
+def _drop_foreign_sections(draft: Draft) -> None:
+    """Leave out the settings of managers that the lab does not run."""
+    for key in dict.fromkeys(str(path[0]) for path in (*draft.settings, *draft.defaults)):
+        owners = _owners("sections", key) if key in SECTIONS and not SECTIONS[key].is_shared else []
+        if not owners or draft.system in owners:
+            continue
+        why = f"the settings of {key} are left out, because the lab runs {draft.system}"
+        if at := next((at for path, (_, at) in draft.settings.items() if path[0] == key), None):
+            draft.warn(at, why)
+        for path in [path for path in (*draft.settings, *draft.defaults) if path[0] == key]:
+            draft.retract(path, why)
+
+
+def _drop_ports(draft: Draft, member: str) -> None:
+    for path in list(draft.settings):
+        if path[0] == "ports" and str(path[-1]).split("/")[0] == member:
+            draft.retract(path, f"the lab has no {member}")
+
+
+def _add_haproxy(draft: Draft) -> None:
+    """Put an HAProxy behind a PgBouncer that has no load balancer to connect to."""
+    kinds = dict(draft.services.values())
+    if "pgbouncer" in kinds and not {"haproxy", *traits_of(draft.system).routes} & set(kinds):
+        at = kinds["pgbouncer"]
+        draft.service("haproxy", "haproxy", at)
+        draft.change(at, "an HAProxy is added, through which PgBouncer reaches the primary")
+
+
+def _drop_own_rules(draft: Draft, subnet: str) -> None:
+    """Drop the pg_hba rules that the lab appends anyway."""
+    rules, at = draft.settings.pop(("postgresql", "pg_hba"), ([], None))
+    assert isinstance(rules, list)
+    kept = [rule for rule in rules if rule not in own_rules(subnet)]
+    if kept and at is not None:
+        draft.settings["postgresql", "pg_hba"] = (kept, at)
+
+
+def _member(draft: Draft, node: DraftNode, *, placed: bool) -> JsonValue:
+    member: dict[str, JsonValue] = {"name": node.name}
+    if placed and node.address is not None:
+        member["address"] = node.address
+    if node is _first_primary(draft):
+        member["role"] = "primary"
+    elif node.role is not None:
+        member["role"] = node.role
+    if node.priority is not None:
+        member["priority"] = node.priority
+    if node.tags:
+        names = {host: other.name for other in draft.nodes for host in other.hosts}
+        tags = dict(node.tags)
+        if isinstance(follows := tags.get("replicatefrom"), str):
+            tags["replicatefrom"] = names.get(follows, follows)
+        member["tags"] = tags
+    return member
+
+
+def _first_primary(draft: Draft) -> DraftNode:
+    """Return the stated primary, else the first node that may be one."""
+    return min(
+        draft.nodes,
+        key=lambda node: (
+            node.role != "primary",
+            node.role == "read-only",
+            node.role is not None,
+            node.priority == 0 or node.tags.get("nofailover") is True,
+        ),
+    )
+
+
+def _dcs(draft: Draft, *, placed: bool) -> JsonValue:
+    """Return the members of etcd: as many as the files name, made odd, each on its own host."""
+    count = len(draft.dcs) or 1
+    if count % 2 == 0:
+        at = next(iter(draft.dcs.values()))
+        draft.change(at, f"{count} members of etcd become {count - 1}, which survive as many failures")
+        count -= 1
+    node_hosts = {host for node in draft.nodes for host in node.hosts}
+    hosts = [host.rsplit(":", 1)[0] for host in draft.dcs][:count]
+    if len(set(hosts)) == count and placed and all(is_address(address) for address in hosts):
+        if not node_hosts & set(hosts):
+            return [
+                {"name": f"etcd-node-{place}", "address": address}
+                for place, address in enumerate(hosts, start=1)
+            ]
+        at = next(iter(draft.dcs.values()))
+        draft.change(at, "etcd shares hosts with PostgreSQL here; in the lab each member has its own host")
+    return count
+
+
+def _network(draft: Draft) -> str | None:
+    """Return a network that holds every node's address. None if some have none or they are too far apart."""
+    addresses = [node.address for node in draft.nodes if node.hosts]
+    known = [address for address in addresses if address is not None]
+    if len(known) != len(addresses) or len(set(known)) != len(known) or not known:
+        return None
+    hosts = [host.rsplit(":", 1)[0] for host in draft.dcs]
+    known += [host for host in hosts if is_address(host)]
+    hosts_known = {ipaddress.IPv4Address(address) for address in known}
+    for prefix in range(_PREFIX_MAX, _PREFIX_MIN - 1, -1):
+        network = ipaddress.IPv4Network(f"{known[0]}/{prefix}", strict=False)
+        inside = all(address in network for address in hosts_known)
+        if inside and not hosts_known & {network[0], network[1], network[-1]}:
+            return str(network)
+    draft.change(
+        draft.nodes[0].at,
+        "the lab assigns addresses: these are in several networks, or one is reserved for the lab",
+    )
+    return None
+
+
+def _place(at: At) -> Place:
+    return Place(at.file, at.line)
+
+
+def _put(data: dict[str, JsonValue], path: Path, value: JsonValue) -> None:
+    here = data
+    for part in path[:-1]:
+        below = here.setdefault(str(part), {})
+        assert isinstance(below, dict)
+        here = below
+    here[str(path[-1])] = value

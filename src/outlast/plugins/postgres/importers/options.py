@@ -1,0 +1,76 @@
+"""Applies the options of ``outlast import``, which override the files."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from outlast.config.document import did_you_mean
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import At
+from outlast.config.overrides import Override, parse_override
+from outlast.config.traits import traits_of
+from outlast.errors import ConfigError
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.evidence import ImportOptions, Precedence
+from outlast.registry import Registry
+
+
+def normalised(options: ImportOptions) -> ImportOptions:
+    """Return options in which ``--set system=`` and ``--set nodes=N`` became their own options. Raises ConfigError."""
+    settings = []
+    for override in map(parse_override, options.settings):
+        if override.path == ("system",):
+            _check_agrees(override, options.system)
+            options = replace(options, system=str(override.value))
+        elif override.path == ("nodes",):
+            _check_agrees(override, options.nodes)
+            if type(override.value) is not int or override.value < 1:
+                raise ConfigError("must be a number of nodes", file=override.place.file)
+            options = replace(options, nodes=override.value)
+        else:
+            settings.append(override.text)
+    if options.system is not None and not traits_of(options.system).has_servers:
+        managers = [name for name in Registry("systems") if traits_of(name).has_servers]
+        raise ConfigError(
+            "is not a manager of PostgreSQL servers",
+            file=f"--system {options.system}",
+            hint=did_you_mean(options.system, managers),
+        )
+    return replace(options, settings=tuple(settings))
+
+
+def _check_agrees(override: Override, stated: str | int | None) -> None:
+    if stated not in (None, override.value):
+        raise ConfigError(f"contradicts --{override.path[0]} {stated}", file=override.place.file)
+
+
+def setting_option(draft: Draft, path: Path) -> At | None:
+    """Return the last ``--set`` that sets a key, a mapping above it or a key below it."""
+    for override in map(parse_override, reversed(draft.options.settings)):
+        shared = min(len(path), len(override.path))
+        if override.path[:shared] == path[:shared]:
+            return At(override.place.file, None, "")
+    return None
+
+
+def withdraw_overridden(draft: Draft) -> None:
+    """Remove what the files state for the keys that ``--set`` replaces, and so settle any dispute on them.
+
+    The values themselves are set on the finished document, so that a bad one is refused and never left out.
+    """
+    for override in map(parse_override, draft.options.settings):
+        at, paths = At(override.place.file, None, ""), list[Path]([override.path])
+        if override.path == ("sync",) and override.value != "quorum":
+            paths += [("sync_strict",), *([("sync_standbys",)] if override.value in (False, "off") else [])]
+        if override.path == ("version",) and override.path in draft.disputed:
+            paths.append(("production_version",))
+        if (
+            override.path == ("name",)
+            and draft.settings.get(override.path, (None,))[0] == draft.options.cluster
+        ):
+            draft.selected = True
+        for path in list(draft.settings):
+            if any(path[: len(replaced)] == replaced for replaced in paths):
+                draft.retract(path, f"{at.file} overrides it")
+        if override.path == ("version",) and type(override.value) is int:  # parameters are checked against it
+            draft.take(at, override.path, override.value, precedence=Precedence.OPTION)

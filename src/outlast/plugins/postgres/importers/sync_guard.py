@@ -1,0 +1,72 @@
+"""Warns whenever an imported cluster may be less synchronous than the user's, whichever reader made it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.cluster import ClusterSpec
+from outlast.config.importers.base import Action, At, Source, shown
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.evidence import Basis, Evidence
+from outlast.plugins.postgres.importers.facts import SYNC_KEYS
+
+_SYNC_KEY: Final = re.compile(
+    r"synchronous[._]?(mode|standby_names|replicas)|(min|max)SyncReplicas|number.sync.standbys", re.IGNORECASE
+)
+_TURNED_ON: Final = re.compile(
+    rf"({_SYNC_KEY.pattern})['\"]?\s*[=: ]\s*['\"]?(?!(off|false|no|null|0)\b)[\w*$]", re.IGNORECASE
+)
+
+
+def stated_sync(draft: Draft) -> dict[str, JsonValue]:
+    """Return the synchronous settings that the files amount to, before options change them."""
+    known = {**draft.defaults, **draft.settings}
+    return {str(path[0]): known[path][0] for path in SYNC_KEYS if path in known}
+
+
+def warn_if_weaker(draft: Draft, stated: Mapping[str, JsonValue], spec: ClusterSpec) -> None:
+    """Warn if the cluster waits for fewer standbys than the files ask for, or gives up waiting sooner."""
+    mode, count = shown(stated.get("sync", "off")), stated.get("sync_standbys", 1)
+    if mode != "off" and spec.sync == "off":
+        draft.warn(None, f"the lab is asynchronous, but the files amount to sync: {mode}")
+    if spec.sync == "off":
+        return
+    is_strict = spec.sync == "strict" or (spec.sync == "quorum" and spec.sync_strict)
+    if (mode == "strict" or stated.get("sync_strict") is True) and not is_strict:
+        draft.warn(None, "the files ask for strict synchronous mode, and the lab's is not strict")
+    if isinstance(count, int) and spec.sync_standbys < count:
+        draft.warn(
+            None, f"the files ask for {count} synchronous standbys, and the lab for {spec.sync_standbys}"
+        )
+    standbys = sum(node.role == "standby" and not node.tags.get("nosync") for node in spec.nodes)
+    if standbys < spec.sync_standbys:
+        draft.warn(
+            None,
+            f"commits should wait for {spec.sync_standbys} of the standbys, but only {standbys} can be "
+            "synchronous; --nodes adds more",
+        )
+
+
+def warn_if_unseen(draft: Draft, spec: ClusterSpec, evidence: Evidence, sources: Sequence[Source]) -> None:
+    """Warn if the cluster is asynchronous only because the mode is unknown, or a line that sets it was left out."""
+    if spec.sync != "off" or evidence.basis is Basis.READ:
+        return
+    advice = "the lab is asynchronous; if your cluster is not, add --set sync=on"
+    warned = {warning.at for warning in draft.warnings}
+    for note in draft.notes:
+        if note.action is Action.LEFT_OUT and note.at not in warned and _turns_sync_on(note.at, sources):
+            draft.warn(note.at, f"{note.at.key} was left out, so {advice}")
+            return
+    if evidence.basis is Basis.UNKNOWN:
+        draft.warn(None, f"the synchronous mode is unknown, and {advice}")
+
+
+def _turns_sync_on(at: At, sources: Sequence[Source]) -> bool:
+    lines = next((source.text.splitlines() for source in sources if source.file == at.file), [])
+    if at.line is None or not 0 < at.line <= len(lines):
+        return False
+    return _TURNED_ON.search(lines[at.line - 1].partition("#")[0]) is not None
