@@ -66,7 +66,7 @@ class HttpConnection:
         self.name = name
 
     @classmethod
-    async def open(cls, host: str, port: int, *, tls: bool = False) -> HttpConnection:
+    async def open(cls, host: str, port: int, *, tls: bool | ssl.SSLContext = False) -> HttpConnection:
         """Connect. Raises OSError, for a certificate that does not hold too."""
         reader, writer = await asyncio.open_connection(host, port, limit=HEAD_BYTES_MAX, ssl=tls or None)
         return cls(reader, writer, f"{host}:{port}")
@@ -196,12 +196,16 @@ async def fetch(
     timeout_s: float,
     body: object = None,
     user: tuple[str, str] | None = None,
+    context: ssl.SSLContext | None = None,
 ) -> Answer:
-    """Send one request to a URL, from where this program runs, as ``request`` does. Raises ValueError, too."""
+    """Send one request to a URL, from where this program runs, as ``request`` does. Raises ValueError, too.
+
+    context: for an https URL; by default the system's authorities are trusted.
+    """
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or not parts.hostname:
         raise ValueError(f"{url} is no URL of HTTP")
-    tls = parts.scheme == "https"
+    tls = parts.scheme == "https" and (context or True)
     async with asyncio.timeout(timeout_s):
         connection = await HttpConnection.open(parts.hostname, parts.port or (443 if tls else 80), tls=tls)
         return await _exchange(

@@ -14,6 +14,7 @@ from outlast.cli.options import OutputFile, json_option, lab_option
 from outlast.cli.output import asynchronous, print_json, say
 from outlast.clusters import lookup
 from outlast.errors import ClusterError, ConfigError
+from outlast.plugins.attached.api_tls import TLS_KEYS, ApiTls
 from outlast.plugins.attached.attachment import amended, over_ssh, read_file, write_file
 from outlast.plugins.attached.attachment import attach as write_down
 from outlast.plugins.attached.attachment import detach as forget
@@ -38,6 +39,11 @@ SUFFIXES: Final = (".yaml", ".yml", ".json", ".toml")
 @click.option(
     "--ssh", metavar="USER", help="Reach each node's machine over SSH, with sudo unless USER is root."
 )
+@click.option(
+    "--api-ca", metavar="FILE", help="The CA that signed the certificate of the manager's HTTPS API."
+)
+@click.option("--api-cert", metavar="FILE", help="The client certificate for the manager's API.")
+@click.option("--api-key", metavar="FILE", help="The private key of --api-cert, unless it is in that file.")
 @click.option("--name", metavar="L", help="The lab's name; the cluster's own by default.")
 @click.option(
     "--out",
@@ -58,6 +64,7 @@ async def attach(
     ssh: str | None,
     output: str | None,
     as_json: bool,
+    **api: str | None,
 ) -> int:
     """Attach a cluster that Outlast did not make, only looking: from then on --lab knows it.
 
@@ -67,10 +74,11 @@ async def attach(
     allow = parse_grants(allow)
     if bool(sources) == bool(compose):
         raise click.UsageError("name the cluster by a DSN, URL, file or lab, or else by --compose")
+    tls = ApiTls(*(api[key] or "" for key in TLS_KEYS)).relative_to(Path.cwd())
     known = None if compose else _known(sources)
     file = None
     if known is None:
-        known = await (discover_project(compose, name) if compose else discover(sources, name))
+        known = await (discover_project(compose, name, tls=tls) if compose else discover(sources, name, tls))
         known = known if ssh is None else over_ssh(known, ssh)
         file = Path(output or f"{known.name}.yaml")
         amended(known, allow=allow)  # refused before a file is written
@@ -81,6 +89,7 @@ async def attach(
             "goes with a DSN or URL: a file says it itself",
             key="--name" if name else "--ssh" if ssh else "--out",
         )
+    known = amended(known, **tls.keys_given())
     try:
         cluster = await (attach_project if known.compose else write_down)(known, allow)
     except ClusterError as error:

@@ -9,7 +9,8 @@ If the agent itself is killed, the next one finds its journal.
     {"nft": HEX}                                                 one netlink batch, see net/ruleset.py
     {"run": ARGV, "timeout_s": 30, "unless": PROCESSES}          skipped while those processes run
 
-PROCESSES is a program's name, or a data directory for the PostgreSQL server that works in it.
+PROCESSES is a data directory for the PostgreSQL server that works in it, a program's name, or ``PROGRAM of DIRECTORY``
+for the instance of a manager that runs that server.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ import contextlib
 import fcntl
 import json
 import os
+import re
 import select
 import signal
 import socket
@@ -39,6 +41,11 @@ OUTPUT_BYTES = 400
 _NETLINK_NETFILTER = 12
 _CAP_NET_ADMIN = 12
 _SSL_REQUEST = struct.pack(">II", 8, 80877103)  # any PostgreSQL server answers it with one byte
+_SERVERS = ("postgres", "postmaster")
+_CONFIG_BYTES = 1 << 20
+_DATA_DIRECTORY = re.compile(
+    r"""(?im)^[^#\n]*?(?:data_dir["']?[ \t]*[:=]|--pgdata[=\n])[ \t]*["']?([^"'\n#,}]+)"""
+)
 
 Step = dict[str, Any]
 
@@ -57,20 +64,67 @@ def _link(pid: int | str, file: str) -> str:
     return str(Path(f"/proc/{pid}/{file}").readlink())
 
 
-def processes(which: str) -> list[tuple[int, str, int]]:
-    """Return pid, state and parent of the living PROCESSES; those of containers on this machine are left out."""
+def processes(which: str, doubtful: bool = False) -> list[tuple[int, str, int]]:
+    """Return pid, state and parent of the living PROCESSES; those of containers on this machine are left out.
+
+    doubtful: include a manager that may as well belong to another server of this machine.
+    """
+    program, _, directory = which.partition(" of ")
+    if directory and not which.startswith("/"):
+        return _managers(program, directory, doubtful)
     found = []
     for pid in sorted(int(entry.name) for entry in Path("/proc").iterdir() if entry.name.isdecimal()):
         with contextlib.suppress(OSError, IndexError):  # it has just ended, or is another user's
             name, state, parent = _stat(pid)
             if which.startswith("/"):
-                matches = name in ("postgres", "postmaster") and _link(pid, "cwd") == which
+                matches = name in _SERVERS and _link(pid, "cwd") == which
             else:
                 script = _words(pid, "cmdline")[1:3] if name.startswith("python") else []
                 matches = which in (name, *(Path(word).name for word in script))
             if matches and state not in "ZX" and _link(pid, "ns/pid") == _link("self", "ns/pid"):
                 found.append((pid, state, parent))
     return found
+
+
+def _managers(program: str, directory: str, doubtful: bool) -> list[tuple[int, str, int]]:
+    """Return the processes of the instances of a program that manage the server in a data directory.
+
+    An instance manages the server that is its child, else the one that its configuration names. If it shows neither,
+    it counts only on a machine without other servers.
+    """
+    running = processes(program)
+    parents = {pid: parent for pid, _state, parent in running}
+
+    def first(pid: int) -> int:
+        return first(parents[pid]) if parents[pid] in parents else pid
+
+    served: dict[int, str] = {}
+    is_alone = True
+    for pid, _state, parent in (one for name in _SERVERS for one in processes(name)):
+        with contextlib.suppress(OSError):
+            own = _link(pid, "cwd")
+            is_alone = is_alone and own == directory
+            if parent in parents and Path(own, "PG_VERSION").exists():
+                served[first(parent)] = own
+    managed = {pid: served.get(pid) or _configured_directory(pid) for pid in set(map(first, parents))}
+    accepted = (directory, "") if is_alone or doubtful else (directory,)
+    return [one for one in running if managed[first(one[0])] in accepted]
+
+
+def _configured_directory(pid: int) -> str:
+    """Return the data directory in a process's arguments, environment or configuration files, or ""."""
+    with contextlib.suppress(OSError):
+        words, folder = _words(pid, "cmdline"), Path(_link(pid, "cwd"))
+        texts = ["\n".join(words), "\n".join(_words(pid, "environ"))]
+        for path in (folder / word for word in words[1:] if word):
+            with contextlib.suppress(OSError):
+                for file in sorted(path.glob("*.y*ml"), reverse=True) if path.is_dir() else [path]:
+                    if file.is_file() and file.stat().st_size < _CONFIG_BYTES:
+                        texts.append(file.read_text(errors="replace"))
+        for match in (match for text in texts for match in _DATA_DIRECTORY.finditer(text)):
+            if (named := folder / match[1].strip()).is_dir():
+                return str(named.resolve())
+    return ""
 
 
 def data_directory(pid: int, client_port: int | None, system_id: str) -> str:
@@ -81,7 +135,7 @@ def data_directory(pid: int, client_port: int | None, system_id: str) -> str:
         control = Path(f"/proc/{pid}/cwd/global/pg_control").read_bytes()
     except FileNotFoundError:
         return ""
-    return _link(pid, "cwd") if str(struct.unpack_from("=q", control)[0]) == system_id else ""
+    return _link(pid, "cwd") if system_id in ("", str(struct.unpack_from("=q", control)[0])) else ""
 
 
 def knock(address: str, port: int, timeout_s: float, asks: bool) -> str:
@@ -142,7 +196,7 @@ def run(argv: list[str], timeout_s: float) -> tuple[int, str]:
 
 
 def _signal(name: str, which: str) -> None:
-    pids = {pid for pid, _state, _parent in processes(which)}
+    pids = {pid for pid, _state, _parent in processes(which, doubtful=name == "SIGCONT")}
     for pid in sorted(pids):
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.Signals[name])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import logging
 import secrets
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import asdict, replace
@@ -21,18 +22,22 @@ from outlast.config.writing import yaml_text
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.files import write_atomic
 from outlast.hosts.attached.lab import AttachedLab
-from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
+from outlast.plugins.attached.guarded import AttachedCluster, ManagedCluster, attached_cluster
+from outlast.plugins.attached.identity import WrongTargetError
 from outlast.plugins.attached.machines import HERE
 from outlast.plugins.attached.session import SCHEMA_NOTE, remove_schema, reserved
 from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, LOAD_NAME, AttachedSpec
 from outlast.plugins.postgres.servers.sighting import ServerSighting, servers_of
+
+LOG: Final = logging.getLogger(__name__)
 
 _FORCE: Final = "try again later, or forget the cluster anyway with --force"
 
 
 def read_file(path: Path) -> AttachedSpec:
     """Return what a person's file says of a cluster. Raises ConfigError naming file, key and line."""
-    return validate(AttachedSpec, read_document(path))
+    attached = validate(AttachedSpec, read_document(path))
+    return amended(attached, **attached.tls.relative_to(path.parent).keys_given())
 
 
 def write_file(path: Path, attached: AttachedSpec) -> None:
@@ -96,6 +101,7 @@ async def attach(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluste
             f"no server answers: {said}", hint="outlast attach FILE, once host, port and user are right"
         )
     attached = replace(attached, system_id=_system_id(attached, seen))
+    attached = await _with_scope(attached_cluster(cluster.lab, cluster.spec, attached))
     cluster = attached_cluster(cluster.lab, cluster.spec, attached)
     folder.mkdir(mode=0o700, exist_ok=True)
     write_spec(folder, cluster.spec)
@@ -145,6 +151,20 @@ async def detach(cluster: AttachedCluster, *, force: bool) -> tuple[list[str], l
             unchecked.append(f"schema {LOAD_NAME}: {error.message}")
         await cluster.lab.destroy()
     return removed, unchecked
+
+
+async def _with_scope(cluster: AttachedCluster) -> AttachedSpec:
+    """Return the cluster with its manager's name for it pinned. Warn if the manager cannot be used."""
+    attached = cluster.attached
+    if isinstance(cluster, ManagedCluster):
+        try:
+            scope = await cluster.verified_scope()
+            return replace(attached, scope=attached.scope or scope)
+        except WrongTargetError as error:
+            LOG.warning("warning: %s, so actions will be refused\nhint: %s", error.message, error.hint)
+        except OSError as error:
+            LOG.warning("warning: %s", error)
+    return attached
 
 
 def _system_id(attached: AttachedSpec, seen: Sequence[ServerSighting]) -> str:

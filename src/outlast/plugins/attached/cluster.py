@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
@@ -17,6 +18,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.config.cluster import ClusterSpec
 from outlast.hosts.base import Lab
+from outlast.plugins.attached.identity import IdentityCheck, ServerIdentity, Witness
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
 from outlast.plugins.postgres.routes.connection import ROLES
 from outlast.plugins.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
@@ -50,6 +52,10 @@ class AttachedServers(ProbedServers):
         self.has_schema = False
         self.load_options = IN_SCHEMA
         self.route_options: str | None = None
+        dsns = {node.name: make_conninfo("", **self.params(node)) for node in attached.nodes}
+        self.identity = IdentityCheck(dsns, attached.system_id)
+        self.witnesses: list[Witness] = []
+        """What must belong to the servers before any action, such as their manager."""
 
     @cached_property
     def machines(self) -> Machines:
@@ -61,6 +67,12 @@ class AttachedServers(ProbedServers):
     def params(self, node: AttachedNode) -> dict[str, str]:
         """Return libpq's parameters for a server, without a password."""
         return {**self._common, "host": node.host, "port": str(node.port)}
+
+    async def verify(
+        self, targets: Sequence[str] | None = None, through: Sequence[Witness] = ()
+    ) -> dict[str, ServerIdentity]:
+        """Verify some nodes, or all, before an action. through: what it also uses. See ``IdentityCheck.verify``."""
+        return await self.identity.verify([*self.witnesses, *through], targets)
 
     async def look(self) -> tuple[ServerSighting, ...]:
         """Return what every server shows now, all asked at once; one that does not answer says why."""

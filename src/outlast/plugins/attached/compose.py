@@ -22,6 +22,7 @@ from outlast.errors import ClusterError
 from outlast.hosts.docker.compose import ProjectContainer, containers
 from outlast.hosts.docker.health import QUESTION
 from outlast.pace import scaled
+from outlast.plugins.attached.api_tls import ApiTls
 from outlast.plugins.attached.discovery import discover
 from outlast.plugins.attached.managers import ATTACHMENTS, NO_MANAGER
 from outlast.plugins.attached.spec import AttachedSpec, as_name
@@ -42,7 +43,9 @@ _JOINING: Final = ("pg_basebackup", "initdb")
 Place = tuple[str, int]
 
 
-async def discover_project(project: str, name: str | None, *, whole: bool = False) -> AttachedSpec:
+async def discover_project(
+    project: str, name: str | None, *, whole: bool = False, tls: ApiTls | None = None
+) -> AttachedSpec:
     """Return the cluster in a running project. name: of the lab, by default the project's.
 
     whole: also fail while a container is still setting up its server. Raises ClusterError when there is no server
@@ -72,7 +75,9 @@ async def discover_project(project: str, name: str | None, *, whole: bool = Fals
     with tempfile.NamedTemporaryFile("w") as passfile:
         own = {"passfile": passfile.name} if passfile.write(passwords(running)) else {}
         passfile.flush()
-        found = await discover([make_conninfo(source, **own) for source in sources], name or as_name(project))
+        found = await discover(
+            [make_conninfo(source, **own) for source in sources], name or as_name(project), tls
+        )
     nodes = tuple(
         replace(
             node,
@@ -82,8 +87,14 @@ async def discover_project(project: str, name: str | None, *, whole: bool = Fals
         for node in found.nodes
         if (container := places.get((node.host, node.port)))  # replication may lead out of the project
     )
+    # A project that is created again has a new identifier, so its file pins none: attaching does.
     return replace(
-        found, compose=project, nodes=nodes, connection={}, monitor=sources[-1] if monitors else ""
+        found,
+        system_id="",
+        compose=project,
+        nodes=nodes,
+        connection={},
+        monitor=sources[-1] if monitors else "",
     )
 
 

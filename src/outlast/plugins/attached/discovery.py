@@ -21,8 +21,12 @@ from psycopg.conninfo import make_conninfo
 from pydantic import ValidationError
 
 from outlast.errors import ClusterError, ConfigError
+from outlast.plugins.attached.api_tls import ApiTls
+from outlast.plugins.attached.identity import identify_all
 from outlast.plugins.attached.kubernetes import KUBERNETES, server_pods
+from outlast.plugins.attached.manager_search import ask_beside_servers, ask_host, report_missed_manager
 from outlast.plugins.attached.managers import ATTACHMENTS, NO_MANAGER, URL, Discovered, ListedMember
+from outlast.plugins.attached.scopes import matching_scopes, scopes_of
 from outlast.plugins.attached.spec import AttachedNode, AttachedSpec, as_name
 from outlast.plugins.postgres.servers.foreign_cluster import ForeignCluster, look
 from outlast.plugins.postgres.servers.sighting import (
@@ -42,14 +46,16 @@ class _Findings(Discovered):
 
     cluster: ForeignCluster | None = None
     params: Mapping[str, str] = field(default_factory=dict)
+    system_id: str = ""
+    scope: str = ""
 
 
-async def discover(sources: Sequence[str], name: str | None) -> AttachedSpec:
+async def discover(sources: Sequence[str], name: str | None, tls: ApiTls | None = None) -> AttachedSpec:
     """Return what the sources lead to. name: of the lab, by default the manager's name of the cluster.
 
     Bounded: some seconds a server. Raises ConfigError for a source that is none, ClusterError when nobody answers.
     """
-    found = _Findings()
+    found = _Findings(tls=tls or ApiTls())
     for source in sorted(sources, key=lambda source: source.startswith(URL), reverse=True):
         if source.startswith(KUBERNETES):
             await _ask_kubernetes(source, found)
@@ -60,40 +66,58 @@ async def discover(sources: Sequence[str], name: str | None) -> AttachedSpec:
             if not await _ask_for_listed(source, found):
                 found.cluster = await look(source)
     if found.cluster is not None and found.manager == NO_MANAGER:
-        await _ask_beside_servers(found)
+        await ask_beside_servers(found.cluster.nodes, found)
+    if found.manager == NO_MANAGER:
+        await report_missed_manager(next(iter(_server_dsns(found).values()), None), found)
+    await _settle_identity(found)
     await _prefer_listed(found)
     return _spec(found, name)
 
 
-async def _ask_host(address: str, found: Discovered) -> None:
-    """Add what the first manager reports that listens on a server's machine."""
-    for manager in ATTACHMENTS.values():
-        with contextlib.suppress(ClusterError):
-            await manager.ask_host(address, found)
-        if found.manager == manager.name:
-            return
+def _server_dsns(found: _Findings) -> dict[str, str]:
+    """Return the connection string of each server that answered."""
+    common = {key: value for key, value in found.params.items() if key != "hostaddr"}
+    nodes = found.cluster.nodes if found.cluster else ()
+    return {
+        node.name: make_conninfo("", **common | {"host": node.address, "port": str(node.port)})
+        for node in nodes
+        if node.port and node.state != "unreachable"
+    }
 
 
-async def _ask_beside_servers(found: _Findings) -> None:
-    """Take the manager that listens on the machine of a server that was found, if it lists that server."""
-    assert found.cluster is not None
-    for node in found.cluster.nodes:
-        if not node.port or is_local(node.address):
-            continue
-        asked = Discovered()
-        await _ask_host(node.address, asked)
-        if any((member.host, member.port) == (node.address, node.port) or member.name == node.name
-               for member in asked.members):  # fmt: skip
-            found.manager, found.name, found.outage_s = asked.manager, asked.name, asked.outage_s
-            found.members = asked.members
-            return
+async def _settle_identity(found: _Findings) -> None:
+    """Keep the members of the servers' own cluster, and note what identifies it. Raises ClusterError."""
+    servers, _silent = await identify_all(_server_dsns(found))
+    system_ids = {server.system_id for server in servers.values()} - {""}
+    if any(member.scope for member in found.members):
+        nodes = found.cluster.nodes if found.cluster else ()
+        scopes = matching_scopes(
+            found.members,
+            system_ids if any(member.system_id for member in found.members) else (),
+            slots={slot for server in servers.values() for slot in server.slots},
+            places=[(node.address, node.port) for node in nodes],
+        )
+        listed = ", ".join(scopes or scopes_of(found.members))
+        if not scopes:
+            raise ClusterError(
+                f"this {found.manager} does not manage these servers: it has {listed}, with another system identifier"
+            )
+        if len(scopes) > 1:
+            raise ClusterError(
+                f"this {found.manager} manages several clusters: {listed}",
+                hint="add the connection string of the primary of the one that you mean",
+            )
+        found.scope = scopes[0]
+        found.members = [member for member in found.members if member.scope == found.scope]
+    system_ids = system_ids or {member.system_id for member in found.members} - {""}
+    found.system_id = system_ids.pop() if len(system_ids) == 1 else ""
 
 
 async def _ask_kubernetes(source: str, found: _Findings) -> None:
     """Add the pods of a cluster, and the manager that listens in them."""
     pods = await asyncio.to_thread(server_pods, source)
     found.name = source.rpartition("/")[2]
-    await _ask_host(pods[0].address, found)
+    await ask_host(pods[0].address, found)
     known = {member.name: member for member in found.members}
     found.members = [
         replace(known.get(pod.name, ListedMember(pod.name, pod.address, 5432, False)), via=pod.via)
@@ -156,6 +180,11 @@ def _spec(found: _Findings, name: str | None) -> AttachedSpec:
             monitor=found.monitor,
             clients=found.clients,
             nodes=tuple(nodes),
+            system_id=found.system_id,
+            scope=found.scope,
+            api_ca=found.tls.ca,
+            api_cert=found.tls.cert,
+            api_key=found.tls.key,
             database=params.get("dbname")
             or usual.get("dbname")
             or ("postgres" if found.cluster is None else user),

@@ -99,6 +99,7 @@ class ManagedCluster(AttachedCluster):
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec, manager: PrimaryManager) -> None:
         super().__init__(lab, spec, attached)
         self._manager = manager
+        self.witnesses.append(manager)
 
     async def view(self) -> ClusterView:
         """Return what it shows now, and whether its manager is paused."""
@@ -111,6 +112,11 @@ class ManagedCluster(AttachedCluster):
             raise led
         return replace(shown, paused=led.paused)
 
+    async def verified_scope(self) -> str:
+        """Return the manager's name for the cluster. Raises WrongTargetError, and OSError when it does not answer."""
+        await self.verify()
+        return (await self._manager.leadership()).scope
+
     async def leader_record(self) -> str | None:
         """Return the node that its manager wants to lead. Raises OSError when it does not answer."""
         return (await self._manager.leadership()).leader
@@ -118,6 +124,7 @@ class ManagedCluster(AttachedCluster):
     async def switchover(self, target: str | None) -> str:
         """Have the manager move a healthy primary and return the new one. Raises ClusterError when it refuses."""
         self.attached.require("switchover")
+        await self.verify()
         old = await self.primary()
         if old is None:
             raise ClusterError("there is no primary to switch over from", hint="outlast status")

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import shlex
 import sys
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -18,6 +19,7 @@ from outlast.hosts.attached import carried
 from outlast.hosts.attached.transport import ANSWER_TIMEOUT_S, CarriedAgent, MachineAccess
 from outlast.hosts.attached.tunnel import Tunnel
 from outlast.pace import scaled
+from outlast.plugins.attached.identity import ServerIdentity
 from outlast.plugins.attached.spec import LOCAL, AttachedSpec
 from outlast.plugins.postgres.servers.dsn import TCP_USER_TIMEOUT_MS, per_host
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
@@ -140,6 +142,12 @@ class Machines:
             return self._facts.get(node) or await self._identify(node)
         except (psycopg.Error, OSError) as error:
             raise HostError(f"{node} does not answer: {one_line(error)}") from error
+
+    async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
+        """Prove again that each server runs on the machine that its ``via`` leads to. Raises HostError."""
+        for node in servers:
+            self._facts.pop(node, None)
+            await self.facts(node)
 
     async def place(self, node: str) -> tuple[str, int]:
         """Return the IPv4 address and the port at which a node's peers reach its server. Raises HostError."""

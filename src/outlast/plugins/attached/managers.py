@@ -8,9 +8,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, Protocol
 
+from outlast.plugins.attached.api_tls import ApiTls
 from outlast.registry import Registry
 
 if TYPE_CHECKING:
+    from outlast.plugins.attached.identity import ServerIdentity
     from outlast.plugins.postgres.servers.views import Connection
 
 NO_MANAGER: Final = "none"
@@ -23,10 +25,14 @@ UNKNOWN_OUTAGE_S: Final = 60.0
 
 @dataclass(frozen=True, slots=True)
 class WantedLeader:
-    """What a manager reports. leader: None while no node is to lead. paused: whether automatic failover is off."""
+    """What a manager reports. leader: None while no node is to lead. paused: whether automatic failover is off.
+
+    scope: its name for the cluster, as the key ``scope`` pins it.
+    """
 
     leader: str | None
     paused: bool = False
+    scope: str = ""
 
 
 class PrimaryManager(Protocol):
@@ -36,6 +42,10 @@ class PrimaryManager(Protocol):
         """Return which node is to lead. Raises OSError when it does not answer."""
         ...
 
+    async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
+        """Raise WrongTargetError if it answers, and does not manage these servers. See ``identity.Witness``."""
+        ...
+
     async def switchover(self, leader: str, target: str | None) -> None:
         """Ask for another primary: target, or its own choice. Raises ClusterError when it refuses."""
         ...
@@ -43,17 +53,26 @@ class PrimaryManager(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class ManagerAccess:
-    """The keys of an attached cluster's file that say how to reach its manager. apis: URLs by node."""
+    """The keys of an attached cluster's file that say how to reach its manager. apis: URLs by node.
+
+    places: the host and port of each node's server.
+    """
 
     apis: Mapping[str, str]
     monitor: str
     system_id: str
     compose: str
+    scope: str = ""
+    tls: ApiTls = field(default_factory=ApiTls)
+    places: Mapping[str, tuple[str, int]] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
 class ListedMember:
-    """A node as a manager lists it. leads: whether it is to take writes. api: the URL of its REST API, or ""."""
+    """A node as a manager lists it. leads: whether it is to take writes. api: the URL of its REST API, or "".
+
+    scope, system_id: of its cluster. slot: the replication slot that its peers keep for it. Each is "" if unknown.
+    """
 
     name: str
     host: str
@@ -61,11 +80,17 @@ class ListedMember:
     leads: bool
     api: str = ""
     via: tuple[str, ...] = ()
+    scope: str = ""
+    system_id: str = ""
+    slot: str = ""
 
 
 @dataclass(slots=True)
 class Discovered:
-    """What managers have reported so far. The fields become the keys of those names in the cluster's file."""
+    """What managers have reported so far. The fields become the keys of those names in the cluster's file.
+
+    tls: as the user gave it. unreachable: why a manager that seems to be there could not be asked, with the remedy.
+    """
 
     name: str = ""
     manager: str = NO_MANAGER
@@ -73,6 +98,8 @@ class Discovered:
     clients: str = ""
     outage_s: float = UNKNOWN_OUTAGE_S
     members: list[ListedMember] = field(default_factory=list)
+    tls: ApiTls = field(default_factory=ApiTls)
+    unreachable: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,12 +118,16 @@ class ManagerAttachment:
         process: The manager's program on each node, "" if it has none that Outlast may signal.
         monitor: Its own server, if it has one.
         superusers: The environment variables in which its images take a password, each with the user's variable.
+        sign: A query that returns a row on a server that it seems to manage, or "".
+        how_to_reach: What the user should add to ``outlast attach`` when there is a sign of it and it was not found.
     """
 
     name: str
     process = ""
     monitor: MonitorLogin | None = None
     superusers: Mapping[str, str] = {}
+    sign = ""
+    how_to_reach = ""
 
     def recognises(self, source: str) -> bool:
         """Return whether a URL or connection string leads to the manager itself."""

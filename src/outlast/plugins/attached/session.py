@@ -74,6 +74,7 @@ async def prepare_load(cluster: AttachedServers) -> None:
     cluster.attached.require("load")
     if cluster.has_schema:
         return
+    await _verify_load(cluster)
     user = conninfo_to_dict(cluster.attached.clients).get("user")
     try:
         async with await _primary(cluster, 0) as primary:
@@ -137,6 +138,15 @@ async def node_names(cluster: AttachedServers) -> dict[str, str]:
     return names | {f"{node.host}:{node.port}": node.name for node in cluster.attached.nodes}
 
 
+async def _verify_load(cluster: AttachedServers) -> None:
+    """Raise WrongTargetError unless the nodes, and the route from each machine of clients, lead to the cluster."""
+    servers = await cluster.verify()
+    if servers and (cluster.attached.clients or cluster.attached.client_machines):
+        for dsn in await cluster.machines.client_dsns(cluster.routes()[0].dsn):
+            with contextlib.suppress(psycopg.Error, OSError):  # _check_route reports a route that is down
+                await cluster.identity.verify_route(dsn, servers)
+
+
 async def _clean_up(cluster: AttachedServers) -> None:
     if not (cluster.lab.folder / SCHEMA_NOTE).exists():
         return
@@ -160,6 +170,7 @@ async def _primary(cluster: AttachedServers, wait_s: float) -> Connection:
         return "" if len(view.primaries) == 1 else view.missing
 
     await wait_for(missing, wait_s, "a primary")
+    await cluster.verify([name])
     connection = await cluster.connect(name, timeout_s=scaled(SQL_TIMEOUT_S))
     await connection.execute("SET synchronous_commit = on")
     return connection

@@ -33,6 +33,7 @@ from outlast.config.fields import (
 from outlast.config.validate import validate
 from outlast.errors import ConfigError, UnavailableError
 from outlast.hosts.base import Lab
+from outlast.plugins.attached.api_tls import ApiTls
 from outlast.plugins.attached.managers import (
     ATTACHMENTS,
     NO_MANAGER,
@@ -135,6 +136,12 @@ def _member(value: object) -> str:
     raise ValueError(f"must be an IPv4 address and a port, as in 10.0.0.5:2379, got {kind_of(value)}")
 
 
+def _pem_path(value: object) -> str:
+    if not isinstance(value, str) or "-----BEGIN" in value or not value.isprintable():
+        raise ValueError("must be the path of a PEM file, not its content")
+    return value
+
+
 def _manager(value: object) -> str:
     if isinstance(value, str) and (
         value == NO_MANAGER or isinstance(ATTACHMENTS.get(value), SwitchoverAttachment)
@@ -150,6 +157,7 @@ def _manager(value: object) -> str:
 
 Manager = Annotated[str, PlainValidator(_manager)]
 _Argv = Annotated[tuple[str, ...], BeforeValidator(_argv)]
+_PemPath = Annotated[str, PlainValidator(_pem_path)]
 _Count = Annotated[int, PlainValidator(whole(0, 10**15))]
 
 
@@ -233,6 +241,7 @@ class AttachedSpec:
     server if there is none. sudo, python, ssh_options: for agents. hooks: by the name of the fault that each replaces.
     command_timeout_s: of start and of hooks. client_machines: from where clients connect, each LOCAL or a via; a list
     under clients means the same.
+    scope: its manager's name for it, pinned like system_id. api_ca, api_cert, api_key: see ApiTls.
     Raises pydantic.ValidationError.
     """
 
@@ -242,6 +251,10 @@ class AttachedSpec:
     compose: Line = ""
     nodes: tuple[AttachedNode, ...]
     system_id: Line = ""
+    scope: Line = ""
+    api_ca: _PemPath = ""
+    api_cert: _PemPath = ""
+    api_key: _PemPath = ""
     database: Line = "postgres"
     user: Line = ""
     connection: Mapping[str, Line] = Field(default_factory=dict)
@@ -283,6 +296,10 @@ class AttachedSpec:
                 )
         if self.attachment and (missing := self.attachment.missing(self.access)):
             raise problem(missing, "manager")
+        if self.scope and self.attachment is None:
+            raise problem("is a manager's name for the cluster, and there is no manager", "scope")
+        if self.tls and not self.access.apis:
+            raise problem("is for a manager's API, and no node has an api", next(iter(self.tls.keys_given())))
         for name in self.faults:
             if name not in (*OFFERED_FAULTS, *self.hooks):
                 hint = f"offered: {', '.join(OFFERED_FAULTS)}; any other needs a hook"
@@ -303,7 +320,13 @@ class AttachedSpec:
     def access(self) -> ManagerAccess:
         """How its manager is reached."""
         apis = {node.name: node.api for node in self.nodes if node.api}
-        return ManagerAccess(apis, self.monitor, self.system_id, self.compose)
+        places = {node.name: (node.host, node.port) for node in self.nodes}
+        return ManagerAccess(apis, self.monitor, self.system_id, self.compose, self.scope, self.tls, places)
+
+    @property
+    def tls(self) -> ApiTls:
+        """The certificate files for its manager's API."""
+        return ApiTls(self.api_ca, self.api_cert, self.api_key)
 
     def node(self, name: str) -> AttachedNode:
         """Return one of its nodes. Raises KeyError."""

@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import os
 from collections.abc import Mapping
 from dataclasses import replace
+from datetime import datetime
+from functools import cached_property
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
+from outlast.pace import scaled
+from outlast.plugins.attached.api_tls import CERT_OPTION, ApiTls
+from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
 from outlast.plugins.attached.managers import (
     LOOK_TIMEOUT_S,
     MOVE_TIMEOUT_S,
@@ -20,11 +27,14 @@ from outlast.plugins.attached.managers import (
     WantedLeader,
 )
 from outlast.plugins.attached.spec import as_name
+from outlast.plugins.patroni.https import HTTPS, explain, is_tls_failure, tls_context
 from outlast.plugins.patroni.rest import REST_PORT, MoveRefusedError, PatroniApi
 from outlast.plugins.patroni.section import PATRONI
 from outlast.systems import http
 
 SAID_CHARS_MAX: Final = 200
+VERIFY_TIMEOUT_S: Final = 1.0
+"""Short, because an API that cannot be reached from here would delay every fault."""
 LEADERS: Final = ("leader", "master", "standby_leader")
 """What versions of Patroni call the member that leads."""
 
@@ -34,6 +44,8 @@ class PatroniAttachment(SwitchoverAttachment):
 
     name = process = "patroni"
     superusers: Mapping[str, str] = {"PATRONI_SUPERUSER_PASSWORD": "PATRONI_SUPERUSER_USERNAME"}
+    sign = "SELECT 1 FROM pg_stat_activity WHERE starts_with(application_name, 'Patroni')"
+    how_to_reach = f"add the URL of its REST API, as in https://HOST:{REST_PORT} or http://HOST:{REST_PORT}"
 
     def recognises(self, source: str) -> bool:
         """Take any URL for Patroni's."""
@@ -46,37 +58,62 @@ class PatroniAttachment(SwitchoverAttachment):
         )
 
         url = source.rstrip("/").removesuffix("/cluster")
-        asked = PatroniManager({"": url})
+        asked = PatroniManager({"": url}, tls=found.tls)
         try:
             cluster, own, config = [await asked.ask(path) for path in ("/cluster", "/patroni", "/config")]
         except OSError as error:
-            raise ClusterError(str(error), hint="Patroni's REST API, as in http://HOST:8008") from error
+            raise ClusterError(
+                str(error), hint=f"Patroni's REST API is usually on port {REST_PORT}"
+            ) from error
         about = own.field("patroni")
         names = about if isinstance(about, Mapping) else {}
         found.members = [_member(name, said) for name, said in members(cluster).items()]
         if not found.members:
             raise ClusterError(f"{url} names no members, as Patroni's REST API does")
+        scope = str(names.get("scope") or cluster.field("scope") or "")
+        system_id = str(own.field("database_system_identifier") or "")
+        found.members = [replace(member, scope=scope, system_id=system_id) for member in found.members]
+        if url.startswith(HTTPS):  # a proxy may add the TLS; the password must not go around it in clear
+            found.members = [
+                member if member.api.startswith(HTTPS) else replace(member, api="")
+                for member in found.members
+            ]
         # Behind a forwarded port its own address is not the one that Patroni tells.
         found.members = [
             replace(member, api=url) if member.name == names.get("name") else member
             for member in found.members
         ]
-        found.manager, found.name = self.name, str(names.get("scope") or cluster.field("scope") or "")
+        found.manager, found.name = self.name, scope
         pace = {key: config.field(key) for key in ("ttl", "loop_wait")}
         known = {key: value for key, value in pace.items() if isinstance(value, int)}
         found.outage_s = outage_model(PATRONI.replace(ClusterSpec(system="patroni"), known)).outage_s
 
     async def ask_host(self, address: str, found: Discovered) -> None:
-        """Ask over plain HTTP, which is the default, and what Zalando's operator sets up."""
-        await self.ask(f"http://{address}:{REST_PORT}", found)
+        """Ask over HTTPS, and then over plain HTTP unless the port speaks TLS or certificates were given."""
+        place = f"[{address}]:{REST_PORT}" if ":" in address else f"{address}:{REST_PORT}"
+        try:
+            await self.ask(HTTPS + place, found)
+        except ClusterError as error:
+            cause = error.__cause__ and error.__cause__.__cause__
+            if found.tls or is_tls_failure(cause):
+                found.unreachable = error.message
+                raise
+            if isinstance(cause, ConnectionRefusedError):
+                raise
+            await self.ask(f"http://{place}", found)
 
     def missing(self, access: ManagerAccess) -> str | None:
-        """It needs one node's API."""
+        """It needs one node's API, and certificates need HTTPS."""
+        plain = [url for url in access.apis.values() if not url.startswith(HTTPS)]
+        if access.tls and plain:
+            return f"has certificates for its API, but {plain[0]} is not an https URL"
         return None if access.apis else f"needs the api of a node: http://HOST:{REST_PORT}"
 
     def manager(self, access: ManagerAccess) -> PatroniManager:
         """Return a client that asks whichever node answers."""
-        return PatroniManager(access.apis, access.system_id, access.compose)
+        return PatroniManager(
+            access.apis, access.system_id, access.compose, scope=access.scope, tls=access.tls
+        )
 
 
 def _member(name: str, said: Mapping[str, object]) -> ListedMember:
@@ -97,72 +134,154 @@ class PatroniManager:
             reported may be another machine with another cluster. An API that does not show this identifier is not
             believed, and is sent neither a switchover nor a password.
         project: The Compose project whose containers are asked for the password if the environment has none.
+        scope: The pinned name of the cluster, or "". It tells the cluster from a clone, which has the same identifier.
+        tls: The certificate files for https URLs.
     """
 
-    def __init__(self, urls: Mapping[str, str], system_id: str = "", project: str = "") -> None:
+    def __init__(
+        self,
+        urls: Mapping[str, str],
+        system_id: str = "",
+        project: str = "",
+        *,
+        scope: str = "",
+        tls: ApiTls | None = None,
+    ) -> None:
         self._project = project
-        self._apis = {name: PatroniApi(name, url.rstrip("/")) for name, url in urls.items()}
         self._urls = urls
         self._answered = ""
         self._system_id = system_id
+        self._scope = scope
+        self._tls = tls or ApiTls()
+        self._verified: Mapping[str, ServerIdentity] = {}
+
+    @cached_property
+    def _apis(self) -> dict[str, PatroniApi]:
+        """Raises ConfigError for a certificate file that cannot be used."""
+        secure = any(url.startswith(HTTPS) for url in self._urls.values())
+        context = tls_context(self._tls) if secure else None
+        return {name: PatroniApi(name, url.rstrip("/"), tls=context) for name, url in self._urls.items()}
 
     async def ask(self, path: str) -> http.Answer:
         """Return the first good answer of any node, beginning with the one that gave the last. Raises OSError."""
-        said = "no node has an api"
+        reason, cause = "no node has an api", None
         for name in sorted(self._urls, key=lambda name: name != self._answered):
             try:
-                await self._recognise(name)
-                answer = await self._apis[name].request("GET", path, timeout_s=LOOK_TIMEOUT_S)
+                await self._recognise(name, {})
+                answer = await self._apis[name].request("GET", path, timeout_s=scaled(LOOK_TIMEOUT_S))
             except OSError as error:
-                said = f"{self._urls[name]}: {error or 'no answer'}"
+                if not is_tls_failure(cause):  # that one has a remedy, so it is the one to report
+                    reason, cause = explain(self._urls[name], error), error
                 continue
             if answer.status == 200:
                 self._answered = name
                 return answer
-            said = f"{self._urls[name]}: {answer.status} {str(answer.body)[:SAID_CHARS_MAX]}"
-        raise ConnectionError(f"Patroni does not answer: {said}")
+            reason = f"{self._urls[name]}: {answer.status} {str(answer.body)[:SAID_CHARS_MAX]}"
+        raise ConnectionError(f"Patroni does not answer: {reason}") from cause
 
-    async def _recognise(self, name: str) -> None:
+    async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
+        """Raise WrongTargetError if the API of one of these servers runs another, or a server has another scope."""
+
+        async def check(name: str) -> None:
+            server, about = servers[name], None
+            if name in self._urls:
+                with contextlib.suppress(OSError):
+                    about = await self._apis[name].request(
+                        "GET", "/patroni", timeout_s=scaled(VERIFY_TIMEOUT_S)
+                    )
+            if about is not None and about.field("database_system_identifier"):
+                if mismatch := self._mismatch(about, servers):
+                    raise WrongTargetError(f"the api of {name}, {self._urls[name]}, {mismatch}")
+                if _started(about) and not server.started_otherwise(_started(about)):
+                    return
+            # Patroni starts each server with its scope as cluster_name.
+            if self._scope and server.cluster_name != self._scope:
+                raise WrongTargetError(
+                    f"the address of {name} leads to another cluster: "
+                    f"its cluster_name is {server.cluster_name!r}, not the scope {self._scope!r}"
+                )
+
+        for failure in await asyncio.gather(*map(check, sorted(servers)), return_exceptions=True):
+            if failure is not None:
+                raise failure
+        self._verified = servers
+
+    def _mismatch(self, about: http.Answer, servers: Mapping[str, ServerIdentity]) -> str:
+        """Return how an answer to GET /patroni differs from the cluster and its servers, or ""."""
+        shown = about.field("database_system_identifier")
+        expected = self._system_id or next((one.system_id for one in servers.values()), "")
+        if expected and str(shown) != expected:
+            return f"manages another cluster: {shown}, not {expected}"
+        scope, member = _own(about, "scope"), _own(about, "name")
+        if self._scope and scope != self._scope:
+            return f"manages another cluster: its scope is {scope!r}, not {self._scope!r}"
+        # A clone may have the same scope and names in another DCS.
+        server = servers.get(as_name(member))
+        if server is not None and server.started_otherwise(_started(about)):
+            return f"manages another server than the attached {as_name(member)}: their start times differ"
+        names = {one.cluster_name for one in servers.values()}
+        runs_none = all(one.started_otherwise(_started(about)) for one in servers.values())
+        if servers and not self._scope and scope not in names and (runs_none or not _started(about)):
+            return f"manages another cluster: its scope is {scope!r}, not {min(names)!r}"
+        return ""
+
+    async def _recognise(self, name: str, servers: Mapping[str, ServerIdentity]) -> None:
         """Raise ConnectionRefusedError when a node's API does not manage this cluster, OSError when it is silent."""
-        if not self._system_id:
-            return
-        api = self._apis[name]
-        about = await api.request("GET", "/patroni", timeout_s=LOOK_TIMEOUT_S)
-        told = about.field("database_system_identifier")
-        if str(told) != self._system_id:
-            raise ConnectionRefusedError(f"{api.at} manages another cluster: {told}, not {self._system_id}")
+        if self._system_id or self._scope or servers:
+            about = await self._apis[name].request("GET", "/patroni", timeout_s=scaled(LOOK_TIMEOUT_S))
+            if mismatch := self._mismatch(about, servers):
+                raise ConnectionRefusedError(f"it {mismatch}")
 
     async def leadership(self) -> WantedLeader:
         """Return who holds the leader's key, as any node's Patroni reads it from the store."""
         answer = await self.ask("/cluster")
         led = (as_name(name) for name, member in members(answer).items() if member.get("role") in LEADERS)
-        return WantedLeader(next(led, None), answer.field("pause") is True)
+        return WantedLeader(next(led, None), answer.field("pause") is True, str(answer.field("scope") or ""))
 
     async def switchover(self, leader: str, target: str | None) -> None:
-        """Ask the leader's Patroni, else any other's."""
-        names = {as_name(name): name for name in members(await self.ask("/cluster"))}
-        wanted = {"leader": names.get(leader, leader), "candidate": target and names.get(target, target)}
-        said = "no node has an api"
+        """Ask the leader's Patroni, else any other's that manages the servers which were verified last."""
+        reasons = []
         for name in sorted(self._urls, key=lambda name: name != leader):
             try:
-                await self._recognise(name)
+                await self._recognise(name, self._verified)
+                listed = await self._apis[name].request("GET", "/cluster", timeout_s=scaled(LOOK_TIMEOUT_S))
             except OSError as error:
-                said = f"{name}: {error or 'no answer'}"
+                reasons.append(explain(self._urls[name], error))
                 continue
+            names = {as_name(member): member for member in members(listed)}
+            wanted = {"leader": names.get(leader, leader), "candidate": target and names.get(target, target)}
             api = replace(self._apis[name], login=_user(self._project))
             try:
                 return await api.move("switchover", MOVE_TIMEOUT_S, **wanted)
             except MoveRefusedError as error:
-                hint = (
+                login = (
                     "set PATRONI_RESTAPI_USERNAME and PATRONI_RESTAPI_PASSWORD" if error.needs_login else None
                 )
+                hint = f"attach it with {CERT_OPTION}" if error.needs_certificate else login
                 raise ClusterError(error.message, hint=hint) from None
             except ClusterError as error:
                 # Only a refused connection proves that this node has not begun the switchover.
                 if not isinstance(error.__cause__, ConnectionRefusedError):
                     raise
-                said = f"{name}: {error.__cause__}"
-        raise ClusterError(f"no Patroni could be asked for a switchover: {said}")
+                reasons.append(f"{name}: {error.__cause__}")
+        raise ClusterError(
+            f"no Patroni could be asked for a switchover: {'; '.join(reasons) or 'no node has an api'}"
+        )
+
+
+def _own(about: http.Answer, key: str) -> str:
+    """Return the ``scope`` or ``name`` in an answer to GET /patroni, or ""."""
+    own = about.field("patroni")
+    return str(own.get(key) or "") if isinstance(own, Mapping) else ""
+
+
+def _started(about: http.Answer) -> datetime | None:
+    """Return the postmaster's start time in an answer to GET /patroni. None: it is down, or the zone is unknown."""
+    try:
+        started = datetime.fromisoformat(str(about.field("postmaster_start_time")))
+    except ValueError:
+        return None
+    return started if started.tzinfo else None
 
 
 def members(answer: http.Answer) -> dict[str, Mapping[str, object]]:

@@ -5,6 +5,7 @@ Source: Patroni documentation, "Patroni REST API".
 
 from __future__ import annotations
 
+import ssl
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -13,6 +14,7 @@ from outlast.systems import http
 
 REST_PORT: Final = 8008
 _UNAUTHORIZED: Final = 401
+_FORBIDDEN: Final = 403
 
 _UNFINISHED: Final = (
     # It wrote the request to the DCS and saw no new leader (api.py, poll_failover_result).
@@ -34,11 +36,15 @@ def raise_if_unfinished(answer: http.Answer, operation: str) -> None:
 
 
 class MoveRefusedError(ClusterError):
-    """Patroni refused a switchover or failover. needs_login: because it wants a password."""
+    """Patroni refused a switchover or failover. needs_login: because it wants a password.
+
+    needs_certificate: because it wants a client certificate, as with ``verify_client: optional``.
+    """
 
     def __init__(self, action: str, answer: http.Answer) -> None:
         super().__init__(f"Patroni refused the {action}: {answer.status} {answer.body}")
         self.needs_login = answer.status == _UNAUTHORIZED
+        self.needs_certificate = answer.status == _FORBIDDEN and "certificate" in str(answer.body)
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,12 +55,14 @@ class PatroniApi:
         at: A URL, or an address and a port.
         login: The user and password to send.
         dialer: Connects to the address, if that cannot be done from this process.
+        tls: For an https URL; by default the system's authorities are trusted.
     """
 
     node: str
     at: str | tuple[str, int]
     login: tuple[str, str] | None = field(default=None, repr=False)
     dialer: http.Dialer | None = None
+    tls: ssl.SSLContext | None = None
 
     async def request(self, method: str, path: str, body: object = None, *, timeout_s: float) -> http.Answer:
         """Send a request. Raises OSError when Patroni does not answer, or the URL is malformed."""
@@ -64,8 +72,15 @@ class PatroniApi:
             )
         try:
             return await http.fetch(
-                self.at.rstrip("/") + path, method, timeout_s=timeout_s, body=body, user=self.login
+                self.at.rstrip("/") + path,
+                method,
+                timeout_s=timeout_s,
+                body=body,
+                user=self.login,
+                context=self.tls,
             )
+        except ssl.SSLError:  # a failed verification is a ValueError too
+            raise
         except ValueError as error:
             raise ConnectionError(str(error)) from error
 

@@ -1,17 +1,21 @@
 """Finds a user's pg_auto_failover cluster through its monitor, and asks that for switchovers.
 
+One monitor may serve many clusters. Each is a group of a formation, and its scope is written ``FORMATION/GROUP``.
 Source: pg_auto_failover's functions in the schema pgautofailover.
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 import psycopg
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
+from outlast.pace import scaled
+from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
 from outlast.plugins.attached.managers import (
     LOOK_TIMEOUT_S,
     URL,
@@ -22,16 +26,20 @@ from outlast.plugins.attached.managers import (
     SwitchoverAttachment,
     WantedLeader,
 )
+from outlast.plugins.attached.scopes import matching_scopes, scopes_of
 from outlast.plugins.attached.spec import as_name
 from outlast.plugins.pg_auto_failover.monitor import WRITES, Monitor
 from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
-from outlast.plugins.pg_auto_failover.settings import FORMATION, GROUP, outage_model
-from outlast.plugins.postgres.servers.sighting import servers_of
+from outlast.plugins.pg_auto_failover.settings import REPLICATOR, outage_model
+from outlast.plugins.postgres.servers.sighting import one_line, servers_of
 from outlast.plugins.postgres.servers.views import Connection
 
-_PLACES: Final = b"""
-SELECT nodename, nodehost, nodeport, goalstate::text FROM pgautofailover.node
-WHERE goalstate <> 'dropped' ORDER BY nodeid
+_SLOT: Final = "pgautofailover_standby_"
+"""Followed by a node's id, which is unique on its monitor."""
+_NODES: Final = b"""
+SELECT nodename, nodehost, nodeport, goalstate::text, formationid || '/' || groupid,
+       coalesce(sysidentifier::text, ''), nodeid
+FROM pgautofailover.node WHERE goalstate <> 'dropped' ORDER BY nodeid
 """
 _SETTINGS: Final = b"""
 SELECT split_part(name, '.', 2), setting FROM pg_settings WHERE name LIKE 'pgautofailover.%'
@@ -46,21 +54,23 @@ class MonitorAttachment(SwitchoverAttachment):
     monitor = MonitorLogin(
         re.compile(r"postgres: .*pg_auto_failover monitor"), MONITOR_DATABASE, "autoctl_node"
     )
+    sign = f"SELECT 1 FROM pg_roles WHERE rolname = '{REPLICATOR}'"
+    how_to_reach = f"add its monitor, as in 'host=MONITOR user=autoctl_node dbname={MONITOR_DATABASE}'"
 
     def recognises(self, source: str) -> bool:
         """Raises ConfigError for a malformed connection string."""
         return not source.startswith(URL) and servers_of(source, "DSN")[0].get("dbname") == MONITOR_DATABASE
 
     async def ask(self, source: str, found: Discovered) -> None:
-        """Add the nodes and the monitor's timeouts."""
+        """Add the nodes of all formations, and the monitor's timeouts."""
+        monitor = OutsideMonitor(ManagerAccess({}, source, "", ""))
         try:
-            rows, pace = await OutsideMonitor(source).places()
+            found.members, pace = await monitor.members(), await monitor.timeouts()
         except (psycopg.Error, OSError) as error:
             raise ClusterError(
                 f"the monitor does not answer: {' '.join(str(error).split())}",
                 hint=f"its database is {MONITOR_DATABASE}",
             ) from error
-        found.members = [ListedMember(*row) for row in rows]
         found.manager, found.monitor, found.name = self.name, source, found.name or "pg-auto-failover"
         spec = PG_AUTO_FAILOVER.replace(ClusterSpec(system="pg_auto_failover"), pace)
         found.outage_s = outage_model(spec).outage_s
@@ -71,48 +81,112 @@ class MonitorAttachment(SwitchoverAttachment):
 
     def manager(self, access: ManagerAccess) -> OutsideMonitor:
         """Return a client of the monitor."""
-        return OutsideMonitor(access.monitor)
+        return OutsideMonitor(access)
 
 
 class OutsideMonitor(Monitor):
-    """The monitor of a user's cluster. dsn: how to reach it, without a password."""
+    """The monitor of a user's cluster. Every read and call is confined to the group of the attached nodes."""
 
     name = "of pg_auto_failover"
 
-    def __init__(self, dsn: str) -> None:
-        self._dsn = dsn
+    def __init__(self, access: ManagerAccess) -> None:
+        self._access = access
+        self._verified: Mapping[str, ServerIdentity] = {}
 
     async def leadership(self) -> WantedLeader:
         """Return which node the monitor wants to take writes."""
         try:
-            rows = await self.rows(LOOK_TIMEOUT_S)
+            group = self._group(await self.members(), self._verified)
         except psycopg.Error as error:
-            raise ConnectionError(f"the monitor does not answer: {' '.join(str(error).split())}") from error
-        return WantedLeader(next((as_name(row.name) for row in rows if row.assigned in WRITES), None))
+            raise ConnectionError(f"the monitor does not answer: {one_line(error)}") from error
+        except WrongTargetError as error:
+            raise ConnectionError(error.message) from error
+        return WantedLeader(
+            next((as_name(one.name) for one in group if one.leads), None), scope=group[0].scope
+        )
+
+    async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
+        """Raise WrongTargetError if the monitor answers, and these servers are not one group of it."""
+        self._verified = servers
+        try:
+            members = await self.members()
+        except (psycopg.Error, OSError):
+            return  # a switchover asks again
+        self._group(members, servers)
 
     async def switchover(self, leader: str, target: str | None) -> None:
-        """Have it move the primary."""
+        """Have it move the primary of the servers that were verified last."""
+        try:
+            group = self._group(await self.members(), self._verified)
+        except (psycopg.Error, OSError) as error:
+            raise ClusterError(f"the monitor does not answer: {one_line(error)}") from error
+        formation, _, number = group[0].scope.rpartition("/")
+        names = {as_name(one.name): one.name for one in group}
         if target is None:
-            await self.ask("perform_failover", FORMATION, GROUP)
+            await self.ask("perform_failover", formation, int(number))
+        elif target in names:
+            await self.ask("perform_promotion", formation, names[target])
         else:
-            names = {as_name(row.name): row.name for row in await self.rows()}
-            await self.ask("perform_promotion", FORMATION, names.get(target, target))
+            raise WrongTargetError(
+                f"the monitor has no node {target} in {group[0].scope}", hint=f"it has: {', '.join(names)}"
+            )
 
-    async def places(self) -> tuple[list[tuple[str, str, int, bool]], dict[str, int]]:
-        """Return (name, host, port, whether it is to take writes) of each node, and the monitor's own settings.
+    def _group(
+        self, members: Sequence[ListedMember], servers: Mapping[str, ServerIdentity]
+    ) -> list[ListedMember]:
+        """Return the members of the attached nodes' group. Raises WrongTargetError unless exactly one fits."""
+        access = self._access
+        scopes = matching_scopes(
+            [one for one in members if access.scope in ("", one.scope)],
+            {access.system_id, *(one.system_id for one in servers.values())} - {""},
+            slots={slot for one in servers.values() for slot in one.slots},
+            places=access.places.values(),
+            names=access.places,
+        )
+        if len(scopes) > 1:
+            raise WrongTargetError(
+                f"the attached nodes fit several groups of the monitor: {', '.join(scopes)}",
+                hint=f"name theirs in the cluster's file, as in `scope: {scopes[0]}`",
+            )
+        if not scopes:
+            raise WrongTargetError(
+                f"the monitor has no group {access.scope + ' ' if access.scope else ''}with the attached nodes' "
+                f"system identifier; it has: {', '.join(scopes_of(members)) or 'none'}"
+            )
+        group = [one for one in members if one.scope == scopes[0]]
+        for name, server in servers.items():
+            slots = {slot for slot in server.slots if slot.startswith(_SLOT)}
+            if (
+                slots
+                and not server.is_standby
+                and len(group) > 1
+                and slots.isdisjoint(one.slot for one in group)
+            ):
+                raise WrongTargetError(
+                    f"{name} is not the primary of {scopes[0]}: its replication slots are those of other nodes"
+                )
+        return group
 
-        Raises OSError or psycopg.Error when it does not answer.
-        """
-        async with await self._connect(LOOK_TIMEOUT_S) as connection:
-            nodes = await (await connection.execute(_PLACES)).fetchall()
+    async def members(self) -> list[ListedMember]:
+        """Return the nodes of all formations. Raises OSError or psycopg.Error when it does not answer."""
+        async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
+            rows = await (await connection.execute(_NODES)).fetchall()
+        return [
+            ListedMember(
+                name, host, port, goal in WRITES, scope=scope, system_id=system_id, slot=f"{_SLOT}{number}"
+            )
+            for name, host, port, goal, scope, system_id, number in rows
+        ]
+
+    async def timeouts(self) -> dict[str, int]:
+        """Return the monitor's own settings. Raises as ``members`` does."""
+        async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
             settings = await (await connection.execute(_SETTINGS)).fetchall()
-        return [(name, host, port, state in WRITES) for name, host, port, state in nodes], {
-            name: int(value) for name, value in settings if name in MONITOR_DEFAULTS
-        }
+        return {name: int(value) for name, value in settings if name in MONITOR_DEFAULTS}
 
     async def _connect(self, timeout_s: float) -> Connection:
         return await psycopg.AsyncConnection.connect(
-            self._dsn,
+            self._access.monitor,
             connect_timeout=max(2, int(timeout_s)),
             application_name="outlast",
             options=f"-c statement_timeout={int(timeout_s * 1000)}",

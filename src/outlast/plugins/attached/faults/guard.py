@@ -1,4 +1,4 @@
-"""What stands between a fault and an attached cluster: the user's permission, and the quorum guard."""
+"""What stands between a fault and an attached cluster: permission, the quorum guard and the identity check."""
 
 from __future__ import annotations
 
@@ -58,6 +58,7 @@ class GuardedFault(Fault):
             self._hold_quorum(
                 targets, [node.name for node in (await cluster.view()).nodes if not node.healthy]
             )
+        await self._verify(targets)
         return await self._inner.prepare(cluster, targets, params, rng)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
@@ -84,6 +85,16 @@ class GuardedFault(Fault):
         for target in injection.targets:
             if self._breaks and target in broken:
                 broken.remove(target)
+
+    async def _verify(self, targets: Sequence[str]) -> None:
+        """Verify the targets, and their machines if the fault uses them. One that is broken was verified before."""
+        machines = self._cluster.machines
+        uses_machines = self._breaks and self.name not in self._cluster.attached.hooks
+        nodes = [node.name for node in self._cluster.attached.nodes]
+        await self._cluster.verify(
+            [node for node in nodes if node in targets and node not in machines.broken],
+            through=[machines] if uses_machines else [],
+        )
 
     def _hold_quorum(self, targets: Sequence[str], unhealthy: Sequence[str]) -> None:
         out = sorted({*targets, *unhealthy, *self._cluster.machines.broken})

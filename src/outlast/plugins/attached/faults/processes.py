@@ -49,8 +49,8 @@ class CarriedSignal(SteppedFault):
     async def action(self, target: str, injection: Injection) -> MachineAction:
         """Find the processes."""
         facts, agent = await self.machines.facts(target), await self.machines.agent(target)
-        manager = self._manager
-        known = dict.fromkeys((MANAGER, manager), manager) if manager else {}
+        manager = self._manager and f"{self._manager} of {facts.data_directory}"  # not another cluster's
+        known = dict.fromkeys((MANAGER, self._manager), manager) if manager else {}
         known |= dict.fromkeys((SERVER, "postgres"), facts.data_directory)
         action = MachineAction(target)
         if self._whole_host:
@@ -114,7 +114,7 @@ class CarriedSignal(SteppedFault):
             return None  # the packet filter hides whatever is restarted; the healing reports a lost agent
         for which, before in action.before.items():
             states = {pid: state for pid, state, _ in await agent.ask("processes", which=which)}
-            what = f"{'PostgreSQL' if which.startswith('/') else which} on {target}"
+            what = f"{'PostgreSQL' if which.startswith('/') else self._manager} on {target}"
             if not self._kills and any(states.get(pid) in ("R", "S") for pid in before):
                 return End(Ending.LEAKED, f"{what} is running again")
             if states and states.keys().isdisjoint(before) and not self._whole_host:

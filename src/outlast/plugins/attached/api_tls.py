@@ -1,0 +1,70 @@
+"""The certificate files for a manager's API over HTTPS. The server's certificate is always verified."""
+
+from __future__ import annotations
+
+import ssl
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import ConfigError
+
+TLS_KEYS: Final = ("api_ca", "api_cert", "api_key")
+"""The keys of the cluster's file, in the order of the fields of ``ApiTls``."""
+
+CA_OPTION: Final = "--api-ca FILE (api_ca in the cluster's file)"
+CERT_OPTION: Final = "--api-cert FILE and --api-key FILE (api_cert and api_key in the cluster's file)"
+
+
+@dataclass(frozen=True, slots=True)
+class ApiTls:
+    """Paths of PEM files, each "" if not given. It is true if any is given.
+
+    Attributes:
+        ca: The authorities to trust instead of the system's.
+        cert: The client certificate.
+        key: Its private key, unless that is in the same file.
+    """
+
+    ca: str = ""
+    cert: str = ""
+    key: str = ""
+
+    def __bool__(self) -> bool:
+        return bool(self.ca or self.cert or self.key)
+
+    def keys_given(self) -> dict[str, str]:
+        """Return the paths that are given, by their key in the cluster's file."""
+        paths = zip(TLS_KEYS, (self.ca, self.cert, self.key), strict=True)
+        return {key: path for key, path in paths if path}
+
+    def relative_to(self, folder: Path) -> ApiTls:
+        """Return it with absolute paths, since later commands run in other directories."""
+        paths = (self.ca, self.cert, self.key)
+        return ApiTls(*(path and str((folder / Path(path).expanduser()).absolute()) for path in paths))
+
+    def context(self, key_password: str = "") -> ssl.SSLContext:
+        """Return a context that verifies the server and its name. It never prompts. Raises ConfigError."""
+        for key, path in self.keys_given().items():
+            if not Path(path).is_file():
+                raise ConfigError(f"there is no file {path}", key=key)
+        if self.key and not self.cert:
+            raise ConfigError("needs its certificate", key="api_key", hint=CERT_OPTION)
+        try:
+            context = ssl.create_default_context(cafile=self.ca or None)
+        except OSError as error:
+            raise ConfigError(
+                f"cannot read a PEM certificate from {self.ca}: {error}", key="api_ca"
+            ) from None
+        # Python 3.13 turns this on, and then refuses the private CAs that a plain `openssl req` makes.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        try:
+            if self.cert:
+                context.load_cert_chain(self.cert, self.key or None, lambda: key_password)
+        except OSError as error:
+            raise ConfigError(
+                f"cannot load {self.cert} with the key in {self.key or 'that file'}: {error}",
+                key="api_cert",
+                hint="give a PEM certificate and its own key; an encrypted key also needs its password",
+            ) from None
+        return context

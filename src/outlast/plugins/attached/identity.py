@@ -1,0 +1,178 @@
+"""Checks that the addresses of an attached cluster still lead to it. Every action calls ``verify`` first.
+
+The servers are asked over SQL, and must show the system identifier that was pinned at attach. A clone has the same
+identifier, so everything else through which Outlast acts is a ``Witness``: it must show that it belongs to exactly
+these servers. The manager is one, and so is each transport to the nodes' machines.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Final, Protocol
+
+import psycopg
+
+from outlast.errors import UnavailableError
+from outlast.pace import scaled
+from outlast.plugins.postgres.servers.sighting import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, one_line
+from outlast.plugins.postgres.servers.views import Connection, fetch_within
+
+_SAME_START_S: Final = 0.002
+"""Some programs report a start time in milliseconds."""
+
+
+class WrongTargetError(UnavailableError):
+    """An address leads to another cluster or node, or that cannot be ruled out. The action was not started."""
+
+    def __init__(self, message: str, *, hint: str | None = None) -> None:
+        usual = "correct the address in the cluster's file, or attach the cluster again by its DSN"
+        super().__init__(message, hint=hint or usual)
+
+
+@dataclass(frozen=True, slots=True)
+class ServerIdentity:
+    """What a server shows of itself. A value that this user may not read is empty.
+
+    Attributes:
+        started: When its postmaster started, which tells it from its clones.
+        slots: The names of its replication slots.
+    """
+
+    system_id: str
+    cluster_name: str
+    started: datetime | None
+    is_standby: bool
+    slots: frozenset[str]
+
+    def started_otherwise(self, moment: datetime | None) -> bool:
+        """Return whether a start time is known to be that of another postmaster."""
+        if moment is None or self.started is None:
+            return False
+        return abs((moment - self.started).total_seconds()) > _SAME_START_S
+
+
+class Witness(Protocol):
+    """Something through which Outlast acts on a cluster: a manager's endpoint, or a transport."""
+
+    async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
+        """Raise an OutlastError if it does not belong to these servers, given by node. Changes nothing."""
+        ...
+
+
+async def identify(dsn: str) -> ServerIdentity:
+    """Ask a server who it is. Raises psycopg.Error or OSError when it does not answer."""
+    connection = await psycopg.AsyncConnection.connect(
+        dsn,
+        connect_timeout=int(scaled(CONNECT_TIMEOUT_S)),
+        application_name="outlast",
+        autocommit=True,
+        prepare_threshold=None,
+    )
+    async with connection:
+        return ServerIdentity(
+            await _value(connection, "SELECT system_identifier::text FROM pg_control_system()") or "",
+            await _value(connection, "SELECT current_setting('cluster_name')") or "",
+            await _value(connection, "SELECT pg_postmaster_start_time()"),
+            bool(await _value(connection, "SELECT pg_is_in_recovery()")),
+            frozenset(
+                await _value(connection, "SELECT array_agg(slot_name::text) FROM pg_replication_slots") or ()
+            ),
+        )
+
+
+async def _value(connection: Connection, query: str) -> Any:
+    """Return a query's one value, or None if the server refuses the query."""
+    try:
+        ((value,),) = await fetch_within(connection, query, scaled(LOOK_TIMEOUT_S))
+    except (psycopg.ProgrammingError, psycopg.NotSupportedError, psycopg.InternalError):
+        return None
+    return value
+
+
+async def identify_all(dsns: Mapping[str, str]) -> tuple[dict[str, ServerIdentity], dict[str, str]]:
+    """Ask servers at once. Return the identities of those that answer, and the errors of the others, by name."""
+    servers: dict[str, ServerIdentity] = {}
+    silent: dict[str, str] = {}
+
+    async def ask(name: str) -> None:
+        try:
+            servers[name] = await identify(dsns[name])
+        except (psycopg.Error, OSError) as error:
+            silent[name] = one_line(error) or "no answer"
+
+    await asyncio.gather(*map(ask, dsns))
+    return servers, silent
+
+
+class IdentityCheck:
+    """Verifies the nodes of one cluster during one command.
+
+    Args:
+        dsns: The connection string of each node.
+        system_id: The pinned identifier. Without one, the first that a server shows is pinned for this command.
+    """
+
+    def __init__(self, dsns: Mapping[str, str], system_id: str) -> None:
+        self._dsns = dsns
+        self._system_id = system_id
+        self._verified: set[str] = set()
+
+    async def verify(
+        self, witnesses: Sequence[Witness], targets: Sequence[str] | None = None
+    ) -> dict[str, ServerIdentity]:
+        """Return the servers that answer, once they and the witnesses have shown that they belong to the cluster.
+
+        Args:
+            targets: The nodes to be acted on. Each must answer, unless this command has verified it before. None
+                stands for the cluster as a whole, in which nodes may be down.
+
+        Raises:
+            WrongTargetError: Something does not belong to it, or a target cannot be identified.
+        """
+        with contextlib.suppress(WrongTargetError):  # a server may have restarted between two questions
+            return await self._verify(witnesses, targets)
+        return await self._verify(witnesses, targets)
+
+    async def _verify(
+        self, witnesses: Sequence[Witness], targets: Sequence[str] | None
+    ) -> dict[str, ServerIdentity]:
+        names = self._dsns if targets is None else targets
+        servers, silent = await identify_all({name: self._dsns[name] for name in names})
+        for name, error in silent.items():
+            if targets is not None and name not in self._verified:
+                raise WrongTargetError(
+                    f"{name} does not answer, so its identity cannot be verified: {error}",
+                    hint="outlast status",
+                )
+        for name, server in sorted(servers.items()):
+            self._system_id = self._system_id or server.system_id
+            self._check_system_id(f"the address of {name}", server)
+        for witness in witnesses:
+            await witness.verify(servers)
+        self._verified.update(servers)
+        return servers
+
+    async def verify_route(self, dsn: str, servers: Mapping[str, ServerIdentity]) -> None:
+        """Raise WrongTargetError if the clients' connection string leads elsewhere than to the verified servers.
+
+        Raises psycopg.Error or OSError when nothing answers there.
+        """
+        reached = await identify(dsn)
+        self._check_system_id("the clients' route", reached)
+        # A proxy may send a read to a standby that is not attached.
+        if not reached.is_standby and all(one.started_otherwise(reached.started) for one in servers.values()):
+            raise WrongTargetError(
+                "the clients' route leads to a primary that is not an attached node, perhaps that of a clone",
+                hint="correct `clients` in the cluster's file",
+            )
+
+    def _check_system_id(self, what: str, server: ServerIdentity) -> None:
+        if server.system_id != self._system_id:
+            shown = server.system_id or "not shown to this user"
+            raise WrongTargetError(
+                f"{what} leads to another cluster: its system identifier is {shown}, not {self._system_id}"
+            )

@@ -1,0 +1,75 @@
+"""Looks for the manager of servers that were found, and reports one that seems to be there but cannot be asked."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import logging
+from collections.abc import Sequence
+from typing import Final
+
+import psycopg
+
+from outlast.errors import ClusterError
+from outlast.plugins.attached.managers import ATTACHMENTS, Discovered
+from outlast.plugins.postgres.servers.sighting import CONNECT_TIMEOUT_S, LOOK_TIMEOUT_S, is_local
+from outlast.plugins.postgres.servers.views import fetch_within
+from outlast.systems.base import NodeView
+
+LOG: Final = logging.getLogger(__name__)
+
+
+async def ask_host(address: str, found: Discovered) -> None:
+    """Add what the first manager reports that listens on a server's machine."""
+    for manager in ATTACHMENTS.values():
+        with contextlib.suppress(ClusterError):
+            await manager.ask_host(address, found)
+        if found.manager == manager.name:
+            return
+
+
+async def ask_beside_servers(nodes: Sequence[NodeView], found: Discovered) -> None:
+    """Take the manager that listens on the machine of a server that was found, if it lists that server."""
+    for node in nodes:
+        if not node.port or is_local(node.address):
+            continue
+        asked = Discovered(tls=found.tls)
+        await ask_host(node.address, asked)
+        found.unreachable = found.unreachable or asked.unreachable
+        if any((member.host, member.port) == (node.address, node.port) or member.name == node.name
+               for member in asked.members):  # fmt: skip
+            found.manager, found.name, found.outage_s = asked.manager, asked.name, asked.outage_s
+            found.members = asked.members
+            return
+
+
+async def report_missed_manager(dsn: str | None, found: Discovered) -> None:
+    """Warn if a cluster for which no manager was found seems to have one. dsn: of one of its servers.
+
+    Raises ClusterError instead if the user gave certificates for a manager's API.
+    """
+    reason = await _sign_of_manager(dsn, found.unreachable) if dsn else ""
+    reason = reason or found.unreachable
+    if found.tls:
+        raise ClusterError(f"no manager's API answers over HTTPS: {reason or 'add its URL'}")
+    if reason:
+        _warn_once(f"{reason}. Until then the cluster has `manager: none`, and cannot switch over")
+
+
+async def _sign_of_manager(dsn: str, unreachable: str) -> str:
+    """Return which manager has left a sign on a server and how to reach it, or ""."""
+    with contextlib.suppress(psycopg.Error, OSError):
+        connecting = psycopg.AsyncConnection.connect(dsn, connect_timeout=CONNECT_TIMEOUT_S, autocommit=True)
+        async with await connecting as connection:
+            for manager in ATTACHMENTS.values():
+                if manager.sign and await fetch_within(connection, manager.sign, LOOK_TIMEOUT_S):
+                    return (
+                        f"{manager.name} seems to manage these servers: {unreachable or manager.how_to_reach}"
+                    )
+    return ""
+
+
+@functools.cache
+def _warn_once(message: str) -> None:
+    """A Compose project that is starting is discovered again every second."""
+    LOG.warning("warning: %s", message)

@@ -1,0 +1,62 @@
+"""TLS for the REST API of an attached Patroni: which certificates are used, and what a failure means."""
+
+from __future__ import annotations
+
+import os
+import ssl
+from typing import Final
+
+from outlast.plugins.attached.api_tls import CA_OPTION, CERT_OPTION, ApiTls
+
+HTTPS: Final = "https://"
+_NOT_TLS: Final = (
+    "WRONG_VERSION_NUMBER",
+    "RECORD_LAYER_FAILURE",
+    "UNKNOWN_PROTOCOL",
+    "PACKET_LENGTH_TOO_LONG",
+)
+"""OpenSSL's reasons when the peer answers a handshake in plain text."""
+_WRONG_NAME: Final = (62, 64)
+"""X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH."""
+
+
+def tls_context(given: ApiTls) -> ssl.SSLContext:
+    """Return the context for the given files; patronictl's variables stand in for the others. Raises ConfigError."""
+    ca, cert, key, password = (
+        os.environ.get(f"PATRONI_CTL_{name}", "")
+        for name in ("CACERT", "CERTFILE", "KEYFILE", "KEYFILE_PASSWORD")
+    )
+    if given.cert or given.key:
+        cert, key = given.cert, given.key
+    return ApiTls(given.ca or ca, cert, key).context(password)
+
+
+def is_tls_failure(error: BaseException | None) -> bool:
+    """Return whether a peer speaks TLS, and one side did not accept the other."""
+    if isinstance(error, ssl.SSLError):
+        return getattr(error, "reason", None) not in _NOT_TLS
+    return _is_hang_up(error)
+
+
+def _is_hang_up(error: BaseException | None) -> bool:
+    """With TLS 1.3 a client is refused after its handshake, and the alert may be lost in the reset."""
+    return isinstance(error, ConnectionResetError | BrokenPipeError) or (
+        isinstance(error, ConnectionError) and isinstance(error.__cause__, EOFError)
+    )
+
+
+def explain(url: str, error: OSError) -> str:
+    """Return why a request failed, with the option that would help."""
+    if isinstance(error, ssl.SSLCertVerificationError):
+        remedy = (
+            "use a name that it lists"
+            if error.verify_code in _WRONG_NAME
+            else f"give its CA with {CA_OPTION}"
+        )
+        return f"{url}: its certificate is not trusted ({error.verify_message}); {remedy}"
+    reason = str(error) or "no answer"
+    if not url.startswith(HTTPS):
+        return f"{url}: {reason}" + ("; if it uses TLS, write https://" if _is_hang_up(error) else "")
+    if is_tls_failure(error):
+        return f"{url}: {reason}; it seems to want a client certificate that it trusts: give {CERT_OPTION}"
+    return f"{url}: {reason}" + ("; it does not use TLS" if isinstance(error, ssl.SSLError) else "")

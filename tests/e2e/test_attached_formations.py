@@ -1,0 +1,81 @@
+"""Two formations on one pg_auto_failover monitor, all on one machine."""
+
+from __future__ import annotations
+
+import pytest
+import skips
+import yaml
+from strangers import BIN, shell, write_json
+from user_hosts import bare_hosts, psql, run_outlast, start_as_postgres
+from waiting import until_async
+
+from outlast.hosts.base import Host
+
+pytestmark = [pytest.mark.lab, skips.needs("pg_autoctl")]
+
+MONITOR = "host=127.0.0.1 port=5000 user=autoctl_node dbname=pg_auto_failover"
+PLAIN = f"--auth trust --no-ssl --pgctl {BIN}/pg_ctl --hostname 127.0.0.1 --run"
+NODES = {"a1": ("default", 5001), "b1": ("sales", 5003), "a2": ("default", 5002), "b2": ("sales", 5004)}
+SALES = "host=127.0.0.1,127.0.0.1 port=5003,5004 user=postgres dbname=postgres"
+
+
+async def states(host: Host) -> dict[str, str]:
+    query = "SELECT nodename, reportedstate FROM pgautofailover.node WHERE reportedstate = goalstate"
+    return dict(line.split("|") for line in (await psql(host, MONITOR, query)).splitlines() if "|" in line)
+
+
+async def wait_for_states(host: Host, **wanted: str) -> None:
+    async def reached() -> bool:
+        return wanted.items() <= (await states(host)).items()
+
+    await until_async(reached, f"the states {wanted}", 90)
+
+
+async def set_up(host: Host) -> None:
+    await shell(host, "mkdir -p /run/postgresql")
+    await start_as_postgres(
+        host, "monitor", f"pg_autoctl create monitor --pgdata monitor --pgport 5000 {PLAIN}"
+    )
+
+    async def has_formation() -> bool:
+        create = (
+            "SELECT formation_id FROM pgautofailover.create_formation('sales', 'pgsql', 'postgres', true, 0)"
+        )
+        return await psql(host, MONITOR, create) == "sales"
+
+    await until_async(has_formation, "the monitor", 90)
+    for name, (formation, port) in NODES.items():
+        if name == "a2":
+            await wait_for_states(host, a1="single", b1="single")
+        own = f"--pgdata {name} --name {name} --pgport {port} --formation {formation}"
+        monitor = "postgres://autoctl_node@127.0.0.1:5000/pg_auto_failover"
+        await start_as_postgres(host, name, f"pg_autoctl create postgres {own} --monitor {monitor} {PLAIN}")
+    await wait_for_states(host, a1="primary", a2="secondary", b1="primary", b2="secondary")
+
+
+async def test_only_the_formation_of_the_attached_nodes_is_read_and_switched_over() -> None:
+    async with bare_hosts("formations", {"db": "10.77.0.11"}) as (host,):
+        await set_up(host)
+        unclear = await run_outlast(host, "attach", MONITOR)
+        assert unclear.code != 0 and "several clusters: default/0, sales/0" in unclear.err
+
+        found = await run_outlast(host, "attach", MONITOR, SALES, "--name=sales", "--json")
+        assert (found.json["primary"], sorted(found.json["nodes"])) == ("b1", ["b1", "b2"])
+        file = host.folder / "sales.yaml"
+        written = yaml.safe_load(file.read_text()) | {"allow": ["switchover", "faults=process_pause"]}
+        assert written["scope"] == "sales/0"
+
+        await run_outlast(host, "attach", write_json(file, written | {"scope": "default/0"}))
+        refused = await run_outlast(host, "switchover", "--lab=sales")
+        assert refused.code == 64 and "the monitor has no group default/0 with" in refused.err
+
+        unpinned = {key: value for key, value in written.items() if key not in ("scope", "system_id")}
+        unpinned["nodes"] = [node | {"via": ["env"]} for node in written["nodes"]]
+        await run_outlast(host, "attach", write_json(file, unpinned))
+        assert (await run_outlast(host, "switchover", "--lab=sales", "--json")).json["primary"] == "b2"
+        await wait_for_states(host, a1="primary", a2="secondary", b1="secondary", b2="primary")
+        timeline = "SELECT pg_is_in_recovery(), timeline_id FROM pg_control_checkpoint()"
+        assert await psql(host, "host=127.0.0.1 port=5001 user=postgres", timeline) == "f|1"
+
+        pause = ("inject", "process_pause", "--lab=sales", "--on=b1", "--for=1s", "--set=process=manager")
+        assert (await run_outlast(host, *pause)).code == 0, "one of five pg_autoctl is that of b1"
