@@ -93,8 +93,9 @@ class PgpoolImporter:
     refusals = staticmethod(refusals)
 
     def fits(self, source: Source) -> bool:
-        """It names a backend."""
-        return re.search(r"^\s*backend_hostname\d+\s*=", source.text, re.M) is not None
+        """It names a backend, or has another setting that only Pgpool-II has."""
+        own = r"^[ \t]*(backend_hostname\d+|backend_clustering_mode|num_init_children|sr_check_period)[ \t]*="
+        return re.search(own, source.text, re.M) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
         """Take the backends as nodes and what Pgpool-II does with them."""

@@ -84,6 +84,13 @@ def test_a_node_in_several_backends_is_one_and_two_ports_of_a_host_are_two(tmp_p
     assert names(write(tmp_path, "h.cfg", one_label)) == ["one", "two"]
 
 
+def test_a_fixed_list_of_standbys_gets_a_primary(tmp_path: Path) -> None:
+    file = write(tmp_path, "h.cfg", backend("replicas", "option tcp-check", "a:5432 check", "b:5432 check"))
+    spec = imported(file).spec
+    assert len(spec.nodes) == 3 and spec.primary().name not in ("a", "b")
+    assert "a primary is added" in warnings(file)
+
+
 def test_two_clusters_in_one_file_need_a_choice(tmp_path: Path) -> None:
     shop, crm = patroni("shop", "/primary", "a:5432", "b:5432"), patroni("crm", "/primary", "c:5432")
     with pytest.raises(ConfigError, match="2 clusters: shop, crm"):

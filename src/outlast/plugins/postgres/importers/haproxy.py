@@ -191,6 +191,12 @@ def _take_nodes(draft: Draft, backends: Sequence[Section]) -> None:
     for server, node in nodes.items():
         draft.accept(server.at, f"the node {node.name}")
     first = backends[0]
+    if (
+        first.role == READ
+        and first.path is None
+        and len(draft.nodes) == len({id(one) for one in nodes.values()})
+    ):
+        _add_primary(draft, first, list(nodes))
     if pooled := [server for server in first.servers if server.is_pooler]:
         draft.warn(pooled[0].at, "the lab's HAProxy reaches PostgreSQL directly, not through this pooler")
     active = [server for server in first.servers if "backup" not in server.options]
@@ -199,6 +205,22 @@ def _take_nodes(draft: Draft, backends: Sequence[Section]) -> None:
     if writer is not None and not any(node.role == "primary" for node in draft.nodes):
         writer.role = "primary"
         draft.assume(Fact.ROLES, "the only server that gets writes is the primary", active[0].at)
+
+
+def _add_primary(draft: Draft, backend: Section, servers: Sequence[ListedServer]) -> None:
+    """Add the primary that a fixed list of standbys leaves out."""
+    if any(node.role == "primary" for node in draft.nodes):
+        return
+    named = next(
+        (server for server in servers if re.search("primary|master", server.name + server.host)), None
+    )
+    if named is not None:
+        draft.node(named.name, named.host, named.port, named.at).role = "primary"
+        draft.assume(Fact.ROLES, "by the servers' names", named.at)
+        return
+    draft.node("", "", None, backend.at).role = "primary"
+    draft.assume(Fact.NODES, "the listed standbys and a primary", backend.at)
+    draft.warn(backend.at, "its name suggests that it lists only standbys, so a primary is added")
 
 
 def _listed(backend: Section, server: Server) -> ListedServer:

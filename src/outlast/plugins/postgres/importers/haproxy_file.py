@@ -157,7 +157,9 @@ class Section:
             return None
         if (send := self.last("http-check", "send")) and "uri" in send.words[:-1]:
             return send.words[send.words.index("uri") + 1]
-        return next((word.split()[0] for word in self.check.words[2:4] if word.startswith("/")), "")
+        # "OPTIONS/replica" is a common typo, and Patroni understands it.
+        paths = (re.match(r"(?:GET|OPTIONS|HEAD)?(/\S*)", word) for word in self.check.words[2:4])
+        return next((match[1] for match in paths if match), "")
 
     @property
     def endpoint(self) -> str:
