@@ -16,6 +16,7 @@ from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, host_and_p
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.haproxy_file import (
     PATRONI_PORT,
+    READ,
     READ_PATHS,
     WRITE,
     WRITE_PATHS,
