@@ -56,6 +56,7 @@ class Plugin:
     runtimes: Listing = field(default_factory=dict)
     adopters: Listing = field(default_factory=dict)
     importers: Listing = field(default_factory=dict)
+    containers: Listing = field(default_factory=dict)
     attachments: Listing = field(default_factory=dict)
     presets: Listing = field(default_factory=dict)
     drills: Listing = field(default_factory=dict)

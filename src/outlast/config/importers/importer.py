@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Protocol, runtime_checkable
 
 from outlast.config.document import Document
@@ -37,6 +37,15 @@ class ReadsNodes(Protocol):
 
     def read_node(self, document: Document, file: str, draft: Any, node: Any) -> None:
         """Like ``read``. node: the draft's node that the document belongs to, or None if that is not known."""
+        ...
+
+
+@runtime_checkable
+class ReadsTogether(Protocol):
+    """An importer whose files override each other, so that it needs all of them at once."""
+
+    def read_together(self, sources: Sequence[Source], draft: Any) -> None:
+        """Like ``read``, for all files of its kind in the order in which they were given."""
         ...
 
 

@@ -58,9 +58,9 @@ class PostgresqlImporter:
         _take_settings(draft, lines, is_complete=source.name not in (AUTO_CONF, "recovery.conf"))
 
 
-def take_server_files(draft: Draft, sources: Sequence[Source]) -> None:
-    """Take the settings in the files of one server whose node and manager the caller knows."""
-    _take_settings(draft, _server_lines(draft, sources), is_complete=True)
+def take_server_lines(draft: Draft, lines: Mapping[str, Assignment]) -> None:
+    """Take all the settings of one server whose node and manager the caller knows."""
+    _take_settings(draft, lines, is_complete=True)
 
 
 def _with_siblings(source: Source) -> list[Source]:
