@@ -91,6 +91,8 @@ async def check_discovery(host: Host) -> None:
     assert "patroni seems to manage" in untrusted.err and "--api-ca" in untrusted.err
     anonymous = await run_outlast(host, "attach", DSN, *CA)
     assert anonymous.code != 0 and "--api-cert" in anonymous.err
+    mixed = await run_outlast(host, "attach", CLONE, f"https://{DB1}:8008", *CA, *CLIENT, "--name=mixed")
+    assert f"{DB1}:5433" in mixed.out and "actions will be refused" in mixed.err
     found = await run_outlast(host, "attach", DSN, *CA, *CLIENT, "--json")
     assert (found.json["lab"], found.json["manager"], found.err) == ("orders", "patroni", "")
 

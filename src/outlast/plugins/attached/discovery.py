@@ -87,7 +87,8 @@ def _server_dsns(found: _Findings) -> dict[str, str]:
 
 async def _settle_identity(found: _Findings) -> None:
     """Keep the members of the servers' own cluster, and note what identifies it. Raises ClusterError."""
-    servers, _silent = await identify_all(_server_dsns(found))
+    # From here, the addresses that a proxy lists may be those of another cluster than the one behind it.
+    servers, _silent = await identify_all({"": found.clients} if found.clients else _server_dsns(found))
     system_ids = {server.system_id for server in servers.values()} - {""}
     if any(member.scope for member in found.members):
         nodes = found.cluster.nodes if found.cluster else ()
@@ -144,6 +145,7 @@ async def _prefer_listed(found: _Findings) -> None:
     """Prefer the members that are listed to the servers that were found, if at least as many of them answer.
 
     A standby does not lead to its siblings, and a virtual address or a balancer only looks like the primary.
+    One of the servers must be among the members: a clone's copy of its manager's tables lists the original's nodes.
     """
     seen = (
         {(node.address, node.port) for node in found.cluster.nodes if node.port} if found.cluster else set()
@@ -157,8 +159,20 @@ async def _prefer_listed(found: _Findings) -> None:
     params.pop("hostaddr", None)
     with contextlib.suppress(ClusterError):
         cluster = await look(make_conninfo("", **params))
-        if len(cluster.versions) >= min(len(seen), len(listed)):
+        preferred = replace(found, cluster=cluster, params=params)
+        if len(cluster.versions) >= min(len(seen), len(listed)) and await _share_a_server(found, preferred):
             found.cluster, found.params = cluster, params
+
+
+async def _share_a_server(given: _Findings, listed: _Findings) -> bool:
+    (ours, _), (theirs, _) = await asyncio.gather(
+        *(identify_all(_server_dsns(one)) for one in (given, listed))
+    )
+    return any(
+        one.system_id == other.system_id and not one.started_otherwise(other.started)
+        for one in ours.values()
+        for other in theirs.values()
+    )
 
 
 def _spec(found: _Findings, name: str | None) -> AttachedSpec:

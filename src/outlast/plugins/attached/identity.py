@@ -40,6 +40,7 @@ class ServerIdentity:
     Attributes:
         started: When its postmaster started, which tells it from its clones.
         slots: The names of its replication slots.
+        shows_slots: Whether this user may read them.
     """
 
     system_id: str
@@ -47,6 +48,7 @@ class ServerIdentity:
     started: datetime | None
     is_standby: bool
     slots: frozenset[str]
+    shows_slots: bool
 
     def started_otherwise(self, moment: datetime | None) -> bool:
         """Return whether a start time is known to be that of another postmaster."""
@@ -73,14 +75,14 @@ async def identify(dsn: str) -> ServerIdentity:
         prepare_threshold=None,
     )
     async with connection:
+        slots = await _value(connection, "SELECT array(SELECT slot_name::text FROM pg_replication_slots)")
         return ServerIdentity(
             await _value(connection, "SELECT system_identifier::text FROM pg_control_system()") or "",
             await _value(connection, "SELECT current_setting('cluster_name')") or "",
             await _value(connection, "SELECT pg_postmaster_start_time()"),
             bool(await _value(connection, "SELECT pg_is_in_recovery()")),
-            frozenset(
-                await _value(connection, "SELECT array_agg(slot_name::text) FROM pg_replication_slots") or ()
-            ),
+            frozenset(slots or ()),
+            slots is not None,
         )
 
 
