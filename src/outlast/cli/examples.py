@@ -65,7 +65,7 @@ EXAMPLES: Final[Mapping[str, tuple[str, str]]] = {
     "validate": ("validate cluster.yaml", "validate drill.yaml --json"),
     "import": (
         "import patroni.yml haproxy.cfg --out cluster.yaml",
-        "import docker-compose.yml --nodes 3",
+        "import docker-compose.yml --nodes 3 --set sync=on -v",
     ),
     "install": ("install postgresql 17", "install postgresql 16.4 --json"),
     "bench": ("bench bringup", "bench commands --json"),

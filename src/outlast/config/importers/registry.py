@@ -19,7 +19,7 @@ def by_rank() -> list[Importer]:
 
 
 def importer_of(source: Source, format_: str | None) -> Importer:
-    """Return who reads a file. format_: the person's word for it. Raises ConfigError for a file of no known kind."""
+    """Return a file's importer. format_: the kind that the user named. Raises ConfigError for an unknown kind."""
     if format_ is not None:
         return IMPORTERS[format_]
     importer = next((candidate for candidate in by_rank() if _fits(candidate, source)), None)

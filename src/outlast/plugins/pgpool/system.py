@@ -23,7 +23,7 @@ from outlast.plugins.pgpool.servers import BALANCER_AGENT, NODE_AGENT
 from outlast.plugins.pgpool.tuning import KNOB
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.settings import text
-from outlast.plugins.postgres.system import PostgresSystem
+from outlast.plugins.postgres.system import PostgresSystem, ProgramDefaults
 from outlast.plugins.streaming.cluster import StreamingCluster
 from outlast.plugins.streaming.replication import ReplicationCluster
 from outlast.plugins.streaming.system import StreamingSystem, start_servers, users
@@ -68,6 +68,10 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
             ("pgpool", "health_check_max_retries"): str(pace.retries),
             ("pgpool", "health_check_retry_delay"): f"{pace.delay_s} s",
         }
+
+    def program_defaults(self) -> ProgramDefaults:
+        """Its servers are those of plain streaming replication."""
+        return StreamingSystem().program_defaults()
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""

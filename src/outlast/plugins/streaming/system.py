@@ -15,7 +15,7 @@ from outlast.plugins.postgres.servers.bootstrap import make_data, not_streaming
 from outlast.plugins.postgres.servers.parameter_check import refused_parameters
 from outlast.plugins.postgres.servers.seed import SUPERUSER
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT, REPLICATOR
-from outlast.plugins.postgres.system import PostgresSystem
+from outlast.plugins.postgres.system import PostgresSystem, ProgramDefaults
 from outlast.plugins.streaming import settings
 from outlast.plugins.streaming.cluster import StreamingCluster
 from outlast.plugins.streaming.leadership import Record
@@ -37,6 +37,12 @@ class StreamingSystem(PostgresSystem[StreamingCluster]):
     cluster_type = StreamingCluster
     rendered_programs = on_demand(".defaults:rendered")
     compose = on_demand(".compose:EXPORT")
+
+    def program_defaults(self) -> ProgramDefaults:
+        """A lab also shortens the replication timeouts."""
+        timeouts = ("wal_sender_timeout", "wal_receiver_timeout")
+        own = {("postgresql", "parameters", name): ("60s", "PostgreSQL's default") for name in timeouts}
+        return {**super().program_defaults(), **own}
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""

@@ -229,3 +229,10 @@ def test_comments_hold_the_doubts_and_stay_comments(run, tmp_path: Path) -> None
     assert "[unknown: set inside the image]" in file.read_text()
     assert "given:4: a name fsync: off" in file.read_text()
     assert load_cluster(file) == found.spec
+
+
+def test_a_replaced_manager_leaves_its_synchronous_default_but_not_its_tags(run) -> None:
+    read = plus(cluster("pg_auto_failover"), lambda draft, _: draft.nodes[1].tags.update(own=True))
+    found = run(read, system="repmgr")
+    assert (found.spec.sync, found.spec.nodes[1].tags) == ("on", {})
+    assert "repmgr lacks the tags of db2: own" in warnings(found)

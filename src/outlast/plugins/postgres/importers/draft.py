@@ -230,6 +230,12 @@ class Draft:
         claimed = max(self.claims, key=lambda name: self.claims[name][0], default=None)
         return self.options.system or claimed or default_system()
 
+    @property
+    def replaced_system(self) -> str | None:
+        """The manager whose own configuration was read, if ``--system`` chose another."""
+        definite = [name for name, (strength, _) in self.claims.items() if strength >= DEFINITE]
+        return definite[0] if definite and self.system not in definite else None
+
     def node(self, name: str, host: str, port: int | None, at: At) -> DraftNode:
         """Return the node with that address or name. Add it if there is none yet."""
         if host in LOOPBACK and host and port is not None:

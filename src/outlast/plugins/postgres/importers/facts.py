@@ -17,7 +17,9 @@ SYNC_KEYS: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standb
 _NAMES_SHOWN: Final = 5
 
 
-def facts_of(draft: Draft, spec: ClusterSpec, timing: Mapping[Path, str]) -> tuple[ImportedFact, ...]:
+def facts_of(
+    draft: Draft, spec: ClusterSpec, timing: Mapping[tuple[str, ...], str]
+) -> tuple[ImportedFact, ...]:
     """Return the six facts. timing: the manager's timing settings with their values in the cluster."""
     has_manager_config = draft.claims.get(spec.system, (0,))[0] >= DEFINITE
     unseen = Evidence(Basis.UNKNOWN, reason="none of these files sets it")

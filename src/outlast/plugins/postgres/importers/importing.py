@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
 
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import dotted
-from outlast.config.formats.base import Path
 from outlast.config.importers.base import Action, At, ImportNote, Source
 from outlast.config.importers.registry import importer_of
 from outlast.config.overrides import apply_overrides
@@ -80,16 +78,14 @@ def import_files(
     draft = _read_cluster(sources, machine, format_, options)
     conflicts.check_manager(draft)
     conflicts.check_understood(draft, files)
-    manager = system(draft.system)
-    rules = manager if isinstance(manager, PostgresSystem) else None
-    if rules is not None:
-        _add_program_defaults(draft, rules)
+    _add_program_defaults(draft)
     stated_sync = sync_guard.stated_sync(draft)
     withdraw_overridden(draft)
     conflicts.check_cluster(draft)
     fit_to_machine(draft)
     spec = _spec(draft, files)
-    timing = rules.timing_settings(spec) if rules is not None else {}
+    manager = system(spec.system)
+    timing = manager.timing_settings(spec) if isinstance(manager, PostgresSystem) else {}
     conflicts.check_settings(draft, timing)
     result = Imported(spec, _sorted_notes(draft, files), facts_of(draft, spec, timing))
     sync_guard.warn_if_weaker(draft, stated_sync, spec)
@@ -125,10 +121,15 @@ def _read_cluster(
     return draft
 
 
-def _add_program_defaults(draft: Draft, rules: PostgresSystem[Any]) -> None:
-    """Give the real programs' defaults to the keys for which a lab has its own."""
-    for path, (value, reason) in rules.program_defaults().items():
-        draft.default(path, value, reason)
+def _add_program_defaults(draft: Draft) -> None:
+    """Give the real programs' defaults to the keys for which a lab has its own.
+
+    A manager that ``--system`` replaces still gives its defaults, so that a synchronous cluster stays synchronous.
+    """
+    for name in (draft.replaced_system, draft.system):
+        if name is not None and isinstance(manager := system(name), PostgresSystem):
+            for path, (value, reason) in manager.program_defaults().items():
+                draft.default(path, value, reason)
     version, _ = draft.settings.get(("production_version",), ("", None))
     major = str(version).partition(".")[0]
     if major.isdecimal() and int(major) < _CHECKSUMS_BY_DEFAULT:
@@ -160,7 +161,7 @@ def _sorted_notes(draft: Draft, files: Sequence[str]) -> tuple[ImportNote, ...]:
     )
 
 
-def _warn_of_substitutes(draft: Draft, result: Imported, timing: Mapping[Path, str]) -> None:
+def _warn_of_substitutes(draft: Draft, result: Imported, timing: Mapping[tuple[str, ...], str]) -> None:
     """Warn where the lab runs another manager, version or timing than the user may expect."""
     spec = result.spec
     if result.fact(Fact.MANAGER).evidence.basis is Basis.UNKNOWN:

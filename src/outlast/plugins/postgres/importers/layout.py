@@ -33,6 +33,7 @@ def lay_out(draft: Draft, files: Sequence[str], nodes: int | None) -> Document:
     _add_nodes(draft, nodes, At(files[0], None, ""))
     _drop_foreign_services(draft)
     _drop_foreign_sections(draft)
+    _drop_foreign_tags(draft)
     _add_haproxy(draft)
     network = _network(draft)
     _drop_own_rules(draft, network or SUBNET)
@@ -110,6 +111,14 @@ def _drop_foreign_sections(draft: Draft) -> None:
             draft.warn(at, why)
         for path in [path for path in (*draft.settings, *draft.defaults) if path[0] == key]:
             draft.retract(path, why)
+
+
+def _drop_foreign_tags(draft: Draft) -> None:
+    """Leave out the node tags of a manager that ``--system`` replaces."""
+    for node in draft.nodes if draft.replaced_system else ():
+        if in_use := [name for name, value in node.tags.items() if value is not False]:
+            draft.warn(node.at, f"{draft.system} lacks the tags of {node.name}: {', '.join(in_use)}")
+        node.tags.clear()
 
 
 def _drop_ports(draft: Draft, member: str) -> None:

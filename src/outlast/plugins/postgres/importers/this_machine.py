@@ -1,4 +1,4 @@
-"""What this machine has, as an import of people's configurations asks it."""
+"""Answers an import's questions about the programs on this machine."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from outlast.plugins.postgres.servers.parameter_check import has_libraries, refu
 
 
 class ThisMachine:
-    """Asks the programs that are installed; of what is not there it says nothing."""
+    """Asks the installed programs. A program that is missing refuses nothing."""
 
     def major(self, wanted: int | None) -> int | None:
         """Return the major version that would run where wanted is asked for; None when there is none such."""

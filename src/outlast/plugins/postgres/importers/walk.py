@@ -1,4 +1,4 @@
-"""A walk through a person's document: each value once, and what nobody asked for at the end."""
+"""Reads the values of a user's document, and notes those that no reader asked for."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Mapped = dict[str, JsonValue]
 
 
 class Walk:
-    """Reads a document into a draft. What was looked at is remembered, so that ``rest`` can tell of all else."""
+    """Reads a document into a draft. It remembers which values were read, so that ``rest`` can note the others."""
 
     def __init__(self, document: Document, draft: Draft, file: str) -> None:
         self._document = document
@@ -28,9 +28,9 @@ class Walk:
         return At(self._file, self._document.place(path).line, dotted(path))
 
     def get(self, *path: str | int) -> JsonValue:
-        """Return the value at a path, None where there is none; it counts as looked at.
+        """Return the value at a path, None where there is none; it counts as read.
 
-        Raises ConfigError when something on the way is no mapping.
+        Raises ConfigError if a value on the way is not a mapping.
         """
         self._seen.add(path)
         here: JsonValue = dict(self._document.data)
@@ -46,7 +46,7 @@ class Walk:
     def mapping(self, *path: str | int) -> Mapped:
         """Return the mapping at a path, {} where there is none. Raises ConfigError for anything else.
 
-        Its entries are still to be looked at.
+        Its entries do not count as read yet.
         """
         value = self.get(*path)
         self._seen.discard(path)
@@ -78,7 +78,7 @@ class Walk:
             self.draft.leave_out(self.at(*path), why)
 
     def rest(self, why: str, *path: str | int) -> None:
-        """Leave out all below a path that was not looked at; a password says what it is."""
+        """Leave out every unread value below a path. A password gets its own reason."""
         for leaf in list(self._leaves(self.get_unseen(*path), path)):
             self._seen.add(leaf)
             secret = any(is_secret(str(part)) for part in leaf)
@@ -90,7 +90,7 @@ class Walk:
             )
 
     def get_unseen(self, *path: str | int) -> JsonValue:
-        """Return the value at a path without looking at it."""
+        """Return the value at a path without marking it as read."""
         was = path in self._seen
         value = self.get(*path)
         if not was:
@@ -111,5 +111,5 @@ _WORDS = {"on": True, "off": False, "true": True, "false": False, "yes": True, "
 
 
 def switch(value: JsonValue) -> JsonValue:
-    """Return a value in which YAML 1.1's words for true and false, which ours takes as text, are what they mean."""
+    """Return a boolean for YAML 1.1's words such as ``on`` and ``no``, and any other value as it is."""
     return _WORDS.get(value.lower(), value) if isinstance(value, str) else value
