@@ -272,6 +272,8 @@ def _setting(draft: Draft, line: Assignment) -> None:
         draft.leave_out(at, "Pgpool-II 4.2 replaced it with backend_clustering_mode")
     elif name.startswith("ssl"):
         draft.leave_out(at, "the lab does not have your certificates; tls=on generates some")
+    elif name == "health_check_max_retries" and not re.fullmatch("[0-9]{1,9}", line.value):
+        raise at.error(f"must be a whole number, got {shown(line.value)}")
     elif name in _CHECK_TIMES:
         draft.take(at, ("pgpool", name), _in_units(line))
     elif line.value == "" or "/" in line.value:

@@ -178,7 +178,7 @@ def _is_known(group: Sequence[Section], hosts: set[str]) -> bool:
 
 
 def _take_nodes(draft: Draft, backends: Sequence[Section]) -> None:
-    lists = []
+    lists: list[list[ListedServer]] = []
     for backend in backends:
         if template := backend.last("server-template"):
             if draft.nodes and not lists:
@@ -232,20 +232,17 @@ def _listed(backend: Section, server: Server) -> ListedServer:
 
 
 def _claim(draft: Draft, backends: Sequence[Section]) -> None:
-    """Infer the manager from the health check."""
+    """Infer the manager from the health check. One that asks no manager is weak evidence of having none."""
     for backend in backends:
         if backend.asks_patroni and backend.check is not None:
             is_only_evidence = not draft.claims
             draft.claim("patroni", 6, backend.check.at)
-            if is_only_evidence and PATRONI_PORT not in map(backend.check_port, backend.servers):
-                draft.assume(
-                    Fact.MANAGER, f"/{backend.endpoint} is a path of Patroni's API", backend.check.at
-                )
+            if is_only_evidence and PATRONI_PORT in map(backend.check_port, backend.servers):
+                draft.read(Fact.MANAGER, backend.check.at)
             return
     at = backends[0].check.at if backends[0].check else backends[0].at
     if not draft.claims:
         draft.claim("streaming", 2, at)
-        draft.assume(Fact.MANAGER, "HAProxy's check asks no manager", at)
 
 
 def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> None:

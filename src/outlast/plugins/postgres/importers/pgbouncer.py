@@ -12,7 +12,7 @@ from outlast.config.importers.assignments import Assignment, assignments
 from outlast.config.importers.base import At, Source, is_secret, shown
 from outlast.plugins.postgres.importers.conf_file import connection_options, included, last_lines
 from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact, Precedence
+from outlast.plugins.postgres.importers.evidence import Precedence
 
 _OURS: Final = (
     "listen_addr",
@@ -74,11 +74,7 @@ class PgbouncerImporter:
 
     def read(self, source: Source, draft: Draft) -> None:
         """Take the pool's settings as they apply to the application's database."""
-        at = At(source.file, None, "")
-        draft.service("pgbouncer", "pgbouncer", at)
-        if not draft.claims:
-            draft.claim("streaming", 1, at)
-            draft.assume(Fact.MANAGER, "pgbouncer.ini names no manager", at)
+        draft.service("pgbouncer", "pgbouncer", At(source.file, None, ""))
         lines = list(_expanded(source, draft, "", []))
         settings, databases, users = (
             last_lines((line for line in lines if line.section == section), draft) for section in _SECTIONS

@@ -28,7 +28,6 @@ _TYPICAL: Final = re.compile(
 _DEFAULTS: Final = {
     "wal_sender_timeout": "60s",
     "wal_receiver_timeout": "60s",
-    "wal_retrieve_retry_interval": "5s",
 }
 """PostgreSQL's defaults that matter in a failure and that labs shorten."""
 _NO_STANDBYS: Final = {"wal_level": ("minimal",), "max_wal_senders": ("0",), "hot_standby": ("off", "false")}
@@ -90,7 +89,6 @@ def _claim(draft: Draft, source: Source, lines: Mapping[str, Assignment]) -> Non
         draft.claim("pg_auto_failover", 6, at)
     elif not draft.claims:
         draft.claim("streaming", 1, at)
-        draft.assume(Fact.MANAGER, "PostgreSQL's own files name no manager", at)
 
 
 def _take_nodes(draft: Draft, lines: Mapping[str, Assignment]) -> None:
