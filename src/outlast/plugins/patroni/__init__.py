@@ -8,6 +8,8 @@ PLUGIN = Plugin(
     sections={"patroni": ".section:PATRONI"},
     importers={
         "patroni": ".importers.patroni:PatroniImporter",
+        "patronictl": ".importers.show_config:ShowConfigImporter",
+        "pigsty": ".importers.pigsty:PigstyImporter",
         "operator": ".importers.operator:OperatorImporter",
         "autobase": ".importers.inventory:InventoryImporter",
     },

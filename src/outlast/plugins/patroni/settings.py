@@ -207,12 +207,14 @@ def dynamic_document(spec: ClusterSpec, pace: PatroniTiming) -> Document:
     parameters = server_parameters(spec)
     parameters.pop("cluster_name")  # Patroni sets it itself, to the scope
     parameters.pop("unix_socket_directories")
+    section = PATRONI.of(spec).get("postgresql")  # Patroni ignores its use_slots in a node's own file
+    use_slots = section.get("use_slots", True) if isinstance(section, Mapping) else True
     document: Document = {
         "maximum_lag_on_failover": 1048576,
         "synchronous_mode": {"off": False, "on": True, "strict": True, "quorum": "quorum"}[spec.sync],
         "synchronous_mode_strict": spec.sync == "strict" or bool(spec.sync_strict),
         **({"synchronous_node_count": spec.sync_standbys} if spec.sync_standbys > 1 else {}),
-        "postgresql": {"use_pg_rewind": True, "use_slots": True, "parameters": parameters},
+        "postgresql": {"use_pg_rewind": True, "use_slots": use_slots, "parameters": parameters},
     }
     own = {key: value for key, value in PATRONI.of(spec).items() if key in DYNAMIC_KEYS}
     return {**merge(document, own), **asdict(pace)}

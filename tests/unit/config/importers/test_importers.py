@@ -28,6 +28,8 @@ SETS: Mapping[str, tuple[str, ...]] = {
     "repmgr": ("repmgr/repmgr-1.conf", "repmgr/repmgr-2.conf"),
     "compose": ("compose/docker-compose.yml",),
     "autobase": ("autobase/inventory", "autobase/main.yml"),
+    "patronictl": ("show-config.yml",),
+    "pigsty": ("pigsty.yml",),
     "operator": ("operator.yaml",),
 }
 LINE_A_SETTING = ("haproxy", "pgbouncer", "pgpool")
@@ -92,7 +94,10 @@ def test_no_password_is_in_what_is_made_or_said(kind: str) -> None:
     secrets = {
         word for name in SETS[kind] for word in re.findall(r"[a-z]+-secret-\d", (SAMPLES / name).read_text())
     }
-    assert secrets or kind in ("operator",)
+    assert secrets or kind in (
+        "patronictl",
+        "operator",
+    )
     shown = written(found.spec) + json.dumps(to_document(found.spec)) + repr(found)
     assert not [word for word in secrets if word in shown]
 

@@ -1,57 +1,103 @@
-"""autobase (vitabaks): an Ansible inventory, as INI or YAML, and the variables of its groups.
+"""Autobase (vitabaks): an Ansible inventory, as INI or YAML, and the variables of its groups.
 
-Source: autobase documentation, "Inventory", "Variables".
+Source: Autobase's role defaults and its templates of patroni.yml and haproxy.cfg.
 """
 
 from __future__ import annotations
 
 import re
-import shlex
-from collections.abc import Callable, Mapping
 from dataclasses import replace
+from pathlib import Path as FilePath
 from typing import Final
 
+from patroni.utils import parse_bool
 from pydantic import JsonValue
 
-from outlast.config.document import Document, Place
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, Source, shown
-from outlast.plugins.patroni.importers.patroni import dynamic
+from outlast.plugins.patroni.importers.ansible import (
+    Inventory,
+    RenderedWalk,
+    Settings,
+    Variable,
+    Variables,
+    file_variables,
+    is_ini,
+    is_jinja,
+    read_variables,
+    take_application,
+    warn_if_hosts_differ,
+)
+from outlast.plugins.patroni.importers.dynamic import dynamic, warn_standby_cluster
+from outlast.plugins.patroni.importers.patroni import take_tag, take_watchdog
+from outlast.plugins.patroni.importers.servers import local_section
+from outlast.plugins.patroni.importers.stores import warn_replaced_store
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name, is_address
-from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters, take_version, why_no_user
-from outlast.plugins.postgres.importers.walk import Walk, switch
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.postgres import take_hba, take_version
+from outlast.plugins.postgres.importers.walk import switch
 
 GROUPS: Final = (
-    "etcd_cluster",
-    "consul_instances",
-    "balancers",
-    "master",
-    "replica",
-    "postgres_cluster",
-    "pgbackrest",
+    *("etcd_cluster", "consul_instances", "balancers"),
+    *("master", "replica", "postgres_cluster", "pgbackrest"),
 )
-_DYNAMIC: Final = {
-    "patroni_ttl": "ttl",
-    "patroni_loop_wait": "loop_wait",
-    "patroni_retry_timeout": "retry_timeout",
-    "patroni_maximum_lag_on_failover": "maximum_lag_on_failover",
-    "patroni_primary_start_timeout": "primary_start_timeout",
-    "patroni_master_start_timeout": "primary_start_timeout",
-    "synchronous_mode": "synchronous_mode",
-    "synchronous_mode_strict": "synchronous_mode_strict",
-    "synchronous_node_count": "synchronous_node_count",
+_PRIMARY: Final = ("master", "primary")
+_HOST_VARIABLES: Final = ("hostname", "bind_address", "ansible_host", "patroni_tags", "patroni_replicatefrom")
+_DCS: Final = ("bootstrap", "dcs")
+_RENDERED: Final[dict[str, Path]] = {
+    **{
+        f"patroni_{key}": (*_DCS, key)
+        for key in (
+            *("ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "failsafe_mode"),
+            *("primary_start_timeout", "master_start_timeout"),
+        )
+    },
+    **{
+        key: (*_DCS, key) for key in ("synchronous_mode", "synchronous_mode_strict", "synchronous_node_count")
+    },
+    "patroni_postgresql_use_pg_rewind": (*_DCS, "postgresql", "use_pg_rewind"),
+    **{
+        f"patroni_remove_data_directory_on_{key}": ("postgresql", f"remove_data_directory_on_{key}")
+        for key in ("rewind_failure", "diverged_timelines")
+    },
 }
-_POOL: Final = {
-    "pgbouncer_max_client_conn": "max_client_conn",
-    "pgbouncer_max_db_connections": "max_db_connections",
-    "pgbouncer_default_pool_size": "default_pool_size",
-    "pgbouncer_query_wait_timeout": "query_wait_timeout",
-    "pgbouncer_default_pool_mode": "pool_mode",
-    "pgbouncer_max_prepared_statements": "max_prepared_statements",
+"""Where each variable ends up in patroni.yml."""
+_PARAMETERS: Final = {
+    "postgresql_parameters": (*_DCS, "postgresql", "parameters"),
+    "local_postgresql_parameters": ("postgresql", "parameters"),
 }
+_POOL: Final[dict[str, tuple[str, JsonValue]]] = {
+    "pgbouncer_max_client_conn": ("max_client_conn", None),
+    "pgbouncer_max_db_connections": ("max_db_connections", None),
+    "pgbouncer_default_pool_size": ("default_pool_size", 100),
+    "pgbouncer_query_wait_timeout": ("query_wait_timeout", 120),
+    "pgbouncer_default_pool_mode": ("pool_mode", "session"),
+    "pgbouncer_max_prepared_statements": ("max_prepared_statements", None),
+}
+"""PgBouncer's name for each variable, and Autobase's default where it matters in a lab."""
 _CHECK: Final = {"inter": "inter", "fastinter": "fastinter", "fall": "fall", "rise_master": "rise"}
-Places = dict[Path, Place]
-_TEMPLATE: Final = "a template that only Ansible can fill in"
+_CHECK_DEFAULTS: Final[dict[str, JsonValue]] = {
+    "inter": "3s",
+    "fastinter": "1s",
+    "downinter": "3s",
+    "fall": 3,
+    "rise": 4,
+    "timeout_check": "15s",
+    "timeout_connect": "5s",
+    "timeout_queue": "5s",
+}
+_DEFAULTS: Final[dict[Path, JsonValue]] = {
+    ("sync",): "off",
+    ("profile",): "default",
+    ("watchdog",): True,  # its mode is automatic, and it loads softdog
+    ("patroni", "failsafe_mode"): True,
+    ("patroni", "postgresql", "use_pg_rewind"): True,
+}
+_DEFAULT: Final = "Autobase's default"
+_OWN_VARIABLE: Final = (
+    r"^(patroni_(cluster_name|ttl|loop_wait|retry_timeout)|postgresql_(parameters|version)"
+    r"|with_haproxy_load_balancing|dcs_type|synchronous_mode)\s*:"
+)
 
 
 class InventoryImporter:
@@ -61,263 +107,226 @@ class InventoryImporter:
     rank = 40
 
     def fits(self, source: Source) -> bool:
-        """It has autobase's groups, or its variables."""
-        return (
-            re.search(rf"^\s*\[({'|'.join(GROUPS)})(:\w+)?\]", source.text, re.M) is not None
-            or re.search(rf"^\s+({'|'.join(GROUPS[:-1])}):", source.text, re.M) is not None
-            or re.search(r"^(patroni_cluster_name|postgresql_parameters|patroni_ttl)\s*:", source.text, re.M)
-            is not None
+        """It has Autobase's groups, or its variables."""
+        text = source.text
+        return bool(
+            re.search(rf"^\s*\[({'|'.join(GROUPS)})(:\w+)?\]", text, re.M)
+            or (re.search(rf"^\s*({'|'.join(GROUPS[:-1])}):", text, re.M) and re.search(r"\bhosts:", text))
+            or re.search(_OWN_VARIABLE, text, re.M)
         )
 
     def read(self, source: Source, draft: Draft) -> None:
         """Take hosts as members, and variables as settings."""
-        draft.claim("patroni", 6, At(source.file, None, ""))
-        if re.search(r"^\s*\[[^\]\n]+\]\s*(#.*)?$", source.text, re.M):
-            _read_ini(source, draft)
-            return
-        document = source.yaml()
-        walk = Walk(document, draft, source.file)
-        if any(isinstance(document.data.get(key), dict) for key in ("all", *GROUPS)):
-            for group in list(document.data):
-                _group(walk, group, (group,))
+        file = FilePath(source.file).resolve()
+        if any(FilePath(read).resolve() == file for read in {note.at.file for note in draft.notes}):
+            return  # it was read with its inventory, in Ansible's order
+        top = {} if is_ini(source) else file_variables(source)
+        if is_ini(source) or any(_is_group(variable.value) for variable in top.values()):
+            variables = _read_inventory(source, draft)
         else:
-            _variables(walk)
-        walk.rest("for autobase only")
+            variables = top
+            draft.claim("patroni", 6, At(source.file, None, ""))
+        settings = Settings(variables, draft)
+        _cluster(settings)
+        _patroni(settings, source.file)
+        _haproxy(settings)
+        _pgbouncer(settings)
+        take_application(settings, ("postgresql_databases", "db"), ("postgresql_users", "name"))
+        settings.leave_out_rest("for Autobase or Ansible only")
+        for key, value in _DEFAULTS.items():
+            draft.default(key, value, _DEFAULT)
 
 
-# inventories
+def _is_group(value: JsonValue) -> bool:
+    return isinstance(value, dict) and bool(value) and set(value) <= {"hosts", "children", "vars"}
 
 
-def _read_ini(source: Source, draft: Draft) -> None:
-    section = ""
-    variables: dict[str, JsonValue] = {}
-    lines: dict[str, int] = {}
-    for number, text in enumerate(source.text.splitlines(), start=1):
-        line = text.strip()
-        if not line or line[0] in "#;":
-            continue
-        if header := re.fullmatch(r"\[([^\]]+)\]\s*(?:#.*)?", line):
-            section = header[1]
-            continue
-        at = At(source.file, number, section)
-        if section.endswith(":vars"):
-            name, _, value = line.partition("=")
-            variables[name.strip()] = value.split(" #")[0].strip().strip("'\"")
-            lines[name.strip()] = number
-        elif section.endswith(":children"):
-            draft.accept(at, f"the group {shown(line)}")
-        else:
-            try:
-                host, *assignments = shlex.split(line, comments=True)
-            except ValueError:
-                raise at.error("is no host: a quote is not closed") from None
-            _host(draft, at, section, host, dict(word.split("=", 1) for word in assignments if "=" in word))
-    places: Places = {
-        (): Place(source.file),
-        **{(name,): Place(source.file, line) for name, line in lines.items()},
+def _read_inventory(source: Source, draft: Draft) -> Variables:
+    """Take the members, and return the primary's variables."""
+    inventory, beside, at = Inventory(source), FilePath(source.file).parent, At(source.file, None, "")
+    hosts = inventory.hosts(*_PRIMARY) | inventory.hosts("replica", "postgres_cluster")
+    if not hosts:
+        raise at.error(
+            "has no host in the groups master, replica or postgres_cluster",
+            hint="name the inventory that lists your servers, or their patroni.yml files",
+        )
+    lowest = read_variables([beside / "roles/common/defaults/main.yml"])
+    highest = read_variables([beside / "vars/main.yml"])  # the playbooks of releases before 2.2 load it
+    own = {host: lowest | inventory.variables(host) | highest for host in hosts}
+    variables = next(iter(own.values()))
+    if inventory.hosts("etcd_cluster", "consul_instances") or any("patroni" in name for name in variables):
+        draft.claim("patroni", 8, at)
+    elif "postgres_cluster" in inventory.groups:
+        draft.claim("patroni", 6, at)
+        draft.assume(Fact.MANAGER, "the groups have Autobase's names", at)
+    for host, place in hosts.items():
+        _node(Settings(own[host], draft), host, place, is_primary=host in inventory.hosts(*_PRIMARY))
+    warn_if_hosts_differ(draft, own.values(), (*_RENDERED, *_PARAMETERS, "patroni_cluster_name"))
+    _store(inventory, Settings(variables, draft))
+    for place in inventory.hosts("balancers").values():
+        if not _is_stated(draft, "with_haproxy_load_balancing"):
+            draft.service("haproxy", "haproxy", place)
+        draft.accept(place, "a balancer; a lab has one HAProxy, on its own host")
+    members = hosts | inventory.hosts("etcd_cluster", "consul_instances", "balancers")
+    for host, place in inventory.hosts(*inventory.groups).items():
+        if host not in members:
+            is_archive = host in inventory.hosts("pgbackrest")
+            draft.leave_out(
+                place, "backup=on adds an archive" if is_archive else "not in a group of the cluster"
+            )
+    return {name: variable for name, variable in variables.items() if name not in _HOST_VARIABLES}
+
+
+def _node(settings: Settings, host: str, at: At, *, is_primary: bool) -> None:
+    draft = settings.draft
+    text = {
+        name: str(found.value)
+        for name in _HOST_VARIABLES
+        if (found := settings.get(name)) and not is_jinja(found.value)
     }
-    walk = Walk(Document(variables, places), draft, source.file)
-    _variables(walk)
-    walk.rest("for Ansible only")
+    address = next(
+        filter(is_address, (text.get("bind_address", ""), host, text.get("ansible_host", ""))), host
+    )
+    if any(address in node.hosts and node.at.file == at.file for node in draft.nodes):
+        address = host  # hosts behind one SSH address are still separate nodes
+    node = draft.node(text.get("hostname") or ("" if is_address(host) else host), address, 5432, at)
+    if is_primary:
+        if any(other.role == "primary" and other is not node for other in draft.nodes):
+            raise at.error(
+                "is a second primary", hint="keep one host in the group master, or one cluster in a file"
+            )
+        node.role = "primary"
+    draft.accept(at, f"the node {node.name}")
+    if follows := settings.known("patroni_replicatefrom"):
+        take_tag(draft, node, follows.at, "replicatefrom", follows.value)
+    if tags := settings.known("patroni_tags"):
+        for name, value in re.findall(r"([^,=]+)=([^,]*)", str(tags.value).replace(" ", "")):
+            take_tag(draft, node, tags.at, name, int(value) if value.isdecimal() else switch(value))
 
 
-def _group(walk: Walk, name: str, path: tuple[str, ...]) -> None:
-    """Read a group of a YAML inventory, its variables and its children."""
-    for host, own in walk.mapping(*path, "hosts").items():
-        host_variables = {key: str(value) for key, value in own.items()} if isinstance(own, dict) else {}
-        walk.get(*path, "hosts", host)
-        _host(walk.draft, walk.at(*path, "hosts", host), name, host, host_variables)
-    variables = walk.mapping(*path, "vars")
-    if variables:
-        walk.get(*path, "vars")
-        places: Places = {(): Place(walk.at().file)} | {
-            (key,): Place(walk.at().file, walk.at(*path, "vars", key).line) for key in variables
-        }
-        below = Walk(Document(variables, places), walk.draft, walk.at().file)
-        _variables(below)
-        below.rest("for Ansible only")
-    for child in walk.mapping(*path, "children"):
-        _group(walk, child, (*path, "children", child))
-
-
-def _host(draft: Draft, at: At, group: str, host: str, variables: Mapping[str, str]) -> None:
-    if group == "etcd_cluster":
+def _store(inventory: Inventory, settings: Settings) -> None:
+    draft, kind, exists = settings.draft, settings.get("dcs_type"), settings.get("dcs_exists")
+    if exists and parse_bool(exists.value):
+        return
+    is_consul = kind.value == "consul" if kind else not inventory.hosts("etcd_cluster")
+    for host, at in inventory.hosts("consul_instances" if is_consul else "etcd_cluster").items():
+        role = inventory.variables(host).get("consul_node_role")
+        if is_consul and role is not None and role.value == "client":
+            draft.leave_out(at, "a Consul client has no vote")
+            continue
+        if is_consul and kind is None and not draft.dcs:
+            warn_replaced_store(draft, at, "consul")
         draft.dcs.setdefault(f"{host}:2379", at)
         draft.accept(at, "a member of etcd")
-    elif group == "consul_instances":
-        draft.change(at, "etcd replaces Consul, so Consul itself is not tested")
-    elif group == "balancers":
-        draft.service("haproxy", "haproxy", at)
-        draft.accept(at, "the HAProxy; a lab has one, on its own host")
-    elif group in ("master", "replica", "postgres_cluster", "primary"):
-        address = next(
-            (
-                candidate
-                for candidate in (variables.get("bind_address"), host, variables.get("ansible_host"))
-                if candidate and is_address(candidate)
-            ),
-            host,
-        )
-        node = draft.node(variables.get("hostname") or ("" if is_address(host) else host), address, 5432, at)
-        if group in ("master", "primary"):
-            node.role = "primary"
-        for tag in variables.get("patroni_tags", "").split(","):
-            key, equals, value = tag.partition("=")
-            if equals:
-                known = switch(value)
-                node.tags[key.strip()] = int(value) if value.isdecimal() else known
-        if variables.get("patroni_replicatefrom"):
-            node.tags["replicatefrom"] = variables["patroni_replicatefrom"]
-        draft.accept(at, f"the node {node.name}")
-    else:
-        draft.leave_out(
-            at,
-            "backup=on adds an archive" if group == "pgbackrest" else "not a group of the cluster",
-        )
 
 
-# variables
+def _cluster(settings: Settings) -> None:
+    draft = settings.draft
+    if name := settings.known("patroni_cluster_name"):
+        draft.take(name.at, ("name",), cluster_name(str(name.value)))
+    if version := settings.known("postgresql_version"):
+        is_number = re.fullmatch(r"\d{1,2}(\.\d{1,2})?", str(version.value))
+        take_version(draft, str(version.value) if is_number else None, version.at)
+    if checksums := settings.known("postgresql_data_checksums"):
+        draft.take(checksums.at, ("checksums",), bool(parse_bool(checksums.value)))
+    if mode := settings.known("patroni_watchdog_mode"):
+        take_watchdog(draft, mode.at, mode.value)
+    if (kind := settings.known("dcs_type")) and kind.value != "etcd":
+        warn_replaced_store(draft, kind.at, shown(kind.value))
+    exists = settings.known("dcs_exists")
+    if exists and parse_bool(exists.value) and (members := settings.known("patroni_etcd_hosts")):
+        draft.dcs.clear()
+        for member in members.items():
+            draft.dcs[f"{member.below('host').value}:{member.below('port').value or 2379}"] = member.at
+            draft.accept(member.at, "a member of etcd")
+    upstream = settings.get("patroni_standby_cluster")
+    host = upstream.below("host").value if upstream else None
+    if upstream and host and ("source_cluster_host" not in str(host) or settings.get("source_cluster_host")):
+        warn_standby_cluster(draft, upstream.at)
+    if rules := settings.known("postgresql_pg_hba"):
+        take_hba(draft, [(rule.at, _rule(settings, rule)) for rule in rules.items()])
 
 
-def _variables(walk: Walk) -> None:
-    draft = walk.draft
-    known = {key: walk.get_unseen(key) for key in (*_DYNAMIC, *_POOL)}
-    own = {key: value for key, value in known.items() if value is not None}
-    for key in [key for key, value in own.items() if _is_template(value)]:
-        walk.leave_out(_TEMPLATE, key)
-        del own[key]
-    _scalars(walk)
-    _dynamic(walk, {key: own[key] for key in own if key in _DYNAMIC})
-    for key in own:
-        if key in _POOL:
-            draft.take(walk.at(key), ("pgbouncer", _POOL[key]), _number(walk.get(key)))
-    _parameters(walk)
-    rules = [
-        (walk.at("postgresql_pg_hba", index), _rule(rule))
-        for index, rule in enumerate(walk.items("postgresql_pg_hba"))
-    ]
-    take_hba(draft, rules)
-    _balancers(walk)
-    for index, entry in enumerate(walk.items("postgresql_databases")):
-        name = str(entry.get("db") or "") if isinstance(entry, dict) else ""
-        _first(walk.at("postgresql_databases", index), draft, "database", "" if _is_template(name) else name)
-    for index, entry in enumerate(walk.items("postgresql_users")):
-        name = str(entry.get("name") or "") if isinstance(entry, dict) else ""
-        reason = why_no_user(draft, name)
-        _first(
-            walk.at("postgresql_users", index), draft, "user", "" if reason or _is_template(name) else name
-        )
+def _rule(settings: Settings, rule: Variable) -> str:
+    if not isinstance(rule.value, dict):
+        return str(rule.value)
+    fields = (rule.below(key) for key in ("type", "database", "user", "address", "method", "options"))
+    return " ".join(str(settings.filled(field).value) for field in fields if field.value)
 
 
-def _first(at: At, draft: Draft, key: str, name: str) -> None:
-    if name and (key,) not in draft.settings:
-        draft.take(at, (key,), name)
-    else:
-        draft.leave_out(at, f"a lab has one {key} for the application, and it is not this one")
+def _patroni(settings: Settings, file: str) -> None:
+    """Read the variables that Autobase renders into patroni.yml as that file would be read."""
+    draft = settings.draft
+    values = {path: variable for name, path in _RENDERED.items() if (variable := settings.get(name))}
+    for name, path in _PARAMETERS.items():
+        parameters = settings.known(name)
+        for entry in parameters.items() if parameters else ():
+            if not isinstance(entry.value, dict) or "option" not in entry.value:
+                raise entry.at.error("must be {option: NAME, value: VALUE}")
+            option = str(entry.value["option"])
+            at = replace(entry.at, key=f"{name}.{option}")
+            values[(*path, option)] = replace(settings.filled(entry.below("value")), at=at)
+    slots = settings.known("patroni_slots")
+    for slot in slots.items() if slots else ():
+        values[(*_DCS, "slots", str(slot.below("slot").value))] = slot
+    if (*_DCS, "synchronous_mode") not in values:
+        for key, default in (("synchronous_mode_strict", "off"), ("synchronous_node_count", "1")):
+            if (stated := values.get((*_DCS, key))) and shown(switch(stated.value)) != default:
+                draft.warn(stated.at, f"{key} is left out, because synchronous_mode is not set beside it")
+    walk = RenderedWalk(values, draft, file)
+    dynamic(walk, *_DCS, local=walk.mapping("postgresql"))
+    local_section(walk)
 
 
-def _scalars(walk: Walk) -> None:
-    draft = walk.draft
-    for key, take in _SCALARS.items():
-        value = walk.get(key)
-        if value is None:
-            continue
-        if _is_template(value):
-            draft.leave_out(walk.at(key), _TEMPLATE)
-        else:
-            take(walk, key, value)
+def _is_stated(draft: Draft, name: str) -> bool:
+    """Return whether a file that was read earlier set a variable."""
+    return any(note.at.key.endswith(name) for note in draft.notes)
 
 
-def _name(walk: Walk, key: str, value: JsonValue) -> None:
-    walk.draft.take(walk.at(key), ("name",), cluster_name(str(value)))
+def _service(settings: Settings, name: str, kind: str) -> bool:
+    """Add or remove a service as a variable says; return whether the cluster has it."""
+    draft = settings.draft
+    if wanted := settings.known(name):
+        service = draft.service(kind, kind, wanted.at)
+        if not parse_bool(wanted.value):
+            del draft.services[service]
+            draft.defaults = {key: value for key, value in draft.defaults.items() if key[0] != kind}
+        draft.accept(wanted.at, f"services: {'one' if service in draft.services else 'no'} {kind}")
+    return any(known == kind for known, _ in draft.services.values())
 
 
-def _version(walk: Walk, key: str, value: JsonValue) -> None:
-    take_version(walk.draft, int(str(value)) if str(value).isdecimal() else None, walk.at(key))
-
-
-def _checksums(walk: Walk, key: str, value: JsonValue) -> None:
-    walk.draft.take(walk.at(key), ("checksums",), switch(value) is not False)
-
-
-def _service(kind: str) -> Callable[[Walk, str, JsonValue], None]:
-    def take(walk: Walk, key: str, value: JsonValue) -> None:
-        if switch(value) is True:
-            walk.draft.service(kind, kind, walk.at(key))
-        walk.draft.accept(walk.at(key), f"services: {'one' if switch(value) is True else 'no'} {kind}")
-
-    return take
-
-
-def _dcs_type(walk: Walk, key: str, value: JsonValue) -> None:
-    if value == "etcd":
-        walk.draft.accept(walk.at(key), "the same in the lab")
-    else:
-        walk.draft.change(walk.at(key), f"etcd replaces {shown(value)}, which itself is not tested")
-
-
-_SCALARS: Final[Mapping[str, Callable[[Walk, str, JsonValue], None]]] = {
-    "patroni_cluster_name": _name,
-    "postgresql_version": _version,
-    "postgresql_data_checksums": _checksums,
-    "with_haproxy_load_balancing": _service("haproxy"),
-    "pgbouncer_install": _service("pgbouncer"),
-    "dcs_type": _dcs_type,
-}
-
-
-def _dynamic(walk: Walk, own: Mapping[str, JsonValue]) -> None:
-    """Take what Patroni keeps in its store, as if a patroni.yml said it."""
-    data = {_DYNAMIC[key]: _number(walk.get(key)) for key in own}
-    if data:
-        places: Places = {(): Place(walk.at().file)} | {
-            (_DYNAMIC[key],): Place(walk.at().file, walk.at(key).line) for key in own
-        }
-        dynamic(Walk(Document(data, places), walk.draft, walk.at().file))
-
-
-def _parameters(walk: Walk) -> None:
-    parameters: dict[str, JsonValue] = {}
-    places: dict[str, At] = {}
-    for index, entry in enumerate(walk.items("postgresql_parameters")):
-        at = walk.at("postgresql_parameters", index)
-        if not isinstance(entry, dict) or "option" not in entry:
-            raise at.error("must be {option: NAME, value: VALUE}")
-        name = str(entry["option"])
-        parameters[name] = entry.get("value")
-        places[name] = replace(at, key=f"postgresql_parameters.{name}")
-    take_parameters(walk.draft, parameters, lambda name: places[name])
-
-
-def _rule(rule: JsonValue) -> str:
-    if not isinstance(rule, dict):
-        return str(rule)
-    fields = (rule.get(key) for key in ("type", "database", "user", "address", "method", "options"))
-    return " ".join(str(word) for word in fields if word)
-
-
-def _balancers(walk: Walk) -> None:
-    for key in walk.mapping("haproxy_timeout"):
-        walk.draft.take(
-            walk.at("haproxy_timeout", key), ("haproxy", f"timeout_{key}"), walk.get("haproxy_timeout", key)
-        )
-    checks = walk.mapping("haproxy_default_server")
-    for key in checks:
-        value, at = walk.get("haproxy_default_server", key), walk.at("haproxy_default_server", key)
+def _haproxy(settings: Settings) -> None:
+    draft = settings.draft
+    if _service(settings, "with_haproxy_load_balancing", "haproxy"):
+        for key, value in _CHECK_DEFAULTS.items():
+            draft.default(("haproxy", key), value, _DEFAULT)
+    timeouts = settings.known("haproxy_timeout")
+    for key, timeout in timeouts.mapping().items() if timeouts else ():
+        draft.take(timeout.at, ("haproxy", f"timeout_{key}"), settings.filled(timeout).value)
+    checks = settings.known("haproxy_default_server")
+    for key, check in checks.mapping().items() if checks else ():
         if key in _CHECK:
-            walk.draft.take(at, ("haproxy", _CHECK[key]), _number(value))
+            draft.take(check.at, ("haproxy", _CHECK[key]), _number(check.value))
         elif key == "on_marked_down":
-            walk.draft.take(at, ("haproxy", "shutdown_sessions"), value == "shutdown-sessions")
+            draft.take(check.at, ("haproxy", "shutdown_sessions"), check.value == "shutdown-sessions")
         else:
-            walk.draft.leave_out(at, "not a setting of the lab's HAProxy")
-    limit = walk.get("haproxy_maxconn", "global")
-    if limit is not None:
-        walk.draft.take(walk.at("haproxy_maxconn", "global"), ("haproxy", "maxconn"), _number(limit))
+            draft.leave_out(check.at, "not a setting of the lab's HAProxy")
+    if (limits := settings.known("haproxy_maxconn")) and (limit := limits.below("global")).value is not None:
+        draft.take(limit.at, ("haproxy", "maxconn"), _number(limit.value))
+
+
+def _pgbouncer(settings: Settings) -> None:
+    draft = settings.draft
+    if not _is_stated(draft, "pgbouncer_install"):
+        draft.service("pgbouncer", "pgbouncer", draft.claims.get("patroni", (0, At("", None, "")))[1])
+    if not _service(settings, "pgbouncer_install", "pgbouncer"):
+        return
+    for name, (key, default) in _POOL.items():
+        if stated := settings.known(name):
+            draft.take(stated.at, ("pgbouncer", key), _number(stated.value))
+        elif default is not None:
+            draft.default(("pgbouncer", key), default, _DEFAULT)
 
 
 def _number(value: JsonValue) -> JsonValue:
     return int(value) if isinstance(value, str) and value.isdecimal() else value
-
-
-def _is_template(value: JsonValue) -> bool:
-    return isinstance(value, str) and ("{{" in value or "{%" in value)

@@ -1,65 +1,40 @@
-"""patroni.yml: what each node's Patroni is told. Several of them are one cluster.
+"""patroni.yml: one node's configuration. Several of them are one cluster.
 
-Source: Patroni documentation, "YAML Configuration Settings", "Dynamic Configuration Settings".
+Source: Patroni documentation, "YAML Configuration Settings"; its config.py, tags.py and watchdog/base.py.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from typing import Final
 
+from patroni.utils import parse_bool, parse_int
 from pydantic import JsonValue
 
 from outlast.config.document import Document
-from outlast.config.importers.base import Source, shown
-from outlast.plugins.patroni.timing_rule import DEFAULT_TIMING, effective_timing
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, host_and_port, words_of
-from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters, take_version, why_no_user
-from outlast.plugins.postgres.importers.walk import Mapped, Walk, switch
+from outlast.config.importers.base import At, Source, shown
+from outlast.plugins.patroni.importers.dynamic import KEYS, defaults
+from outlast.plugins.patroni.importers.dynamic import dynamic as dynamic
+from outlast.plugins.patroni.importers.dynamic import timing as timing
+from outlast.plugins.patroni.importers.servers import YOUR_PROGRAM, is_template, live_config, local_section
+from outlast.plugins.patroni.importers.servers import hba as hba
+from outlast.plugins.patroni.importers.show_config import is_dynamic_config, read_live_config
+from outlast.plugins.patroni.importers.stores import store as store
+from outlast.plugins.patroni.settings import PRIORITY_TAGS, SWITCH_TAGS, WATCHDOG_MARGIN_S
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, host_and_port
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.postgres import take_version, why_no_user
+from outlast.plugins.postgres.importers.synchronous import take_sync
+from outlast.plugins.postgres.importers.walk import Walk, switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
-_DYNAMIC: Final = (
-    *("maximum_lag_on_failover", "maximum_lag_on_syncnode", "max_timelines_history", "primary_start_timeout"),
-    *(
-        "primary_stop_timeout",
-        "synchronous_node_count",
-        "failsafe_mode",
-        "check_timeline",
-        "member_slots_ttl",
-    ),
-    *("ignore_slots",),
-)
-_FORMER: Final = {
-    "master_start_timeout": "primary_start_timeout",
-    "master_stop_timeout": "primary_stop_timeout",
-}
-_OWN_PLACE: Final = "the lab decides where its files are"
-_YOUR_PROGRAM: Final = "a program on your machines, which the lab does not have"
-_POSTGRESQL: Final[Mapping[str, str]] = {
-    **dict.fromkeys(("callbacks", "pre_promote", "before_stop"), _YOUR_PROGRAM),
-    **dict.fromkeys(
-        ("create_replica_methods", "create_replica_method"), "the lab copies standbys with pg_basebackup"
-    ),
-    "basebackup": "the lab decides how standbys are copied",
-    "recovery_conf": "Patroni sets up recovery; backup=on adds an archive to restore from",
-    **dict.fromkeys(
-        ("data_dir", "config_dir", "pgpass", "custom_conf", "krbsrvname", "bin_name", "proxy_address"),
-        _OWN_PLACE,
-    ),
-    **dict.fromkeys(
-        ("use_unix_socket", "use_unix_socket_repl"), "the lab's Patroni connects through the socket"
-    ),
-    "pg_ident": "roles in the lab log in by name",
-}
-_SWITCHES: Final = (
-    *("use_pg_rewind", "use_slots", "remove_data_directory_on_rewind_failure"),
-    *("remove_data_directory_on_diverged_timelines", "pg_ctl_timeout"),
-)
-_STORES: Final = ("consul", "zookeeper", "exhibitor", "kubernetes", "raft")
+_NUMBER: Final = r"(9\.[0-6]|[12]\d(?:\.\d{1,2})?)"
 _PATH_VERSION: Final = re.compile(
-    r"(?:postgresql|pgsql)[-/]?((?:9|\d{2})(?:\.\d{1,2})?)(?:/|\.|$)|/(\d{2}(?:\.\d{1,2})?)/bin"
+    rf"(?:postgres(?:ql)?|pgsql|pgpro|\b(?:pg|std|ent|1c))[-/_@]?{_NUMBER}(?!\d)|/{_NUMBER}/(?:bin|main|data)\b",
+    re.IGNORECASE,
 )
+_OLDEST_IN_A_LAB: Final = 13
+_CHECKSUMS_BY_DEFAULT_SINCE: Final = 18
 
 
 class PatroniImporter:
@@ -69,13 +44,19 @@ class PatroniImporter:
     rank = 10
 
     def fits(self, source: Source) -> bool:
-        """A scope, or a bootstrap and a postgresql, at the top."""
+        """A scope or a bootstrap.dcs, or two other sections that only Patroni has together."""
         top = set(re.findall(r"^([a-z0-9_]+):", source.text, re.M))
-        return "services" not in top and ("scope" in top or {"bootstrap", "postgresql"} <= top)
+        sections = top & {"bootstrap", "postgresql", "restapi"}
+        seeds_dcs = "bootstrap" in top and re.search(r"^\s+dcs:", source.text, re.M) is not None
+        return "services" not in top and ("scope" in top or len(sections) > 1 or seeds_dcs)
 
     def read(self, source: Source, draft: Draft) -> None:
         """Take one node, and what it says of the cluster."""
-        read_patroni(source.yaml(), source.file, draft)
+        document = source.yaml()
+        if is_dynamic_config(document.data):
+            read_live_config(document, source.file, draft)
+        elif _is_selected(Walk(document, draft, source.file)):
+            read_patroni(document, source.file, draft)
 
     def read_node(self, document: Document, file: str, draft: Draft, node: DraftNode | None) -> None:
         """Take the configuration of a container."""
@@ -87,29 +68,68 @@ def read_patroni(document: Document, file: str, draft: Draft, node: DraftNode | 
     walk = Walk(document, draft, file)
     draft.claim("patroni", 9, walk.at())
     scope(walk)
-    store(walk)
     node = node or _node(walk)
-    dynamic(walk, "bootstrap", "dcs")
+    store(walk, node)
+    dynamic(walk, "bootstrap", "dcs", local=walk.mapping("postgresql"))
+    _citus(walk)
+    _misplaced(walk)
+    _server(walk)
     _bootstrap(walk)
-    _server(walk, node)
-    _tags(walk, node)
+    for name in walk.mapping("tags"):
+        take_tag(draft, node, walk.at("tags", name), name, walk.get("tags", name))
     walk.leave_out("outlast logs shows what it writes", "log")
     for section in ("ctl", "restapi"):
         walk.leave_out("the lab's Patroni listens on port 8008 and has its own password", section)
     watchdog(walk)
     walk.rest("not a setting of the lab's Patroni")
+    _defaults(walk)
+
+
+def _defaults(walk: Walk) -> None:
+    draft = walk.draft
+    if "SPILO_CONFIGURATION" in walk.at().file:  # Spilo merges the document into its own template
+        draft.default(("patroni", "postgresql", "use_pg_rewind"), True, "Spilo's default")
+    elif not walk.get_unseen("bootstrap") and live_config(draft) is None:
+        for fact in (Fact.SYNC, Fact.TIMING):
+            draft.unknown(fact, "kept in the DCS; add the output of patronictl show-config", walk.at())
+    defaults(draft)
+    draft.default(("watchdog",), False, "Patroni's default, automatic, needs a device that was set up for it")
+
+
+def _cluster_of(walk: Walk) -> str:
+    """Return the name by which --cluster selects the file. Each group of Citus workers is a cluster."""
+    name, group = walk.text("scope"), walk.get_unseen("citus", "group")
+    if "{" in name or "$" in name:
+        return ""
+    return f"{name}-{group}" if name and parse_int(group) else name
+
+
+def _is_selected(walk: Walk) -> bool:
+    """Return whether the file belongs to the cluster to import. Raises ConfigError if that is not settled."""
+    draft, name, at = walk.draft, _cluster_of(walk), walk.at("scope")
+    if not name:
+        return True
+    if draft.options.cluster is not None:
+        is_wanted = draft.options.cluster in (name, cluster_name(name))
+        draft.selected |= is_wanted
+        if not is_wanted:
+            draft.leave_out(at, f"the whole file: it belongs to the cluster {shown(name)}")
+        return is_wanted
+    earlier, first = draft.settings.get(("name",), (None, at))
+    if first.key == "scope" and earlier not in (None, cluster_name(name)):
+        draft.select({str(earlier): first, cluster_name(name): at})
+    return True
 
 
 def scope(walk: Walk) -> None:
     """Take the cluster's name."""
-    if name := walk.text("scope"):
+    if name := _cluster_of(walk):
         clean = cluster_name(name)
-        if "{" in name or "$" in name:
-            walk.draft.leave_out(walk.at("scope"), "a template that another program fills in")
-        else:
-            walk.draft.take(
-                walk.at("scope"), ("name",), clean, why="" if clean == name else "letters, digits, - and _"
-            )
+        walk.draft.take(
+            walk.at("scope"), ("name",), clean, why="" if clean == name else "letters, digits, - and _"
+        )
+    else:
+        walk.leave_out("a template that another program fills in", "scope")
     walk.leave_out("a lab's etcd holds one cluster", "namespace")
 
 
@@ -135,114 +155,64 @@ def _node(walk: Walk) -> DraftNode:
     return node
 
 
-def store(walk: Walk) -> None:
-    """Take where the leader's key is held."""
-    for kind in ("etcd", "etcd3"):
-        settings = walk.mapping(kind)
-        for key in ("hosts", "host", "url", "proxy"):
-            if key in settings:
-                for host in words_of(walk.get(kind, key)):
-                    name, port = host_and_port(host, 2379)
-                    walk.draft.dcs.setdefault(f"{name}:{port}", walk.at(kind, key))
-                walk.draft.accept(walk.at(kind, key), f"dcs: {len(walk.draft.dcs)} members of etcd, so far")
-        if settings and kind == "etcd":
-            walk.draft.change(walk.at(kind), "the lab's Patroni uses version 3 of etcd's API: etcd3")
-        walk.rest("the lab's etcd does not need it", kind)
-    for kind in _STORES:
-        if walk.get_unseen(kind) is not None:
-            for host in words_of(walk.get(kind, "hosts") or []):
-                walk.draft.dcs.setdefault(host, walk.at(kind, "hosts"))
-            walk.draft.change(walk.at(kind), f"etcd replaces {kind}, so {kind} itself is not tested")
-            walk.leave_out("see above", kind)
-
-
-def dynamic(walk: Walk, *path: str) -> None:
-    """Take the settings that Patroni keeps in its store."""
-    settings = walk.mapping(*path)
-    draft = walk.draft
-    timing(walk, settings, *path)
-    for key in settings:
-        at = walk.at(*path, key)
-        if key in _FORMER:
-            draft.take(at, ("patroni", _FORMER[key]), walk.get(*path, key), why=f"the name of {key} today")
-        elif key in _DYNAMIC:
-            draft.take(at, ("patroni", key), switch(walk.get(*path, key)))
-        elif key == "slots":
-            _slots(walk, *path)
-        elif key == "standby_cluster":
-            walk.leave_out("it follows another cluster, which is not in the lab", *path, key)
-    mode, strict = switch(settings.get("synchronous_mode")), switch(settings.get("synchronous_mode_strict"))
-    walk.get(*path, "synchronous_mode"), walk.get(*path, "synchronous_mode_strict")
-    if "synchronous_mode" in settings:
-        sync = "quorum" if mode == "quorum" else "off" if not mode else "strict" if strict is True else "on"
-        draft.take(walk.at(*path, "synchronous_mode"), ("sync",), sync)
-    if "synchronous_mode_strict" in settings:
-        draft.accept(walk.at(*path, "synchronous_mode_strict"), "part of sync")
-    _shared_postgresql(walk, *path, "postgresql")
-
-
-def timing(walk: Walk, settings: Mapped, *path: str) -> None:
-    """Take ttl, loop_wait and retry_timeout as Patroni would run with them: it raises and lowers without an error."""
-    said = {key: settings[key] for key in DEFAULT_TIMING if key in settings}
-    if not said:
+def _citus(walk: Walk) -> None:
+    if walk.get("citus") is None:
         return
-    asked = {}
-    for key in DEFAULT_TIMING:
-        value = walk.get(*path, key)
-        if value is None:
-            value = DEFAULT_TIMING[key]
-        if isinstance(value, bool) or not str(value).isdecimal():
-            raise walk.at(*path, key).error(f"must be whole seconds, got {shown(value)}")
-        asked[key] = int(str(value))
-    runs = effective_timing(asked)
-    for key in DEFAULT_TIMING:
-        at = walk.at(*path, key) if key in said else walk.at(*path, next(iter(said)))
-        why = f"instead of {asked[key]}: Patroni itself holds loop_wait + 2 × retry_timeout ≤ ttl, without an error"
-        if runs == DEFAULT_TIMING:
-            if key in said:
-                walk.draft.take(at, ("profile",), "default", why="" if runs[key] == asked[key] else why)
-        elif key in said or runs[key] != asked[key]:
-            walk.draft.take(at, ("patroni", key), runs[key], why="" if runs[key] == asked[key] else why)
+    draft, at = walk.draft, walk.at("citus")
+    draft.leave_out(at, "the lab runs no Citus")
+    draft.warn(at, "the lab runs one group of this Citus cluster, as plain PostgreSQL")
+    settings = walk.mapping("bootstrap", "dcs")
+    if "synchronous_mode" not in settings and live_config(draft) is None:
+        count = parse_int(settings.get("synchronous_node_count")) or 1
+        take_sync(
+            draft, at, "quorum", count=count, strict=parse_bool(settings.get("synchronous_mode_strict"))
+        )
+        draft.assume(Fact.SYNC, "Patroni's default with Citus", at)
 
 
-def _slots(walk: Walk, *path: str) -> None:
-    for name, slot in walk.mapping(*path, "slots").items():
-        at = walk.at(*path, "slots", name)
-        walk.get(*path, "slots", name)
-        if isinstance(slot, dict) and slot.get("type") == "physical":
-            walk.draft.take(at, ("patroni", "slots", name), slot)
-        else:
-            walk.draft.leave_out(at, "a logical slot belongs to a database that the lab does not have")
-
-
-def _shared_postgresql(walk: Walk, *path: str) -> None:
-    settings = walk.mapping(*path)
-    for key in settings:
-        at = walk.at(*path, key)
-        if key in _SWITCHES:
-            walk.draft.take(at, ("patroni", "postgresql", key), switch(walk.get(*path, key)))
-        elif key in _POSTGRESQL:
-            walk.leave_out(_POSTGRESQL[key], *path, key)
-    parameters = walk.mapping(*path, "parameters")
-    walk.get(*path, "parameters")
-    take_parameters(walk.draft, parameters, lambda name: walk.at(*path, "parameters", name))
-    hba(walk, *path, "pg_hba")
-
-
-def hba(walk: Walk, *path: str) -> None:
-    """Take pg_hba lines."""
-    lines = walk.items(*path)
-    name = walk.get_unseen("postgresql", "authentication", "replication", "username")
-    take_hba(
-        walk.draft,
-        [(walk.at(*path, index), str(line)) for index, line in enumerate(lines)],
-        str(name or REPLICATOR),
+def _misplaced(walk: Walk) -> None:
+    """Warn about dynamic settings where Patroni does not look for them, which is a common mistake."""
+    shared = ("bootstrap", "dcs", "postgresql")
+    sections = (
+        (),
+        ("bootstrap",),
+        ("dcs",),
+        ("postgresql",),
+        shared,
+        (*shared, "parameters"),
+        ("postgresql", "parameters"),
     )
+    for path in sections:
+        section = walk.get_unseen(*path)
+        ignored = [key for key in section if key in KEYS] if isinstance(section, dict) else []
+        for key in ignored:
+            walk.leave_out("Patroni reads it only directly under bootstrap.dcs", *path, key)
+        if ignored:
+            names = ", ".join(ignored)
+            walk.draft.warn(
+                walk.at(*path, ignored[0]),
+                f"Patroni ignores {names} here, and so does the lab; the place for it is bootstrap.dcs",
+            )
+    for path in (
+        ("bootstrap", "postgresql"),
+        ("bootstrap", "parameters"),
+        ("bootstrap", "dcs", "parameters"),
+    ):
+        if walk.get(*path):
+            walk.draft.leave_out(walk.at(*path), "Patroni does not read it here")
+            walk.draft.warn(walk.at(*path), "Patroni ignores this section here, and so does the lab")
 
 
 def _bootstrap(walk: Walk) -> None:
     initdb(walk, "bootstrap", "initdb")
-    hba(walk, "bootstrap", "pg_hba")
+    major, _ = walk.draft.settings.get(("version",), walk.draft.defaults.get(("version",), (None, None)))
+    if isinstance(major, int) and major < _CHECKSUMS_BY_DEFAULT_SINCE and walk.get_unseen("bootstrap"):
+        walk.draft.default(("checksums",), False, f"initdb's default in PostgreSQL {major}")
+    shared = None if live_config(walk.draft) else walk.get_unseen("bootstrap", "dcs", "postgresql", "pg_hba")
+    if shared or walk.get_unseen("postgresql", "pg_hba"):
+        walk.leave_out("Patroni uses postgresql.pg_hba instead", "bootstrap", "pg_hba")
+    else:
+        hba(walk, "bootstrap", "pg_hba")
     for name in walk.mapping("bootstrap", "users"):
         at = walk.at("bootstrap", "users", name)
         walk.get("bootstrap", "users", name)
@@ -252,11 +222,11 @@ def _bootstrap(walk: Walk) -> None:
             walk.draft.take(at, ("user",), name, why="with a generated password and an application's rights")
     for key in ("post_bootstrap", "post_init"):
         walk.leave_out(
-            f"{_YOUR_PROGRAM}; outlast psql -- -f FILE or --set dataset=… fills the database",
+            f"{YOUR_PROGRAM}; outlast psql -- -f FILE or --set dataset=… fills the database",
             "bootstrap",
             key,
         )
-    if method := walk.get("bootstrap", "method"):
+    if (method := walk.get("bootstrap", "method")) and method != "initdb":
         walk.leave_out(f"the lab's first node starts empty, not with {shown(method)}", "bootstrap", "method")
         if isinstance(method, str):
             walk.leave_out("see method", "bootstrap", method)
@@ -283,10 +253,8 @@ def initdb(walk: Walk, *path: str) -> None:
             walk.draft.leave_out(at, f"initdb's {shown(key)}: the lab creates its databases itself")
 
 
-def _server(walk: Walk, node: DraftNode) -> None:
-    bin_dir = walk.text("postgresql", "bin_dir")
-    if bin_dir:
-        version(walk, bin_dir, "postgresql", "bin_dir")
+def _server(walk: Walk) -> None:
+    _version_from_paths(walk)
     for role, ours in (("superuser", SUPERUSER), ("replication", REPLICATOR), ("rewind", SUPERUSER)):
         path = ("postgresql", "authentication", role)
         name = walk.text(*path, "username")
@@ -294,7 +262,23 @@ def _server(walk: Walk, node: DraftNode) -> None:
             walk.draft.change(walk.at(*path, "username"), f"the lab's role for this is {ours}")
         elif name:
             walk.draft.accept(walk.at(*path, "username"), "the lab's role has that name")
-    _shared_postgresql(walk, "postgresql")
+    local_section(walk)
+
+
+def _version_from_paths(walk: Walk) -> None:
+    """The binaries decide the version. A data directory may keep its name over an upgrade, so it is only a hint."""
+    for path in (("postgresql", "bin_dir"), ("bootstrap", "dcs", "postgresql", "bin_dir")):
+        if _PATH_VERSION.search(str(walk.get_unseen(*path))):
+            version(walk, walk.text(*path), *path)
+            return
+    walk.leave_out("it names no version", "postgresql", "bin_dir")
+    for key in ("data_dir", "config_dir"):
+        if match := _PATH_VERSION.search(str(walk.get_unseen("postgresql", key))):
+            number = match[1] or match[2]
+            reason = f"the name of {key} suggests {number}"
+            if (major := int(number.partition(".")[0])) >= _OLDEST_IN_A_LAB:
+                walk.draft.default(("version",), major, reason)
+            return
 
 
 def version(walk: Walk, text: str, *path: str) -> None:
@@ -304,23 +288,58 @@ def version(walk: Walk, text: str, *path: str) -> None:
     take_version(walk.draft, number, walk.at(*path))
 
 
-def _tags(walk: Walk, node: DraftNode) -> None:
-    for name in walk.mapping("tags"):
-        at, value = walk.at("tags", name), switch(walk.get("tags", name))
-        if isinstance(value, dict | list) or value is None:
-            walk.draft.leave_out(at, "a tag has one value")
-        elif name == "nostream" and value:
-            walk.draft.leave_out(at, "it would follow from an archive alone: set it with backup=on")
-        else:
-            node.tags[name] = value
-            walk.draft.accept(at, f"nodes.{node.name}.tags.{name}: {shown(value)}")
+def take_tag(draft: Draft, node: DraftNode, at: At, name: str, value: JsonValue) -> None:
+    """Give a node a tag, with the meaning that Patroni gives its value."""
+    if isinstance(value, dict | list) or value is None or value == "":
+        draft.leave_out(at, "a tag has one value")
+        return
+    if is_template(value):
+        draft.leave_out(at, "a template that another program fills in")
+        if name in (*SWITCH_TAGS, *PRIORITY_TAGS, "replicatefrom"):
+            draft.warn(at, f"the tag {name} is an unfilled template, so no node of the lab has it")
+        return
+    if name == "nostream" and parse_bool(value):
+        draft.leave_out(at, "it would follow from an archive alone: set it with backup=on")
+        draft.warn(at, f"{node.name} streams in the lab, although it is tagged nostream")
+        return
+    if name in SWITCH_TAGS and name != "nostream" and str(value).lower() == "false" and value is not False:
+        draft.warn(at, f"Patroni takes the quoted text {value!r} for true, and so does the lab")
+        value = True
+    elif name in SWITCH_TAGS:
+        value = name != "nostream" and bool(switch(value))
+    elif name in PRIORITY_TAGS:
+        priority = parse_int(value)
+        value = 1 if priority is None else max(priority, 0)
+    node.tags[name] = switch(value)
+    draft.accept(at, f"nodes.{node.name}.tags.{name}: {shown(value)}")
 
 
 def watchdog(walk: Walk) -> None:
     """Take whether a watchdog guards the primary."""
-    mode = walk.get("watchdog", "mode")
-    if mode is not None:
-        on = switch(mode) is not False
-        why = "the lab has its own device, and mode is required" if on and mode != "required" else ""
-        walk.draft.take(walk.at("watchdog", "mode"), ("watchdog",), on, why=why)
+    if walk.mapping("watchdog"):
+        at, mode = walk.at("watchdog", "mode"), walk.get("watchdog", "mode")
+        mode = "automatic" if mode is None else mode
+        take_watchdog(walk.draft, at, mode)
+        if str(mode).lower().startswith("auto"):
+            walk.draft.warn(
+                at,
+                "the lab has a watchdog; if Patroni cannot open the device on your hosts, add --set watchdog=off",
+            )
+        path = ("watchdog", "safety_margin")
+        if _guards(mode) and (margin := parse_int(walk.get(*path))) not in (None, WATCHDOG_MARGIN_S):
+            walk.draft.take(walk.at(*path), ("patroni", *path), margin)
     walk.rest("the lab has its own watchdog", "watchdog")
+
+
+def take_watchdog(draft: Draft, at: At, mode: JsonValue) -> None:
+    """Take a value of ``watchdog.mode``."""
+    why = "the lab has its own device, and mode is required" if str(mode).lower().startswith("auto") else ""
+    if is_template(mode):
+        draft.warn(at, f"{shown(mode)} is an unfilled template; add --set watchdog=on or off")
+    else:
+        draft.take(at, ("watchdog",), _guards(mode), why=why)
+
+
+def _guards(mode: JsonValue) -> bool:
+    """Patroni turns the watchdog off for any other mode, even for ``on``."""
+    return str(mode).lower() in ("require", "required", "auto", "automatic")

@@ -10,6 +10,7 @@ from pydantic import JsonValue
 
 from outlast.config.importers.base import At, is_secret, shown
 from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.evidence import Precedence
 from outlast.plugins.postgres.importers.walk import switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
@@ -53,7 +54,13 @@ _MB: Final = {"kB": 1 / 1024, "MB": 1.0, "GB": 1024.0, "TB": 1024.0**2, None: 8 
 _METHODS: Final = ("trust", "md5", "scram-sha-256", "password")
 
 
-def take_parameters(draft: Draft, parameters: Mapping[str, JsonValue], at_of: Callable[[str], At]) -> None:
+def take_parameters(
+    draft: Draft,
+    parameters: Mapping[str, JsonValue],
+    at_of: Callable[[str], At],
+    *,
+    precedence: int = Precedence.FILE,
+) -> None:
     """Put parameters of postgresql.conf into a draft. at_of: where each is written."""
     archives = switch(parameters.get("archive_mode")) in (True, "always")
     command = str(parameters.get("archive_command") or "")
@@ -68,11 +75,11 @@ def take_parameters(draft: Draft, parameters: Mapping[str, JsonValue], at_of: Ca
         elif reason := _why_not(name, value, archives_nowhere):
             draft.leave_out(at, reason)
         elif name == "fsync":
-            draft.take(at, ("fsync",), switch(value) is not False)
+            draft.take(at, ("fsync",), switch(value) not in (False, "0"), precedence=precedence)
         else:
             own, why = _fitting(name, value)
             to = "wal_keep_size" if name == "wal_keep_segments" else name
-            draft.take(at, ("postgresql", "parameters", to), own, why=why)
+            draft.take(at, ("postgresql", "parameters", to), own, why=why, precedence=precedence)
 
 
 def _why_not(name: str, value: JsonValue, archives_nowhere: bool) -> str:

@@ -1,0 +1,206 @@
+"""Patroni's dynamic configuration: what ``bootstrap.dcs`` seeds and ``patronictl show-config`` prints.
+
+Source: Patroni's global_config.py and config.py.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from patroni.utils import parse_bool, parse_int
+from pydantic import JsonValue
+
+from outlast.config.importers.base import At, shown
+from outlast.plugins.patroni.importers.servers import (
+    hand_set_sync,
+    is_template,
+    live_config,
+    retract_sync,
+    shared_section,
+)
+from outlast.plugins.patroni.timing_rule import DEFAULT_TIMING, effective_timing
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.synchronous import take_sync
+from outlast.plugins.postgres.importers.walk import Mapped, Walk
+
+_NUMBERS: Final = (
+    *("maximum_lag_on_failover", "maximum_lag_on_syncnode", "max_timelines_history"),
+    *("primary_start_timeout", "primary_stop_timeout", "primary_race_backoff", "member_slots_ttl"),
+)
+_SWITCHES: Final = ("failsafe_mode", "check_timeline")
+_SYNC: Final = ("synchronous_mode", "synchronous_mode_strict", "synchronous_node_count")
+_SLOTS: Final = ("slots", "permanent_slots", "permanent_replication_slots")
+_FORMER: Final = {
+    "master_start_timeout": "primary_start_timeout",
+    "master_stop_timeout": "primary_stop_timeout",
+}
+KEYS: Final = (
+    *DEFAULT_TIMING,
+    *_NUMBERS,
+    *_SWITCHES,
+    *_SYNC,
+    *_SLOTS,
+    *_FORMER,
+    "ignore_slots",
+    "standby_cluster",
+)
+"""The keys that have an effect only in the dynamic configuration."""
+
+
+def dynamic(walk: Walk, *path: str, local: Mapped | None = None) -> None:
+    """Take the settings that Patroni keeps in the DCS. local: the ``postgresql`` section of the same node's file."""
+    draft, live = walk.draft, live_config(walk.draft)
+    if live is not None and live.file != walk.at().file:
+        walk.rest(f"it only seeds the DCS; {live.file} has the live configuration", *path)
+        return
+    settings = walk.mapping(*path)
+    timing(walk, settings, *path)
+    _sync(walk, *path)
+    for key in settings:
+        at = walk.at(*path, key)
+        if _FORMER.get(key) in settings:
+            walk.leave_out(f"Patroni uses {_FORMER[key]} instead", *path, key)
+        elif key in (*_NUMBERS, *_FORMER, *_SWITCHES, "ignore_slots"):
+            _setting(draft, at, key, walk.get(*path, key))
+        elif key in _SLOTS:
+            _slots(walk, *path, key)
+        elif key == "standby_cluster":
+            _standby_cluster(draft, at, walk.get(*path, key))
+        elif key == "pause" and parse_bool(walk.get(*path, key)):
+            draft.warn(at, "your cluster is paused and does not fail over; the lab is not paused")
+    shared_section(walk, *path, "postgresql", local=local)
+
+
+def defaults(draft: Draft) -> None:
+    """Apply Patroni's defaults where they differ from a lab's, or where the report names them."""
+    draft.default(("sync",), "off", "Patroni's default")
+    draft.default(("profile",), "default", "Patroni's default")
+    draft.default(("patroni", "postgresql", "use_pg_rewind"), False, "Patroni's default")
+
+
+def _setting(draft: Draft, at: At, key: str, value: JsonValue) -> None:
+    name = _FORMER.get(key, key)
+    if is_template(value):
+        draft.warn(at, f"{shown(value)} is an unfilled template; add --set patroni.{name}=VALUE")
+    elif key in _SWITCHES:
+        draft.take(at, ("patroni", key), bool(parse_bool(value)))
+    elif key == "ignore_slots":
+        draft.take(at, ("patroni", key), value or [])
+    elif (number := parse_int(value, "s" if key == "member_slots_ttl" else None)) is None:
+        draft.warn(
+            at, f"Patroni takes only a plain number here; it ignores {shown(value)} and uses its default"
+        )
+    else:
+        draft.take(at, ("patroni", name), number, why="" if name == key else f"the name of {key} today")
+
+
+def _sync(walk: Walk, *path: str) -> None:
+    draft = walk.draft
+    stated = {key: value for key in _SYNC if (value := walk.get(*path, key)) is not None}
+    for key, value in stated.items():
+        at = walk.at(*path, key)
+        if is_template(value):
+            draft.unknown(Fact.SYNC, f"{key} is an unfilled template", at)
+            draft.warn(at, f"{shown(value)} is an unfilled template; fill it in, or add --set sync=MODE")
+        elif key != "synchronous_node_count" and parse_bool(value) is None and not _is_quorum(key, value):
+            draft.warn(at, f"Patroni does not know the value {shown(value)} and treats it as off")
+    mode = stated.get("synchronous_mode")
+    is_quorum = _is_quorum("synchronous_mode", mode)
+    is_on = is_quorum or bool(parse_bool(mode))
+    at = walk.at(*path, "synchronous_mode")
+    if is_on:
+        if hand_set_sync(draft):
+            retract_sync(draft, "Patroni replaces it while synchronous_mode is on")
+        count = parse_int(stated.get("synchronous_node_count"))
+        strict = bool(parse_bool(stated.get("synchronous_mode_strict")))
+        if count is not None and count < 1 and not strict:
+            draft.warn(
+                at, "with synchronous_node_count 0 no commit waits for a standby, so the lab has sync off"
+            )
+            take_sync(draft, at, "off")
+        else:
+            take_sync(draft, at, "quorum" if is_quorum else "on", count=count or 1, strict=strict)
+    elif mode is not None and not is_template(mode) and not hand_set_sync(draft):
+        take_sync(draft, at, "off")
+    for key in _SYNC[1:]:
+        if key in stated and is_on:
+            draft.accept(walk.at(*path, key), "part of sync")
+        elif key in stated:
+            draft.leave_out(walk.at(*path, key), "it has no effect without synchronous_mode")
+
+
+def _is_quorum(key: str, value: JsonValue) -> bool:
+    return key == "synchronous_mode" and str(value).lower() == "quorum"
+
+
+def timing(walk: Walk, settings: Mapped, *path: str) -> None:
+    """Take ttl, loop_wait and retry_timeout as Patroni would run with them: it adjusts them without an error."""
+    draft, asked, stated = walk.draft, dict(DEFAULT_TIMING), {}
+    for key in (key for key in DEFAULT_TIMING if key in settings):
+        value, at = walk.get(*path, key), walk.at(*path, key)
+        if is_template(value):
+            draft.unknown(Fact.TIMING, f"{key} is an unfilled template", at)
+            draft.warn(at, f"{shown(value)} is an unfilled template; add --set patroni.{key}=SECONDS")
+        elif isinstance(value, float) or str(value).isdecimal():
+            asked[key], stated[key] = int(value if isinstance(value, float) else str(value)), at
+        elif value is not None:
+            raise at.error(f"must be whole seconds, got {shown(value)}")
+    if not stated:
+        return
+    runs, first = effective_timing(asked), next(iter(stated.values()))
+    conflicts = _spell_out_earlier_timing(draft, runs)
+    rule = (
+        "Patroni enforces ttl ≥ 20, loop_wait ≥ 1, retry_timeout ≥ 3 and loop_wait + 2 × retry_timeout ≤ ttl"
+    )
+    for key in DEFAULT_TIMING:
+        at, why = (
+            stated.get(key, first),
+            "" if runs[key] == asked[key] else f"instead of {asked[key]}: {rule}",
+        )
+        if runs == DEFAULT_TIMING and not conflicts:
+            if key in stated:
+                draft.take(at, ("profile",), "default", why=why)
+        elif key in stated or why or conflicts:
+            draft.take(at, ("patroni", key), runs[key], why=why)
+
+
+def _spell_out_earlier_timing(draft: Draft, runs: Mapping[str, int]) -> bool:
+    """If an earlier file stated another timing, record all three of its keys so that they conflict with these."""
+    taken = {key: draft.settings.get(("patroni", key)) for key in DEFAULT_TIMING}
+    source = next(filter(None, (*taken.values(), draft.settings.get(("profile",)))), None)
+    earlier = {key: found[0] if found else DEFAULT_TIMING[key] for key, found in taken.items()}
+    if source is None or earlier == runs:
+        return False
+    for key, found in taken.items():
+        if found is None:
+            draft.take(source[1], ("patroni", key), earlier[key])
+    return True
+
+
+def _slots(walk: Walk, *path: str) -> None:
+    for name, slot in walk.mapping(*path).items():
+        at = walk.at(*path, name)
+        walk.get(*path, name)
+        if isinstance(slot, dict) and (slot.get("type") == "logical" or slot.get("plugin")):
+            walk.draft.leave_out(at, "a logical slot belongs to a database that the lab does not have")
+        else:
+            walk.draft.take(at, ("patroni", "slots", name), {"type": "physical"})
+
+
+def _standby_cluster(draft: Draft, at: At, value: JsonValue) -> None:
+    if isinstance(value, dict) and any(value.get(key) for key in ("host", "port", "restore_command")):
+        warn_standby_cluster(draft, at)
+    else:
+        draft.leave_out(at, "it names no cluster to follow")
+
+
+def warn_standby_cluster(draft: Draft, at: At) -> None:
+    """Warn that the files describe a cluster that follows another."""
+    draft.leave_out(at, "it follows another cluster, which is not in the lab")
+    draft.warn(
+        at,
+        "this is a standby cluster; the lab runs it as it would be after a promotion. "
+        "The preset site-with-standby-cluster has both sites",
+    )

@@ -1,0 +1,209 @@
+"""The ``postgresql`` section, which Patroni reads both in the DCS and in each node's own file.
+
+A node's own value wins, except for ``use_slots`` and the parameters that must be equal on all nodes.
+Source: Patroni's config.py and postgresql/config.py.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Final
+
+from patroni.postgresql.config import ConfigHandler
+from patroni.utils import parse_bool
+from pydantic import JsonValue
+
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import At, shown
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.evidence import Fact, Precedence
+from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters
+from outlast.plugins.postgres.importers.synchronous import take_standby_names
+from outlast.plugins.postgres.importers.walk import Mapped, Walk
+from outlast.plugins.postgres.servers.access import REPLICATOR
+
+LIVE_CLAIM: Final = 99
+"""The strength with which the live configuration claims Patroni. Readers that run later recognise it by this."""
+
+STANDBY_NAMES: Final = "synchronous_standby_names"
+_DURABILITY: Final = ("synchronous_commit", "fsync", "full_page_writes")
+_OWN_PLACE: Final = "the lab decides where its files are"
+YOUR_PROGRAM: Final = "a program on your machines, which the lab does not have"
+_POSTGRESQL: Final[Mapping[str, str]] = {
+    **dict.fromkeys(("callbacks", "pre_promote", "before_stop"), YOUR_PROGRAM),
+    **dict.fromkeys(
+        ("create_replica_methods", "create_replica_method"), "the lab copies standbys with pg_basebackup"
+    ),
+    "basebackup": "the lab decides how standbys are copied",
+    "recovery_conf": "Patroni sets up recovery; backup=on adds an archive to restore from",
+    **dict.fromkeys(
+        ("data_dir", "config_dir", "pgpass", "custom_conf", "krbsrvname", "bin_name", "proxy_address"),
+        _OWN_PLACE,
+    ),
+    **dict.fromkeys(
+        ("use_unix_socket", "use_unix_socket_repl"), "the lab's Patroni connects through the socket"
+    ),
+    "pg_ident": "roles in the lab log in by name",
+}
+_SWITCHES: Final = (
+    *("use_pg_rewind", "use_slots", "remove_data_directory_on_rewind_failure"),
+    "remove_data_directory_on_diverged_timelines",
+)
+_OVERRIDDEN: Final = "the node's own value overrides it"
+
+
+def is_template(value: JsonValue) -> bool:
+    """Return whether a value holds a placeholder that another program fills in."""
+    return isinstance(value, str) and any(mark in value for mark in ("{{", "{%", "$"))
+
+
+def shared_section(walk: Walk, *path: str, local: Mapped | None = None) -> None:
+    """Take the section in the DCS. local: the section in the same file that overrides it."""
+    local = local or {}
+    own = local.get("parameters")
+    overridden = {name.lower() for name in own if not _is_dcs_only(name)} if isinstance(own, dict) else set()
+    _options(walk, path, Precedence.FILE)
+    _parameters(walk, (*path, "parameters"), Precedence.FILE, overridden)
+    if local.get("pg_hba"):
+        walk.leave_out(_OVERRIDDEN, *path, "pg_hba")
+    else:
+        hba(walk, *path, "pg_hba")
+
+
+def local_section(walk: Walk) -> None:
+    """Take the section in a node's own file."""
+    _warn_if_nodes_differ(walk)
+    _options(walk, ("postgresql",), Precedence.OVERRIDE)
+    _parameters(walk, ("postgresql", "parameters"), Precedence.OVERRIDE, ())
+    if walk.get_unseen("postgresql", "pg_hba") and live_config(walk.draft):
+        _, at = walk.draft.settings.get(("postgresql", "pg_hba"), (None, None))
+        if at is not None and _is_from_dcs(walk.draft, at):
+            walk.draft.retract(("postgresql", "pg_hba"), _OVERRIDDEN)
+    hba(walk, "postgresql", "pg_hba")
+
+
+def live_config(draft: Draft) -> At | None:
+    """Return where the live dynamic configuration was read, None if it was not."""
+    strength, at = draft.claims.get("patroni", (0, None))
+    return at if strength == LIVE_CLAIM else None
+
+
+def _is_from_dcs(draft: Draft, at: At) -> bool:
+    live = live_config(draft)
+    return at.key.startswith("bootstrap.") or (live is not None and live.file == at.file)
+
+
+def _is_dcs_only(name: str) -> bool:
+    return name in ConfigHandler.CMDLINE_OPTIONS
+
+
+def _options(walk: Walk, path: Path, precedence: int) -> None:
+    draft = walk.draft
+    for key, value in walk.mapping(*path).items():
+        at, to = walk.at(*path, key), ("patroni", "postgresql", key)
+        if key in _POSTGRESQL:
+            walk.leave_out(_POSTGRESQL[key], *path, key)
+            if key in ("pre_promote", "before_stop") and value:
+                draft.warn(at, f"the lab does not run your {key} script, so it cannot fence a node")
+            elif key == "recovery_conf" and isinstance(value, dict) and value.get("recovery_min_apply_delay"):
+                draft.warn(at, "recovery_min_apply_delay is left out: no standby of the lab is delayed")
+        elif key not in (*_SWITCHES, "pg_ctl_timeout") or walk.get(*path, key) is None:
+            continue
+        elif key == "use_slots" and precedence == Precedence.OVERRIDE:
+            draft.leave_out(at, "Patroni reads it only from the DCS")
+        elif is_template(value):
+            draft.warn(
+                at, f"{shown(value)} is an unfilled template; add --set patroni.postgresql.{key}=VALUE"
+            )
+        else:
+            draft.take(at, to, bool(parse_bool(value)) if key in _SWITCHES else value, precedence=precedence)
+
+
+def _parameters(walk: Walk, path: Path, precedence: int, overridden: Collection[str]) -> None:
+    draft, kept = walk.draft, {}
+    parameters = walk.mapping(*path)
+    walk.get(*path)
+    for name, value in parameters.items():
+        at = walk.at(*path, name)
+        if name.lower() in overridden:
+            draft.leave_out(at, _OVERRIDDEN)
+        elif name.lower() == STANDBY_NAMES:
+            _standby_names(draft, at, value, is_local=precedence == Precedence.OVERRIDE)
+        elif name in _DURABILITY and is_template(value):
+            draft.warn(at, f"{shown(value)} is an unfilled template; the lab runs with {name} on")
+        elif not _is_dcs_only(name) or name in ("listen_addresses", "port", "cluster_name"):
+            kept[name] = value
+        elif precedence == Precedence.OVERRIDE:
+            draft.leave_out(at, "Patroni ignores it in a node's own file and reads it only from the DCS")
+        elif is_template(value) or ConfigHandler.CMDLINE_OPTIONS[name][1](value):
+            kept[name] = value
+        else:
+            default = ConfigHandler.CMDLINE_OPTIONS[name][0]
+            draft.leave_out(at, f"Patroni rejects {shown(value)} and uses its default, {default}")
+    if "wal_keep_size" in kept and kept.pop("wal_keep_segments", None) is not None:
+        draft.leave_out(walk.at(*path, "wal_keep_segments"), "Patroni uses wal_keep_size instead")
+    take_parameters(draft, kept, lambda name: walk.at(*path, name), precedence=precedence)
+
+
+def hand_set_sync(draft: Draft) -> At | None:
+    """Return the synchronous_standby_names that decided the synchronous mode so far, if one did."""
+    _, at = draft.settings.get(("sync",), (None, None))
+    return at if at is not None and STANDBY_NAMES in at.key.lower() else None
+
+
+def retract_sync(draft: Draft, why: str) -> None:
+    """Remove the synchronous settings that were taken so far."""
+    for key in ("sync", "sync_strict", "sync_standbys"):
+        if (key,) in draft.settings:
+            draft.retract((key,), why)
+
+
+def _standby_names(draft: Draft, at: At, value: JsonValue, *, is_local: bool) -> None:
+    """Patroni passes synchronous_standby_names on to PostgreSQL only while synchronous_mode is off."""
+    mode, _ = draft.settings.get(("sync",), ("off", None))
+    earlier, names = hand_set_sync(draft), str(value or "").strip()
+    if mode != "off" and earlier is None:
+        draft.leave_out(at, "Patroni replaces it while synchronous_mode is on")
+        return
+    if is_template(value):
+        draft.unknown(Fact.SYNC, f"{STANDBY_NAMES} is an unfilled template", at)
+        draft.warn(at, f"{shown(value)} is an unfilled template; add --set sync=MODE")
+        return
+    if earlier is not None and is_local and _is_from_dcs(draft, earlier):
+        retract_sync(draft, _OVERRIDDEN)
+    elif mode == "off" and names:
+        retract_sync(draft, f"{STANDBY_NAMES} makes the cluster synchronous all the same")
+    take_standby_names(draft, at, names)
+    if names:
+        draft.warn(
+            at,
+            f"{STANDBY_NAMES} is set by hand, so your Patroni may promote a standby that lacks acknowledged "
+            "commits. The lab uses synchronous_mode instead, which does not",
+        )
+
+
+def _warn_if_nodes_differ(walk: Walk) -> None:
+    """A lab gives all servers the same parameters, so warn about one that only some nodes set."""
+    draft, file = walk.draft, walk.at().file
+    others = {note.at.file for note in draft.notes if note.at.key == "name"} - {file}
+    own = walk.mapping("postgresql", "parameters")
+    for name in _DURABILITY if others else ():
+        key: Path = ("fsync",) if name == "fsync" else ("postgresql", "parameters", name)
+        value, at = draft.settings.get(key, ("on", walk.at()))
+        set_by_others = draft.precedences.get(key) == Precedence.OVERRIDE and at.file in others
+        if name in own and not set_by_others and shown(own[name]) != shown(value):
+            at = walk.at("postgresql", "parameters", name)
+        elif name in own or not set_by_others:
+            continue
+        draft.warn(at, f"only some nodes set {name}; in the lab it holds for all of them")
+
+
+def hba(walk: Walk, *path: str) -> None:
+    """Take pg_hba lines."""
+    lines = walk.items(*path)
+    name = walk.get_unseen("postgresql", "authentication", "replication", "username")
+    take_hba(
+        walk.draft,
+        [(walk.at(*path, index), str(line)) for index, line in enumerate(lines)],
+        str(name or REPLICATOR),
+    )

@@ -1,0 +1,58 @@
+"""The output of ``patronictl show-config``: the live dynamic configuration, which replaces ``bootstrap.dcs``."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+from typing import Final
+
+from outlast.config.document import Document
+from outlast.config.importers.base import Source
+from outlast.plugins.patroni.importers.dynamic import KEYS, defaults, dynamic
+from outlast.plugins.patroni.importers.servers import LIVE_CLAIM, live_config
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.walk import Walk
+
+_OTHER_FILES: Final = ("scope", "name", "bootstrap", "restapi", "services", "kind", "system", "nodes", "all")
+
+
+class ShowConfigImporter:
+    """Reads what ``patronictl show-config`` prints, or the same as JSON from the REST API's ``/config``."""
+
+    name = "patronictl"
+    rank = 5  # before every reader of a bootstrap.dcs
+
+    def fits(self, source: Source) -> bool:
+        """Dynamic settings at the top, and no section of a node's own file."""
+        if source.text.lstrip().startswith("{"):
+            keys = set(re.findall(r'"(\w+)"\s*:', source.text)) - {"name"}
+        else:
+            keys = set(re.findall(r"^(\w+):", source.text, re.M))
+        # Autobase's variables share the names of the synchronous settings.
+        is_ansible = any(key.startswith(("patroni_", "postgresql_", "ansible_")) for key in keys)
+        is_certain = bool(keys & {"ttl", "loop_wait", "retry_timeout", "postgresql"})
+        return is_dynamic_config(keys) and is_certain and not is_ansible and keys != {"ttl"}
+
+    def read(self, source: Source, draft: Draft) -> None:
+        """Take the settings that the cluster runs with."""
+        read_live_config(source.yaml(), source.file, draft)
+
+
+def is_dynamic_config(keys: Collection[str]) -> bool:
+    """Return whether these top-level keys are those of a dynamic configuration."""
+    return any(key in keys for key in KEYS) and not any(key in keys for key in _OTHER_FILES)
+
+
+def read_live_config(document: Document, file: str, draft: Draft) -> None:
+    """Take a live configuration. Raises ConfigError if another was read, since a cluster has only one."""
+    walk = Walk(document, draft, file)
+    if (earlier := live_config(draft)) is not None:
+        raise walk.at().error(f"is a second live configuration, after {earlier.file}", hint="name only one")
+    if draft.nodes:
+        raise walk.at().error(
+            "is the output of patronictl show-config, not a node's file", hint="leave out --format"
+        )
+    draft.claim("patroni", LIVE_CLAIM, walk.at())
+    dynamic(walk)
+    walk.rest("not a dynamic setting of Patroni")
+    defaults(draft)

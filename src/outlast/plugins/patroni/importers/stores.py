@@ -1,0 +1,67 @@
+"""The DCS that a node's file names. A lab always runs etcd."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.importers.base import At
+from outlast.plugins.patroni.importers.servers import is_template
+from outlast.plugins.postgres.importers.draft import LOOPBACK, Draft, DraftNode, host_and_port, words_of
+from outlast.plugins.postgres.importers.walk import Walk
+
+_MEMBER_KEYS: Final = {
+    "consul": ("host", "url"),
+    "etcd": ("proxy", "url", "hosts", "host"),
+    "etcd3": ("proxy", "url", "hosts", "host"),
+    "exhibitor": ("hosts",),
+    "kubernetes": (),
+    "raft": ("self_addr", "partner_addrs"),
+    "zookeeper": ("hosts",),
+}
+"""The keys that name members, by kind of DCS. Patroni uses the first kind, in this order, that is configured."""
+
+
+def store(walk: Walk, node: DraftNode | None = None) -> None:
+    """Take the members of the DCS. node: whose file it is."""
+    draft = walk.draft
+    kinds = [kind for kind in _MEMBER_KEYS if walk.get_unseen(kind) is not None]
+    for other in kinds[1:]:
+        walk.leave_out(f"Patroni uses one DCS, here {kinds[0]}", other)
+    if not kinds:
+        return
+    kind = kinds[0]
+    settings = walk.mapping(kind)
+    keys = [key for key in _MEMBER_KEYS[kind] if settings.get(key)]
+    for key in keys if kind == "raft" else keys[:1]:
+        _members(walk, kind, key, node)
+    if kind == "etcd":
+        draft.change(walk.at(kind), "the lab's Patroni uses version 3 of etcd's API: etcd3")
+    elif kind != "etcd3":
+        warn_replaced_store(draft, walk.at(kind), kind)
+    if kind.startswith("etcd") and ("proxy" in keys or "srv" in settings):
+        draft.warn(
+            walk.at(kind), "the file does not list the members of etcd; state their number with --set dcs=N"
+        )
+    walk.rest("the lab's etcd does not need it", kind)
+
+
+def warn_replaced_store(draft: Draft, at: At, kind: str) -> None:
+    """Warn that the lab runs etcd instead of another DCS."""
+    draft.change(at, f"etcd replaces {kind}, so {kind} itself is not tested")
+    draft.warn(
+        at, f"etcd replaces {kind}, so failures of the DCS may go differently; --set dcs=N sets its size"
+    )
+
+
+def _members(walk: Walk, kind: str, key: str, node: DraftNode | None) -> None:
+    draft, at, words = walk.draft, walk.at(kind, key), list(words_of(walk.get(kind, key)))
+    if len(words) == 1 and is_template(words[0]) and key == "hosts":
+        draft.warn(at, "the list of members is an unfilled template; state their number with --set dcs=N")
+        return
+    has_own_host = node is not None and not any(host.startswith("localhost:") for host in node.hosts)
+    for word in words:
+        host, port = host_and_port(word, 2379)
+        if host in LOOPBACK and node is not None and has_own_host and len(words) == 1:
+            host = node.address or node.name  # each node talks to the member on its own host
+        draft.dcs.setdefault(f"{'localhost' if host in LOOPBACK else host}:{port}", at)
+    draft.accept(at, f"dcs: {len(draft.dcs)} members of etcd, so far")
