@@ -20,6 +20,7 @@ from outlast.plugins.attached.discovery import discover
 from outlast.plugins.attached.guarded import attached_cluster
 from outlast.plugins.attached.safety_limits import check_alerts
 from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, AbortWhen, AttachedNode, AttachedSpec
+from outlast.plugins.attached.sync_mode import read_sync
 from outlast.plugins.patroni.attachment import PatroniManager
 from outlast.systems import safety
 
@@ -152,6 +153,27 @@ async def test_patroni_tells_names_places_and_how_long_it_may_take() -> None:
         ("db2-example", 2, url),
     ]
     assert found.connection == {"require_auth": "!password"}
+
+
+@pytest.mark.parametrize(
+    ("config", "mode", "standbys"),
+    [
+        ({"synchronous_mode": True}, "on", 1),
+        (
+            {"synchronous_mode": "on", "synchronous_mode_strict": True, "synchronous_node_count": 2},
+            "strict",
+            2,
+        ),
+        ({"synchronous_mode": "quorum"}, "quorum", 1),
+        ({"synchronous_mode": False}, "unknown", None),  # synchronous_standby_names may be set by hand
+    ],
+)
+async def test_patroni_tells_the_mode_when_no_server_does(
+    config: dict[str, object], mode: str, standbys: int | None
+) -> None:
+    async with patroni({**ANSWERS, "/config": config}) as (url, _heard):
+        reading = await read_sync([], PatroniManager({"db1": url}))
+    assert (reading.mode, reading.standbys) == (mode, standbys)
 
 
 async def test_a_switchover_is_asked_for_by_the_names_that_patroni_knows() -> None:

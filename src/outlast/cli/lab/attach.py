@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import logging
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -15,19 +17,24 @@ from outlast.cli.output import asynchronous, print_json, say
 from outlast.clusters import lookup
 from outlast.errors import ClusterError, ConfigError
 from outlast.plugins.attached.api_tls import TLS_KEYS, ApiTls
-from outlast.plugins.attached.attachment import amended, over_ssh, read_file, write_file
+from outlast.plugins.attached.attachment import amended, as_observed, over_ssh, read_file, write_file
 from outlast.plugins.attached.attachment import attach as write_down
 from outlast.plugins.attached.attachment import detach as forget
 from outlast.plugins.attached.compose import discover_project
 from outlast.plugins.attached.compose_lab import attach_project
 from outlast.plugins.attached.discovery import discover
-from outlast.plugins.attached.guarded import attached_cluster
+from outlast.plugins.attached.file_update import StatedOptions, update_file
+from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
 from outlast.plugins.attached.managers import URL
 from outlast.plugins.attached.spec import AttachedSpec, parse_grants
 from outlast.plugins.attached.spec import attached as attached_spec
+from outlast.plugins.attached.sync_mode import UNKNOWN
+from outlast.plugins.postgres.servers.refused import missing_figures
 
 if TYPE_CHECKING:
     from outlast.history.history import JSON
+
+LOG: Final = logging.getLogger(__name__)
 
 SUFFIXES: Final = (".yaml", ".yml", ".json", ".toml")
 
@@ -82,8 +89,7 @@ async def attach(
         known = known if ssh is None else over_ssh(known, ssh)
         file = Path(output or f"{known.name}.yaml")
         amended(known, allow=allow)  # refused before a file is written
-        write_file(file, known)
-        say(f"written: {file}") if not as_json else None
+        known = await _stored(file, known, StatedOptions(sources, bool(name), bool(ssh)), quiet=as_json)
     elif name is not None or output is not None or ssh is not None:
         raise ConfigError(
             "goes with a DSN or URL: a file says it itself",
@@ -96,7 +102,30 @@ async def attach(
         if file is None:
             raise
         raise ClusterError(error.message, hint=f"mend {file}, then: outlast attach {file}") from error
-    view = await cluster.view()
+    if file is None and known.sync not in ("off", UNKNOWN, cluster.sync.mode):
+        LOG.warning("warning: sync is recorded as %s, but the cluster shows: %s", known.sync, cluster.sync)
+    await _report(cluster, file, as_json=as_json)
+    return 0
+
+
+async def _stored(file: Path, found: AttachedSpec, stated: StatedOptions, *, quiet: bool) -> AttachedSpec:
+    """Write what was found to a new file, or merge it into the cluster's file. Return what is to be attached."""
+    found, existed = await as_observed(found), file.exists()
+    if existed:
+        found, notes = await update_file(file, found, stated)
+        for note in notes:
+            LOG.warning("note: %s", note)
+    else:
+        write_file(file, found)
+    if not quiet:
+        say(f"{'updated' if existed else 'written'}: {file}")
+    return found
+
+
+async def _report(cluster: AttachedCluster, file: Path | None, *, as_json: bool) -> None:
+    view, seen = await asyncio.gather(cluster.view(), cluster.look())
+    if refused := {name for one in seen if one.survey for name in one.survey.refused}:
+        LOG.warning("warning: %s %s", cluster.lab.name, missing_figures(refused))
     if as_json:
         nodes: list[JSON] = [node.name for node in view.nodes]
         allowed: list[JSON] = list(cluster.attached.allow)
@@ -108,24 +137,32 @@ async def attach(
                 "primary": view.primary,
                 "nodes": nodes,
                 "allow": allowed,
+                "sync": cluster.sync.mode,
+                "sync_standbys": cluster.sync.standbys,
+                "sync_strict": cluster.sync.strict,
+                "synchronous_commit": cluster.sync.commit,
             }
         )
-        return 0
+        return
     say(headline(view, cluster))
     print_nodes(view.nodes)
+    say(f"sync: {cluster.sync}")
     say(
         f"manager: {cluster.attached.manager}; allowed: looking"
         + "".join(f", {act}" for act in cluster.attached.allow)
     )
-    return 0
+
+
+def _is_file(source: str) -> bool:
+    return not source.startswith(URL) and (
+        source.endswith(SUFFIXES) or ("/" in source and Path(source).is_file())
+    )
 
 
 def _known(sources: Sequence[str]) -> AttachedSpec | None:
     """Return what a file or an attached lab says, None where the sources are to be asked."""
     (first, *more) = sources
-    is_file = not first.startswith(URL) and (
-        first.endswith(SUFFIXES) or ("/" in first and Path(first).is_file())
-    )
+    is_file = _is_file(first)
     is_lab = first in lookup.labs() and lookup.is_attached(first)
     if not is_file and not is_lab:
         return None
@@ -135,17 +172,26 @@ def _known(sources: Sequence[str]) -> AttachedSpec | None:
 
 
 @click.command()
+@click.argument("source", required=False, metavar="[LAB|FILE]")
 @lab_option
 @click.option("--force", is_flag=True, help="Forget the cluster even if it cannot be cleaned up.")
 @json_option
 @asynchronous
-async def detach(lab: str | None, force: bool, as_json: bool) -> int:
+async def detach(source: str | None, lab: str | None, force: bool, as_json: bool) -> int:
     """Remove whatever a run left on an attached cluster, and forget the cluster. Its file stays."""
-    name = lookup.the_lab(lab)
+    of_file = read_file(Path(source)) if source and source not in lookup.labs() and _is_file(source) else None
+    named = of_file.name if of_file else source
+    if None not in (named, lab) and named != lab:
+        raise click.UsageError(f"{source} and --lab {lab} name different labs")
+    name = lookup.the_lab(lab if named is None else named)
     if not lookup.is_attached(name):
         raise ConfigError(f"{name} is a lab of Outlast's own", hint=f"outlast down --lab {name} removes it")
     opened = lookup.open_lab(name, lookup.LOOK)
     attached = attached_spec(opened)
+    if of_file and of_file.system_id not in ("", attached.system_id):
+        raise ConfigError(
+            f"describes another cluster than the lab {name}", file=source, hint=f"outlast detach {name}"
+        )
     removed, unchecked = await forget(attached_cluster(opened, attached.cluster(), attached), force=force)
     if as_json:
         print_json({"lab": name, "removed": list(removed), "unchecked": list(unchecked)})

@@ -42,7 +42,7 @@ def read_file(path: Path) -> AttachedSpec:
 
 def write_file(path: Path, attached: AttachedSpec) -> None:
     """Write a file that a person reads and mends. Raises ConfigError when there is one, or none can be written."""
-    document = _without_empty(to_document(attached))
+    document = without_empty(to_document(attached))
     text = f"# Found by outlast attach, {date.today().isoformat()}. Once mended: outlast attach {path}\n"
     allowed = f"# allow: what may be done beside looking: {', '.join(GRANTS)}, faults=NAME\n"
     try:
@@ -53,12 +53,13 @@ def write_file(path: Path, attached: AttachedSpec) -> None:
         raise ConfigError(f"cannot be written: {error.strerror}", file=str(path), hint=hint) from error
 
 
-def _without_empty(value: Any) -> Any:
+def without_empty(value: Any) -> Any:
+    """Return a document without the keys that say nothing, except ``allow``."""
     if isinstance(value, list):
-        return [_without_empty(item) for item in value]
+        return [without_empty(item) for item in value]
     if not isinstance(value, dict):
         return value
-    pruned = {key: _without_empty(item) for key, item in value.items()}
+    pruned = {key: without_empty(item) for key, item in value.items()}
     return {key: item for key, item in pruned.items() if item not in ("", {}, [], None) or key == "allow"}
 
 
@@ -78,6 +79,21 @@ def over_ssh(attached: AttachedSpec, user: str) -> AttachedSpec:
     return amended(attached, nodes=nodes, sudo=user != "root")
 
 
+def unrecorded(attached: AttachedSpec) -> AttachedCluster:
+    """Return a cluster that can be asked, without writing a lab."""
+    lab = AttachedLab(lab_folder(attached.name), [node.name for node in attached.nodes])
+    return attached_cluster(lab, attached.cluster(), attached)
+
+
+async def as_observed(found: AttachedSpec) -> AttachedSpec:
+    """Return a discovered cluster with the system identifier and the synchronous mode that it shows now."""
+    cluster = unrecorded(found)
+    seen = await cluster.look()
+    await cluster.refresh_sync(seen)
+    shown = {one.survey.system_id for one in seen if one.survey}
+    return replace(cluster.attached, system_id=shown.pop() if len(shown) == 1 else found.system_id)
+
+
 async def attach(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluster:
     """Write a cluster down as a lab and return it; one that is attached already is written anew.
 
@@ -93,7 +109,7 @@ async def attach(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluste
     if attached.clients:
         servers_of(attached.clients, "clients")
     names = [node.name for node in attached.nodes]
-    cluster = attached_cluster(AttachedLab(folder, names), attached.cluster(), attached)
+    cluster = unrecorded(attached)
     seen = await cluster.look()
     if all(one.survey is None for one in seen):
         said = "; ".join(f"{one.name} at {one.place}: {one.error}" for one in seen)
@@ -103,9 +119,10 @@ async def attach(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluste
     attached = replace(attached, system_id=_system_id(attached, seen))
     attached = await _with_scope(attached_cluster(cluster.lab, cluster.spec, attached))
     cluster = attached_cluster(cluster.lab, cluster.spec, attached)
+    await cluster.refresh_sync(seen)
     folder.mkdir(mode=0o700, exist_ok=True)
     write_spec(folder, cluster.spec)
-    write_atomic(folder / ATTACHED_NAME, json.dumps(to_document(attached)))
+    write_atomic(folder / ATTACHED_NAME, json.dumps(to_document(cluster.attached)))
     AttachedLab.create(folder, names)
     return cluster
 
@@ -172,9 +189,12 @@ def _system_id(attached: AttachedSpec, seen: Sequence[ServerSighting]) -> str:
     told = {one.survey.system_id: one for one in seen if one.survey is not None}
     if attached.system_id and attached.system_id not in told:
         one = next(iter(told.values()))
-        raise ClusterError(
-            f"another cluster answers at {one.place}", hint="without system_id in the file it is attached"
+        what = (
+            f"{one.place} does not show its system identifier"
+            if "" in told
+            else f"another cluster answers at {one.place}"
         )
+        raise ClusterError(what, hint="without system_id in the file it is attached")
     if len(told) > 1:
         places = " and ".join(f"{one.name} at {one.place}" for one in told.values())
         raise ClusterError(f"these are servers of different clusters: {places}")

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Final
 
 from outlast.clusters.diagnosis import CheckState, Diagnosis
 from outlast.errors import HostError
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.machines import Machines
+from outlast.plugins.attached.sync_mode import UNKNOWN, SyncReading
 from outlast.plugins.postgres.servers.foreign_cluster import HIDDEN, ForeignCluster, describe
-from outlast.systems.base import HasLeaderRecord, NodeView
+from outlast.plugins.postgres.servers.refused import PAUSED, RECEIVER, REPLICATION
+from outlast.systems.base import HasLeaderRecord, NodeView, Role
 
 MAY_LOOK: Final = "GRANT pg_monitor TO the user"
 
@@ -19,6 +21,8 @@ MAY_LOOK: Final = "GRANT pg_monitor TO the user"
 async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
     """Return what was found of servers, leadership, replication and settings. No table is read, nothing is written."""
     seen = await cluster.look()
+    await cluster.refresh_sync(seen)
+    refused = {name for one in seen if one.survey for name in one.survey.refused}
     found = describe(tuple(one.place for one in seen), seen, None)
     mine = [node for node in found.nodes if node.name in {one.name for one in seen}]
     silent = [
@@ -28,9 +32,10 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
     ]
     return [
         *(silent or [Diagnosis("servers answer", CheckState.OK, f"all {len(seen)} do")]),
-        *_replication(found, mine),
+        *_replication(found, mine, refused),
+        _sync(cluster.sync),
         await _leader(cluster, found),
-        _failover(found),
+        _failover(found, mine, refused),
         *_remarks(found.remarks),
         *await asyncio.gather(*(_machine(cluster, node.name) for node in cluster.attached.nodes if node.via)),
     ]
@@ -52,16 +57,33 @@ async def _machine(cluster: AttachedServers, node: str) -> Diagnosis:
     )
 
 
-def _replication(found: ForeignCluster, nodes: Iterable[NodeView]) -> list[Diagnosis]:
+def _replication(
+    found: ForeignCluster, nodes: Iterable[NodeView], refused: Collection[str]
+) -> list[Diagnosis]:
     if found.primary is None:
         return [Diagnosis("replication", CheckState.UNSEEN, f"could not look: {found.missing}", None)]
     wrong = [node for node in nodes if not node.healthy and node.state != "unreachable"]
+    fine = Diagnosis("replication", CheckState.OK, "every standby that answers streams")
+    if not any(node.role is not Role.PRIMARY for node in found.nodes):
+        fine = Diagnosis("replication", CheckState.NOTE, "no standby was found")
+    elif PAUSED in refused:
+        fine = Diagnosis(
+            "replication", CheckState.UNSEEN, "standbys stream; whether they replay is not shown"
+        )
+    remedy = None if RECEIVER in refused else MAY_LOOK
     return [
-        Diagnosis("replication", CheckState.UNSEEN, f"could not look: {node.name} is {HIDDEN}", MAY_LOOK)
+        Diagnosis("replication", CheckState.UNSEEN, f"could not look: {node.name} is {HIDDEN}", remedy)
         if node.state == HIDDEN
         else Diagnosis("replication", CheckState.BAD, f"{node.name} is {node.state}", None)
         for node in wrong
-    ] or [Diagnosis("replication", CheckState.OK, "every standby that answers streams")]
+    ] or [fine]
+
+
+def _sync(reading: SyncReading) -> Diagnosis:
+    state = (
+        CheckState.UNSEEN if reading.mode == UNKNOWN else CheckState.NOTE if reading.caveat else CheckState.OK
+    )
+    return Diagnosis("sync", state, str(reading))
 
 
 async def _leader(cluster: AttachedServers, found: ForeignCluster) -> Diagnosis:
@@ -83,12 +105,14 @@ async def _leader(cluster: AttachedServers, found: ForeignCluster) -> Diagnosis:
     return Diagnosis(what, CheckState.OK, f"{leader} accepts writes, as {manager} wants")
 
 
-def _failover(found: ForeignCluster) -> Diagnosis:
+def _failover(found: ForeignCluster, nodes: Iterable[NodeView], refused: Collection[str]) -> Diagnosis:
     loss = found.failover
     if loss.to is None:
-        return Diagnosis(
-            "failover", CheckState.UNSEEN if found.primary is None else CheckState.NOTE, loss.why
-        )
+        if found.primary is None or REPLICATION in refused:
+            return Diagnosis("failover", CheckState.UNSEEN, loss.why)
+        if RECEIVER in refused and any(node.state == HIDDEN for node in nodes):
+            return Diagnosis("failover", CheckState.UNSEEN, "how the standbys replicate is not shown")
+        return Diagnosis("failover", CheckState.NOTE, loss.why)
     if loss.acked_safe:
         return Diagnosis("failover", CheckState.OK, f"to {loss.to} loses nothing acknowledged: {loss.why}")
     return Diagnosis("failover", CheckState.NOTE, f"to {loss.to} may lose acknowledged writes: {loss.why}")

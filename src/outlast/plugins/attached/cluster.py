@@ -20,6 +20,7 @@ from outlast.config.cluster import ClusterSpec
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.identity import IdentityCheck, ServerIdentity, Witness
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
+from outlast.plugins.attached.sync_mode import UNKNOWN, SyncReading, read_sync
 from outlast.plugins.postgres.routes.connection import ROLES
 from outlast.plugins.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
@@ -32,6 +33,7 @@ from outlast.systems.credentials import Credentials
 if TYPE_CHECKING:
     from outlast.plugins.attached.machines import Machines
 
+SYNC_STANDBYS_MAX: Final = 64
 IN_SCHEMA: Final = f"-c search_path={LOAD_NAME}"
 
 
@@ -52,6 +54,9 @@ class AttachedServers(ProbedServers):
         self.has_schema = False
         self.load_options = IN_SCHEMA
         self.route_options: str | None = None
+        self.sync = SyncReading()
+        self.refused: frozenset[str] = frozenset()
+        """The functions that the servers refuse to a load's clients."""
         dsns = {node.name: make_conninfo("", **self.params(node)) for node in attached.nodes}
         self.identity = IdentityCheck(dsns, attached.system_id)
         self.witnesses: list[Witness] = []
@@ -78,6 +83,20 @@ class AttachedServers(ProbedServers):
         """Return what every server shows now, all asked at once; one that does not answer says why."""
         nodes = self.attached.nodes
         return tuple(await asyncio.gather(*(ask(self.params(node), node.name) for node in nodes)))
+
+    async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
+        """Read the synchronous mode into ``sync`` and the specs. seen: what the servers have just shown."""
+        attachment = self.attached.attachment
+        ours = [one for one in seen or await self.look() if self._is_ours(one)]
+        self.sync = sync = await read_sync(ours, attachment and attachment.manager(self.attached.access))
+        self.attached = replace(self.attached, sync=sync.mode)
+        if sync.mode != UNKNOWN:
+            self.spec = replace(
+                self.spec,
+                sync=sync.mode,
+                sync_standbys=min(sync.standbys or 1, SYNC_STANDBYS_MAX),
+                sync_strict=sync.strict if sync.mode == "quorum" else None,
+            )
 
     async def view(self) -> ClusterView:
         """Return what it shows now."""

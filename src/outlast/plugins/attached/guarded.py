@@ -80,7 +80,13 @@ class AttachedCluster(AttachedServers):
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
         """Return a worker's settings for the user's own passwords, and perhaps for a pooler."""
-        return replace(config, passfile="", nodes=self._node_names, prepared=not self.attached.clients)
+        return replace(
+            config,
+            passfile="",
+            nodes=self._node_names,
+            prepared=not self.attached.clients,
+            refused=sorted(self.refused),
+        )
 
     async def client_dsns(self, dsn: str) -> Sequence[str]:
         """Return the connection string through each of ``client_machines``."""

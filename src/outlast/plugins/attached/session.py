@@ -4,23 +4,29 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
 import logging
 import shutil
 from collections import Counter
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from typing import Final
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
+from outlast.clusters.lookup import write_spec
 from outlast.config import WorkloadSpec
+from outlast.config.serialise import to_document
 from outlast.errors import ClusterError, ConfigError, OutlastError, UnavailableError
 from outlast.files import exclusive_lock, write_atomic
 from outlast.pace import scaled
 from outlast.plugins.attached import load_schema
 from outlast.plugins.attached.cluster import IN_SCHEMA, AttachedServers
-from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AttachedSpec
+from outlast.plugins.attached.spec import ATTACHED_NAME, LOAD_NAME, LOCAL, AttachedSpec, attached
+from outlast.plugins.attached.sync_mode import UNKNOWN
 from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
+from outlast.plugins.postgres.servers.refused import find_refused, missing_figures
 from outlast.plugins.postgres.servers.sighting import one_line
 from outlast.plugins.postgres.servers.views import Connection, fetch_within, standby_views, within
 from outlast.systems.wait import wait_for
@@ -43,6 +49,7 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
     async with reserved(cluster), contextlib.AsyncExitStack() as stack:
         stack.push_async_callback(lambda: asyncio.shield(_clean_up(cluster)))
         stack.push_async_callback(cluster.machines.close)
+        await _refresh_sync(cluster)
         if faults and cluster.attached.faults:
             await cluster.machines.open(recover=True)
         if (
@@ -80,6 +87,11 @@ async def prepare_load(cluster: AttachedServers) -> None:
         async with await _primary(cluster, 0) as primary:
             await _wait_until_unused(primary)
             standbys = await within(primary, standby_views(primary), scaled(SQL_TIMEOUT_S))
+            if cluster.attached.abort_when.lag_s is not None and len(cluster.spec.nodes) > 1 and not standbys:
+                raise UnavailableError(
+                    "abort_when.lag cannot be watched: the primary shows no standby in pg_stat_replication",
+                    hint="remove it from the cluster's file, or use abort_when.prometheus",
+                )
             if (unlisted := len(standbys) + 1 - len(cluster.spec.nodes)) > 0:
                 LOG.warning(
                     "warning: %d of the primary's standbys are not attached, and will not be compared",
@@ -92,6 +104,7 @@ async def prepare_load(cluster: AttachedServers) -> None:
         raise UnavailableError(f"cannot create the schema {LOAD_NAME}: {one_line(error)}") from error
     cluster.load_options = IN_SCHEMA + (f" -c role={LOAD_NAME}" if has_role else "")
     await _check_route(cluster)
+    await _probe_as_clients(cluster)
     cluster.has_schema = True
 
 
@@ -145,6 +158,41 @@ async def _verify_load(cluster: AttachedServers) -> None:
         for dsn in await cluster.machines.client_dsns(cluster.routes()[0].dsn):
             with contextlib.suppress(psycopg.Error, OSError):  # _check_route reports a route that is down
                 await cluster.identity.verify_route(dsn, servers)
+
+
+async def _refresh_sync(cluster: AttachedServers) -> None:
+    """Read the synchronous mode again, and store it in the lab, from which a run reloads its cluster."""
+    before, spec = cluster.attached.sync, cluster.spec
+    await cluster.refresh_sync()
+    if cluster.spec != spec or cluster.sync.mode not in (before, UNKNOWN):
+        write_spec(cluster.lab.folder, cluster.spec)
+        stored = replace(attached(cluster.lab), sync=cluster.sync.mode)
+        write_atomic(cluster.lab.folder / ATTACHED_NAME, json.dumps(to_document(stored)))
+    if UNKNOWN not in (before, cluster.sync.mode) and before != cluster.sync.mode:
+        LOG.warning(
+            "warning: sync was %s when %s was attached; now it is %s", before, cluster.lab.name, cluster.sync
+        )
+
+
+async def _probe_as_clients(cluster: AttachedServers) -> None:
+    """Find out what the load's clients get: their role and their route may differ from ours."""
+    if cluster.sync.mode == UNKNOWN:
+        await _refresh_sync(cluster)
+    routed = (await cluster.machines.client_dsns(cluster.routes()[0].dsn))[0]
+    timeout_s = scaled(SQL_TIMEOUT_S)
+    for dsn in (routed, *(cluster.pinned_dsn(node.name) for node in cluster.attached.nodes)):
+        with contextlib.suppress(psycopg.Error, OSError):  # a node may be down
+            async with await psycopg.AsyncConnection.connect(
+                dsn, autocommit=True, prepare_threshold=None, connect_timeout=int(scaled(IDLE_TIMEOUT_S))
+            ) as client:
+                cluster.refused |= await within(client, find_refused(client), timeout_s)
+                if dsn is routed:
+                    ((commit,),) = await fetch_within(client, "SHOW synchronous_commit", timeout_s)
+                    cluster.synchronous_commit, cluster.sync = commit, replace(cluster.sync, commit=commit)
+    if cluster.refused:
+        LOG.warning("warning: %s %s", cluster.lab.name, missing_figures(cluster.refused))
+    if cluster.sync.caveat:
+        LOG.warning("warning: sync is %s, but %s", cluster.sync.mode, cluster.sync.caveat)
 
 
 async def _clean_up(cluster: AttachedServers) -> None:

@@ -9,7 +9,7 @@ import contextlib
 import ipaddress
 import re
 from collections.abc import Mapping, Sequence
-from typing import Annotated, Final
+from typing import Annotated, Final, Literal
 
 from pydantic import BeforeValidator, Field, PlainValidator, model_validator
 from pydantic.dataclasses import dataclass
@@ -242,6 +242,7 @@ class AttachedSpec:
     command_timeout_s: of start and of hooks. client_machines: from where clients connect, each LOCAL or a via; a list
     under clients means the same.
     scope: its manager's name for it, pinned like system_id. api_ca, api_cert, api_key: see ApiTls.
+    sync: as it was last read from the servers and the manager.
     Raises pydantic.ValidationError.
     """
 
@@ -260,7 +261,7 @@ class AttachedSpec:
     connection: Mapping[str, Line] = Field(default_factory=dict)
     clients: Line = ""
     client_machines: tuple[Annotated[str | tuple[str, ...], BeforeValidator(_client_machine)], ...] = ()
-    sync: Annotated[Sync, OffAndOn] = "off"
+    sync: Annotated[Literal[Sync, "unknown"], OffAndOn] = "off"
     outage_s: DurationS = UNKNOWN_OUTAGE_S
     allow: Annotated[tuple[str, ...], BeforeValidator(_grants)] = ()
     dcs: tuple[Annotated[str, PlainValidator(_member)], ...] = ()
@@ -361,7 +362,7 @@ class AttachedSpec:
             name=self.name,
             system=ATTACHED,
             nodes=nodes,
-            sync=self.sync,
+            sync="off" if self.sync == "unknown" else self.sync,
             database=self.database,
             user=LOAD_NAME,
         )

@@ -27,6 +27,7 @@ from outlast.plugins.attached.managers import (
     WantedLeader,
 )
 from outlast.plugins.attached.spec import as_name
+from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.patroni.https import HTTPS, explain, is_tls_failure, tls_context
 from outlast.plugins.patroni.rest import REST_PORT, MoveRefusedError, PatroniApi
 from outlast.plugins.patroni.section import PATRONI
@@ -35,6 +36,7 @@ from outlast.systems import http
 SAID_CHARS_MAX: Final = 200
 VERIFY_TIMEOUT_S: Final = 1.0
 """Short, because an API that cannot be reached from here would delay every fault."""
+_TRUE: Final = ("true", "on", "yes", "1")
 LEADERS: Final = ("leader", "master", "standby_leader")
 """What versions of Patroni call the member that leads."""
 
@@ -237,6 +239,20 @@ class PatroniManager:
         answer = await self.ask("/cluster")
         led = (as_name(name) for name, member in members(answer).items() if member.get("role") in LEADERS)
         return WantedLeader(next(led, None), answer.field("pause") is True, str(answer.field("scope") or ""))
+
+    async def sync_policy(self) -> SyncPolicy:
+        """Return the synchronous settings of the dynamic configuration."""
+        config = await self.ask("/config")
+        mode, strict = (
+            str(config.field(key)).lower() for key in ("synchronous_mode", "synchronous_mode_strict")
+        )
+        count, is_strict = str(config.field("synchronous_node_count")), strict in _TRUE
+        standbys = max(int(count), int(is_strict)) if count.isdecimal() else 1
+        if mode == "quorum":
+            return SyncPolicy("quorum", standbys, is_strict)
+        if mode in _TRUE:
+            return SyncPolicy("strict" if is_strict else "on", standbys, is_strict)
+        return SyncPolicy("off", 0, False)
 
     async def switchover(self, leader: str, target: str | None) -> None:
         """Ask the leader's Patroni, else any other's that manages the servers which were verified last."""

@@ -28,6 +28,7 @@ from outlast.plugins.attached.managers import (
 )
 from outlast.plugins.attached.scopes import matching_scopes, scopes_of
 from outlast.plugins.attached.spec import as_name
+from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.pg_auto_failover.monitor import WRITES, Monitor
 from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
 from outlast.plugins.pg_auto_failover.settings import REPLICATOR, outage_model
@@ -40,6 +41,12 @@ _NODES: Final = b"""
 SELECT nodename, nodehost, nodeport, goalstate::text, formationid || '/' || groupid,
        coalesce(sysidentifier::text, ''), nodeid
 FROM pgautofailover.node WHERE goalstate <> 'dropped' ORDER BY nodeid
+"""
+_SYNC: Final = b"""
+SELECT f.number_sync_standbys,
+       (SELECT count(*) FROM pgautofailover.node n WHERE n.formationid = f.formationid AND n.groupid = %s
+        AND n.replicationquorum AND n.goalstate::text <> ALL(%s) AND n.goalstate <> 'dropped')
+FROM pgautofailover.formation f WHERE f.formationid = %s
 """
 _SETTINGS: Final = b"""
 SELECT split_part(name, '.', 2), setting FROM pg_settings WHERE name LIKE 'pgautofailover.%'
@@ -113,6 +120,20 @@ class OutsideMonitor(Monitor):
         except (psycopg.Error, OSError):
             return  # a switchover asks again
         self._group(members, servers)
+
+    async def sync_policy(self) -> SyncPolicy:
+        """Return the formation's number_sync_standbys. With 0, commits wait for one standby while there is one."""
+        formation, _, group = (await self.leadership()).scope.rpartition("/")
+        try:
+            async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
+                ((number, voters),) = await (
+                    await connection.execute(_SYNC, (int(group), list(WRITES), formation))
+                ).fetchall()
+        except psycopg.Error as error:
+            raise ConnectionError(f"the monitor does not answer: {one_line(error)}") from error
+        if not voters:
+            return SyncPolicy("off", 0, False)
+        return SyncPolicy("quorum", number, True) if number else SyncPolicy("on", 1, False)
 
     async def switchover(self, leader: str, target: str | None) -> None:
         """Have it move the primary of the servers that were verified last."""

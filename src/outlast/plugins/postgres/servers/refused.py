@@ -60,6 +60,7 @@ POSITIONS: Final = frozenset({"pg_current_wal_lsn()", "pg_last_wal_replay_lsn()"
 """Positions are compared between servers, so without one of these none is used."""
 TIMELINES: Final = _ANY_WAL_FILE
 RECOVERY: Final = "pg_control_recovery()"
+PAUSED: Final = "pg_is_wal_replay_paused()"
 RECEIVER: Final = "pg_stat_wal_receiver"
 REPLICATION: Final = "pg_stat_replication"
 

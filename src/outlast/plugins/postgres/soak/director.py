@@ -12,10 +12,11 @@ from outlast.checkers.base import Finding
 from outlast.clock import now_ns, seconds_between, seconds_until
 from outlast.clusters.observation import Observer
 from outlast.config import WorkloadSpec
-from outlast.errors import ClusterError, OutlastError
+from outlast.errors import ClusterError, OutlastError, UnavailableError
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.store import RECORDINGS
 from outlast.pace import scaled
+from outlast.plugins.postgres.servers.refused import POSITIONS, TIMELINES, find_refused, missing_figures
 from outlast.plugins.postgres.soak import figures
 from outlast.plugins.postgres.soak.acked import Acked
 from outlast.plugins.postgres.soak.cost import Meter
@@ -31,7 +32,7 @@ from outlast.run.loop import RunDriver
 from outlast.run.operator import operator
 from outlast.run.prepare import plan_drill, prepare_drill
 from outlast.run.request import RunRequest
-from outlast.systems.base import Cluster, HasCandidates
+from outlast.systems.base import Cluster, HasCandidates, HasServers
 from outlast.systems.safety import ConfinesLoad, GuardsFaults
 from outlast.systems.wait import wait_until_ready
 from outlast.units import NS_PER_S
@@ -115,6 +116,7 @@ class Director(RunDriver):
         prepared = prepare_drill(plan_drill(drill, cluster.spec), cluster)
         if isinstance(cluster, ConfinesLoad):
             await cluster.prepare_load()  # a missing privilege is a refusal, not a soak that failed
+            await _require_positions(cluster, primary)
         self._subject = ClusterSubject(cluster, prepared, self._request, self._folder, self._observer)
         self._open(primary, self._targets)
         result = await self._subject.run(self)
@@ -329,3 +331,15 @@ class Director(RunDriver):
         if history.final is not None:
             return history.final.primary
         return next((look.primary for _, look in reversed(self._looks) if look.primary is not None), None)
+
+
+async def _require_positions(cluster: Cluster, primary: str) -> None:
+    """Raise UnavailableError if the servers refuse the WAL positions at which a soak compares them."""
+    assert isinstance(cluster, HasServers)
+    async with await cluster.connect(primary, timeout_s=SETTLE_S) as connection:
+        refused = await find_refused(connection) & {*POSITIONS, TIMELINES, "pg_current_wal_insert_lsn()"}
+    if refused:
+        raise UnavailableError(
+            f"a soak needs WAL positions, and {primary} {missing_figures(refused)}",
+            hint="outlast load and outlast drill work without them",
+        )

@@ -1,0 +1,212 @@
+"""Brings the file of an attached cluster up to date when the cluster is discovered again.
+
+The user's edits and comments stay. Only a file that describes the same cluster is touched.
+"""
+
+from __future__ import annotations
+
+import io
+import shutil
+from collections.abc import Collection, Mapping, MutableMapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Final
+
+from psycopg.conninfo import conninfo_to_dict
+from ruamel.yaml import YAML, YAMLError
+
+from outlast.clusters import lookup
+from outlast.config.serialise import to_document
+from outlast.errors import ConfigError
+from outlast.files import atomic_path
+from outlast.plugins.attached.attachment import amended, read_file, unrecorded, without_empty
+from outlast.plugins.attached.managers import NO_MANAGER, UNKNOWN_OUTAGE_S
+from outlast.plugins.attached.spec import AttachedNode, AttachedSpec
+from outlast.plugins.attached.spec import attached as attached_spec
+
+_ELSEWHERE: Final = "write to another file with --out, or remove this one"
+_LINE_CHARS: Final = 4096
+
+
+@dataclass(frozen=True, slots=True)
+class StatedOptions:
+    """What the command line states, and so replaces in the file. sources: as given to ``discover``."""
+
+    sources: Sequence[str] = ()
+    name: bool = False
+    ssh: bool = False
+
+    def states(self, parameter: str, value: str) -> bool:
+        """Return whether a connection string gives a parameter this value, itself or through a service."""
+        dsns = [
+            conninfo_to_dict(one) for one in self.sources if "://" not in one or one.startswith("postgres")
+        ]
+        return any(dsn.get(parameter) == value or "service" in dsn for dsn in dsns)
+
+
+async def update_file(
+    path: Path, found: AttachedSpec, stated: StatedOptions
+) -> tuple[AttachedSpec, list[str]]:
+    """Merge what was found into an existing file. Returns the cluster to attach, and notes for the user.
+
+    Of the file's ``allow``, that cluster has only what its lab has already: a discovery grants nothing.
+    Raises ConfigError, and leaves the file alone, unless it is the attach file of the same cluster.
+    """
+    old = _read(path)
+    lab = _lab(old.name)
+    _require_same(path, old, found, lab)
+    notes: list[str] = []
+    changes = _changes(old, found, stated, notes)
+    merged = amended(old, **changes)
+    merged = amended(merged, nodes=await _nodes(merged, found, stated, notes))
+    _rewrite(path, old, merged)
+    is_attached = lab is not None and lab.name == merged.name and lab.system_id == merged.system_id
+    granted = lab.allow if lab is not None and is_attached else ()
+    if withheld := [grant for grant in merged.allow if grant not in granted]:
+        notes.append(f"the file also allows {', '.join(withheld)}; to grant that: outlast attach {path}")
+    return replace(merged, allow=tuple(grant for grant in merged.allow if grant in granted)), notes
+
+
+def _read(path: Path) -> AttachedSpec:
+    try:
+        return read_file(path)
+    except ConfigError as error:
+        raise ConfigError(
+            f"exists and is not a valid attach file, so it is left alone: {error.message}",
+            file=str(path),
+            key=error.key,
+            hint=_ELSEWHERE,
+        ) from error
+
+
+def _lab(name: str) -> AttachedSpec | None:
+    is_attached = name in lookup.labs() and lookup.is_attached(name)
+    return attached_spec(lookup.open_lab(name, lookup.LOOK)) if is_attached else None
+
+
+def _places(attached: AttachedSpec) -> set[tuple[str, int]]:
+    return {(node.host, node.port) for node in attached.nodes}
+
+
+def _require_same(path: Path, old: AttachedSpec, found: AttachedSpec, lab: AttachedSpec | None) -> None:
+    """Compare the identifiers that are known. A clone has the same ones, so an address must be in common too."""
+    known = old.system_id or (lab.system_id if lab and _places(lab) & _places(old) else "")
+    if known and found.system_id and known != found.system_id:
+        reason = f"its system_id is {known}, not {found.system_id}"
+    elif old.scope and found.scope and old.scope != found.scope:
+        reason = f"its scope is {old.scope}, not {found.scope}"
+    elif _places(old) & _places(found):
+        return
+    else:
+        reason = "none of its nodes' addresses was found; if the servers have moved, correct them in the file"
+    raise ConfigError(f"describes another cluster: {reason}", file=str(path), hint=_ELSEWHERE)
+
+
+def _changes(
+    old: AttachedSpec, found: AttachedSpec, stated: StatedOptions, notes: list[str]
+) -> dict[str, Any]:
+    changes: dict[str, Any] = {
+        "sync": found.sync,
+        "system_id": found.system_id or old.system_id,
+        "compose": found.compose or old.compose,
+        "clients": old.clients or found.clients,
+        "connection": {
+            **({} if stated.sources and not found.compose else found.connection),
+            **old.connection,
+            **{key: value for key, value in found.connection.items() if stated.states(key, value)},
+        },
+    }
+    if stated.name:
+        changes["name"] = found.name
+    if stated.ssh:
+        changes["sudo"] = found.sudo
+    for key, parameter in (("user", "user"), ("database", "dbname")):
+        if stated.states(parameter, getattr(found, key)):
+            changes[key] = getattr(found, key)
+    if found.manager != NO_MANAGER:
+        changes |= {"manager": found.manager, "monitor": found.monitor, "nodes": _with_apis(old, found)}
+        changes |= {"scope": found.scope or old.scope, **found.tls.keys_given()}
+        if old.outage_s == UNKNOWN_OUTAGE_S:
+            changes["outage_s"] = found.outage_s
+        elif old.outage_s != found.outage_s:
+            notes.append(f"outage_s stays {old.outage_s:g}; the manager's timeouts give {found.outage_s:g}")
+    return changes
+
+
+def _with_apis(old: AttachedSpec, found: AttachedSpec) -> tuple[AttachedNode, ...]:
+    """Return the file's nodes and the new ones, with the APIs without which a manager cannot be named."""
+    pairs = [(node, _counterpart(node, found.nodes, old.nodes)) for node in old.nodes]
+    matched = [new for _, new in pairs if new]
+    names = {node.name for node in old.nodes}
+    return (
+        *(replace(node, api=node.api or new.api) if new else node for node, new in pairs),
+        *(node for node in found.nodes if node not in matched and node.name not in names),
+    )
+
+
+def _counterpart(
+    node: AttachedNode, found: Collection[AttachedNode], old: Collection[AttachedNode]
+) -> AttachedNode | None:
+    """Return the server that was found at a node's address, else the one of its name at an address new to the file."""
+    taken = {(one.host, one.port) for one in old}
+    at_address = (one for one in found if (one.host, one.port) == (node.host, node.port))
+    named = (one for one in found if one.name == node.name and (one.host, one.port) not in taken)
+    return next(at_address, None) or next(named, None)
+
+
+async def _nodes(
+    old: AttachedSpec, found: AttachedSpec, stated: StatedOptions, notes: list[str]
+) -> tuple[AttachedNode, ...]:
+    """Return the file's nodes, then the new ones. An address in the file stays for as long as it works."""
+    seen = await unrecorded(old).look()
+    answering = {one.name for one in seen if one.survey and one.survey.system_id == old.system_id}
+    nodes, left = [], list(found.nodes)
+    for node in old.nodes:
+        new = _counterpart(node, left, old.nodes)
+        if new is None:
+            if node.name not in answering:
+                notes.append(f"{node.name} was not found and stays in the file; remove it if it is gone")
+            nodes.append(node)
+            continue
+        left.remove(new)
+        place = node if node.name in answering else new
+        if (place.host, place.port) != (node.host, node.port):
+            notes.append(f"{node.name} has moved from {node.host}:{node.port} to {new.host}:{new.port}")
+        via = new.via if stated.ssh else node.via or new.via
+        nodes.append(replace(node, host=place.host, port=place.port, via=via))
+    for new in left:
+        is_taken = any(node.name == new.name for node in nodes)
+        nodes.append(replace(new, name=f"{new.name[:56]}-{new.port}") if is_taken else new)
+    return tuple(nodes)
+
+
+def _rewrite(path: Path, old: AttachedSpec, new: AttachedSpec) -> None:
+    """Change the keys that differ, and keep the rest of the text, the file's mode, and a symbolic link to it."""
+    if old == new:
+        return
+    if path.suffix in (".json", ".toml"):
+        raise ConfigError("only a YAML file can be updated", file=str(path), hint=_ELSEWHERE)
+    yaml, text = YAML(), io.StringIO()
+    yaml.width, yaml.preserve_quotes = _LINE_CHARS, True
+    try:
+        document = yaml.load(path.read_text(encoding="utf-8"))
+        before, after = without_empty(to_document(old)), without_empty(to_document(new))
+        for node, was, now in zip(document["nodes"], before.pop("nodes"), after["nodes"], strict=False):
+            _apply(node, was, now)
+        document["nodes"].extend(after.pop("nodes")[len(old.nodes) :])
+        _apply(document, before, after)
+        yaml.dump(document, text)
+        with atomic_path(path.resolve()) as temporary:
+            temporary.touch(0o600)
+            temporary.write_text(text.getvalue(), encoding="utf-8")
+            shutil.copymode(path, temporary)
+    except (OSError, YAMLError) as error:
+        raise ConfigError(f"cannot be updated: {error}", file=str(path)) from error
+
+
+def _apply(target: MutableMapping[str, Any], before: Mapping[str, Any], after: Mapping[str, Any]) -> None:
+    for key in before.keys() - after.keys():
+        target.pop(key, None)
+    for key, value in after.items():
+        if before.get(key) != value:
+            target[key] = value
