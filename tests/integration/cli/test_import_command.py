@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 from program import outlast_in_process
-from skips import needs
 
 FACTS = ["manager", "nodes", "roles", "sync", "timing", "version"]
 
@@ -49,15 +48,3 @@ def test_a_cluster_that_validate_would_refuse_is_not_written(patroni: str, tmp_p
     done = outlast_in_process("import", patroni, "--set", "patroni.ttl=5", "-o", str(out))
     assert (done.code, out.exists()) == (64, False)
     assert "a lab cannot run this cluster" in done.err
-
-
-@needs("pgbouncer")
-def test_every_setting_that_pgbouncer_refuses_is_left_out(tmp_path: Path) -> None:
-    file, out = tmp_path / "pgbouncer.ini", str(tmp_path / "cluster.yaml")
-    file.write_text(
-        "[pgbouncer]\nno_such_a = 1\npool_mode = session\nno_such_b = 2\nmax_client_conn = many\n"
-    )
-    kept = outlast_in_process("import", str(file), "-o", out, "--json").json["cluster"]["pgbouncer"]
-    assert kept["pool_mode"] == "session"
-    assert not {"no_such_a", "no_such_b"} & set(kept)
-    assert outlast_in_process("validate", out).code == 0

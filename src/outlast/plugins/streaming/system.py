@@ -40,9 +40,10 @@ class StreamingSystem(PostgresSystem[StreamingCluster]):
 
     def program_defaults(self) -> ProgramDefaults:
         """A lab also shortens the replication timeouts."""
-        timeouts = ("wal_sender_timeout", "wal_receiver_timeout")
-        own = {("postgresql", "parameters", name): ("60s", "PostgreSQL's default") for name in timeouts}
-        return {**super().program_defaults(), **own}
+        defaults = super().program_defaults()
+        for name in ("wal_sender_timeout", "wal_receiver_timeout"):
+            defaults["postgresql", "parameters", name] = ("60s", "PostgreSQL's default")
+        return defaults
 
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""

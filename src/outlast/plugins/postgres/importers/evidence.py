@@ -43,7 +43,7 @@ class Precedence(IntEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Evidence:
+class FactEvidence:
     """Why a fact is believed: a place, a reason, or both."""
 
     basis: Basis
@@ -57,7 +57,7 @@ class ImportedFact:
 
     name: Fact
     value: str
-    evidence: Evidence
+    evidence: FactEvidence
 
     @property
     def source(self) -> str:

@@ -9,7 +9,7 @@ from outlast.config.cluster import ClusterSpec
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, shown
 from outlast.plugins.postgres.importers.draft import DEFINITE, Draft
-from outlast.plugins.postgres.importers.evidence import Basis, Evidence, Fact, ImportedFact, Precedence
+from outlast.plugins.postgres.importers.evidence import Basis, Fact, FactEvidence, ImportedFact, Precedence
 from outlast.plugins.postgres.importers.options import setting_option
 from outlast.plugins.postgres.section import POSTGRESQL
 
@@ -22,12 +22,12 @@ def facts_of(
 ) -> tuple[ImportedFact, ...]:
     """Return the six facts. timing: the manager's timing settings with their values in the cluster."""
     has_manager_config = draft.claims.get(spec.system, (0,))[0] >= DEFINITE
-    unseen = Evidence(Basis.UNKNOWN, reason="none of these files sets it")
-    default = Evidence(Basis.ASSUMED, reason=f"{spec.traits.title or spec.system}'s default")
+    unseen = FactEvidence(Basis.UNKNOWN, reason="none of these files sets it")
+    default = FactEvidence(Basis.ASSUMED, reason=f"{spec.traits.title or spec.system}'s default")
     unstated = default if has_manager_config else unseen
-    newest = Evidence(Basis.UNKNOWN, reason="no file states it; --set version=N does")
+    newest = FactEvidence(Basis.UNKNOWN, reason="no file states it; --set version=N does")
     paces = ", ".join(f"{path[-1]} {value}" for path, value in timing.items())
-    no_timing = Evidence(Basis.ASSUMED, reason="no manager sets it, so Outlast's operator fails over")
+    no_timing = FactEvidence(Basis.ASSUMED, reason="no manager sets it, so Outlast's operator fails over")
     return (
         ImportedFact(Fact.MANAGER, spec.system, _manager(draft)),
         ImportedFact(Fact.NODES, _nodes_text(spec), _nodes(draft)),
@@ -46,32 +46,34 @@ def facts_of(
     )
 
 
-def _recorded(draft: Draft, fact: Fact, *bases: Basis) -> Evidence | None:
+def _recorded(draft: Draft, fact: Fact, *bases: Basis) -> FactEvidence | None:
     """Return the first evidence that a reader recorded, trying the bases in order."""
     items = draft.evidence.get(fact, [])
     return next((item for basis in bases for item in items if item.basis is basis), None)
 
 
-def _option(text: str) -> Evidence:
-    return Evidence(Basis.READ, At(text, None, ""))
+def _option(text: str) -> FactEvidence:
+    return FactEvidence(Basis.READ, At(text, None, ""))
 
 
-def _setting(draft: Draft, fact: Fact, paths: Sequence[Path], otherwise: Evidence) -> Evidence:
+def _setting(draft: Draft, fact: Fact, paths: Sequence[Path], otherwise: FactEvidence) -> FactEvidence:
     """Return how a fact that consists of settings is known."""
     if option := next(filter(None, (setting_option(draft, path) for path in paths)), None):
-        return Evidence(Basis.READ, option)
+        return FactEvidence(Basis.READ, option)
     if path := next((path for path in paths if path in draft.settings), None):
         at = draft.settings[path][1]
         is_weak = draft.precedences.get(path, Precedence.FILE) < Precedence.FILE
         assumed = (item for item in draft.evidence.get(fact, []) if item.basis is Basis.ASSUMED)
-        return next((item for item in assumed if is_weak or item.at == at), Evidence(Basis.READ, at))
+        return next((item for item in assumed if is_weak or item.at == at), FactEvidence(Basis.READ, at))
     defaults = (
-        Evidence(Basis.ASSUMED, reason=draft.defaults[path][1]) for path in paths if path in draft.defaults
+        FactEvidence(Basis.ASSUMED, reason=draft.defaults[path][1])
+        for path in paths
+        if path in draft.defaults
     )
     return _recorded(draft, fact, Basis.READ, Basis.UNKNOWN, Basis.ASSUMED) or next(defaults, otherwise)
 
 
-def _manager(draft: Draft) -> Evidence:
+def _manager(draft: Draft) -> FactEvidence:
     if draft.options.system is not None:
         return _option(f"--system {draft.options.system}")
     if recorded := _recorded(draft, Fact.MANAGER, Basis.READ):
@@ -79,38 +81,40 @@ def _manager(draft: Draft) -> Evidence:
     strength, at = draft.claims.get(draft.system, (0, None))
     assumed = _recorded(draft, Fact.MANAGER, Basis.ASSUMED)
     if strength >= DEFINITE:
-        return assumed or Evidence(Basis.READ, at)
+        return assumed or FactEvidence(Basis.READ, at)
     if recorded := assumed or _recorded(draft, Fact.MANAGER, Basis.UNKNOWN):
         return recorded
     if at is None:
-        return Evidence(Basis.UNKNOWN, reason="no file names one")
+        return FactEvidence(Basis.UNKNOWN, reason="no file names one")
     if any(kind == draft.system for kind, _ in draft.services.values()):
-        return Evidence(Basis.READ, at)  # the proxy is the manager
-    return Evidence(Basis.ASSUMED, at, "the closest match; --system chooses another")
+        return FactEvidence(Basis.READ, at)  # the proxy is the manager
+    return FactEvidence(Basis.ASSUMED, at, "the closest match; --system chooses another")
 
 
-def _nodes(draft: Draft) -> Evidence:
+def _nodes(draft: Draft) -> FactEvidence:
     if draft.options.nodes is not None:
         return _option(f"--nodes {draft.options.nodes}")
     described = len(draft.nodes) - draft.added_nodes
     if not described:
-        no_server = Evidence(Basis.UNKNOWN, reason="the files name no server; --nodes sets the number")
+        no_server = FactEvidence(Basis.UNKNOWN, reason="the files name no server; --nodes sets the number")
         return _recorded(draft, Fact.NODES, Basis.UNKNOWN) or no_server
     if draft.added_nodes:
-        return Evidence(
+        return FactEvidence(
             Basis.ASSUMED, draft.nodes[0].at, "the files describe one node; --nodes sets the number"
         )
-    return _recorded(draft, Fact.NODES, Basis.READ, Basis.ASSUMED) or Evidence(Basis.READ, draft.nodes[0].at)
+    return _recorded(draft, Fact.NODES, Basis.READ, Basis.ASSUMED) or FactEvidence(
+        Basis.READ, draft.nodes[0].at
+    )
 
 
-def _roles(draft: Draft) -> Evidence:
+def _roles(draft: Draft) -> FactEvidence:
     if option := setting_option(draft, ("nodes",)):
-        return Evidence(Basis.READ, option)
+        return FactEvidence(Basis.READ, option)
     if recorded := _recorded(draft, Fact.ROLES, Basis.READ, Basis.ASSUMED):
         return recorded
     if primary := next((node for node in draft.nodes if node.role == "primary"), None):
-        return Evidence(Basis.READ, primary.at)
-    first = Evidence(
+        return FactEvidence(Basis.READ, primary.at)
+    first = FactEvidence(
         Basis.ASSUMED, reason="no file names the primary, so the first eligible node starts as it"
     )
     return _recorded(draft, Fact.ROLES, Basis.UNKNOWN) or first

@@ -107,7 +107,8 @@ def _fit_programs(draft: Draft) -> None:
     """Ask each program about its section: through the machine, or else through its importer."""
     for section in dict.fromkeys(str(path[0]) for path in draft.settings if len(path) == 2):
         refusals = getattr(draft.machine, f"refused_by_{section}", None)
-        if refusals is None and isinstance(importer := IMPORTERS.get(section), ChecksSettings):
+        importer: object = IMPORTERS.get(section)
+        if refusals is None and isinstance(importer, ChecksSettings):
             refusals = importer.refusals
         if refusals is not None:
             own = {

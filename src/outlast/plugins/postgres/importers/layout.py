@@ -13,7 +13,13 @@ from outlast.config.formats.base import Path
 from outlast.config.importers.base import At
 from outlast.config.sections import SECTIONS
 from outlast.config.traits import traits_of
-from outlast.plugins.postgres.importers.draft import NODES_DEFAULT, SUBNET, Draft, DraftNode, is_address
+from outlast.plugins.postgres.importers.draft_state import (
+    NODES_DEFAULT,
+    SUBNET,
+    DraftNode,
+    DraftState,
+    is_address,
+)
 from outlast.plugins.postgres.servers.access import own_rules
 from outlast.registry import Registry
 
@@ -21,7 +27,7 @@ _PREFIX_MIN: Final = 16
 _PREFIX_MAX: Final = 24
 
 
-def lay_out(draft: Draft, files: Sequence[str], nodes: int | None) -> Document:
+def lay_out(draft: DraftState, files: Sequence[str], nodes: int | None) -> Document:
     """Return the cluster as a document in which each value keeps its place in the user's files."""
     if draft.without_servers is not None and not draft.nodes:
         raise draft.without_servers.error(
@@ -59,7 +65,7 @@ def lay_out(draft: Draft, files: Sequence[str], nodes: int | None) -> Document:
     return Document(data, places)
 
 
-def _remove_nodes(draft: Draft, wanted: int) -> None:
+def _remove_nodes(draft: DraftState, wanted: int) -> None:
     """Remove the last nodes until the wanted number is left. The primary stays."""
     for node in sorted(draft.nodes, key=lambda node: node.role != "primary")[wanted:]:
         draft.nodes.remove(node)
@@ -67,7 +73,7 @@ def _remove_nodes(draft: Draft, wanted: int) -> None:
         _drop_ports(draft, node.name)
 
 
-def _add_nodes(draft: Draft, wanted: int | None, fallback: At) -> None:
+def _add_nodes(draft: DraftState, wanted: int | None, fallback: At) -> None:
     described = len(draft.nodes)
     if wanted is not None:
         reason = f"--nodes {wanted}"
@@ -88,7 +94,7 @@ def _owners(kind: str, name: str) -> list[str]:
     return list(owner.plugin.systems) if owner else []
 
 
-def _drop_foreign_services(draft: Draft) -> None:
+def _drop_foreign_services(draft: DraftState) -> None:
     """Leave out the services that only another system runs."""
     for name, (kind, at) in list(draft.services.items()):
         owners = _owners("services", kind)
@@ -100,7 +106,7 @@ def _drop_foreign_services(draft: Draft) -> None:
             _drop_ports(draft, name)
 
 
-def _drop_foreign_sections(draft: Draft) -> None:
+def _drop_foreign_sections(draft: DraftState) -> None:
     """Leave out the settings of managers that the lab does not run."""
     for key in dict.fromkeys(str(path[0]) for path in (*draft.settings, *draft.defaults)):
         owners = _owners("sections", key) if key in SECTIONS and not SECTIONS[key].is_shared else []
@@ -113,7 +119,7 @@ def _drop_foreign_sections(draft: Draft) -> None:
             draft.retract(path, why)
 
 
-def _drop_foreign_tags(draft: Draft) -> None:
+def _drop_foreign_tags(draft: DraftState) -> None:
     """Leave out the node tags of a manager that ``--system`` replaces."""
     for node in draft.nodes if draft.replaced_system else ():
         if in_use := [name for name, value in node.tags.items() if value is not False]:
@@ -121,13 +127,13 @@ def _drop_foreign_tags(draft: Draft) -> None:
         node.tags.clear()
 
 
-def _drop_ports(draft: Draft, member: str) -> None:
+def _drop_ports(draft: DraftState, member: str) -> None:
     for path in list(draft.settings):
         if path[0] == "ports" and str(path[-1]).split("/")[0] == member:
             draft.retract(path, f"the lab has no {member}")
 
 
-def _add_haproxy(draft: Draft) -> None:
+def _add_haproxy(draft: DraftState) -> None:
     """Put an HAProxy behind a PgBouncer that has no load balancer to connect to."""
     kinds = dict(draft.services.values())
     if "pgbouncer" in kinds and not {"haproxy", *traits_of(draft.system).routes} & set(kinds):
@@ -136,7 +142,7 @@ def _add_haproxy(draft: Draft) -> None:
         draft.change(at, "an HAProxy is added, through which PgBouncer reaches the primary")
 
 
-def _drop_own_rules(draft: Draft, subnet: str) -> None:
+def _drop_own_rules(draft: DraftState, subnet: str) -> None:
     """Drop the pg_hba rules that the lab appends anyway."""
     rules, at = draft.settings.pop(("postgresql", "pg_hba"), ([], None))
     assert isinstance(rules, list)
@@ -145,7 +151,7 @@ def _drop_own_rules(draft: Draft, subnet: str) -> None:
         draft.settings["postgresql", "pg_hba"] = (kept, at)
 
 
-def _member(draft: Draft, node: DraftNode, *, placed: bool) -> JsonValue:
+def _member(draft: DraftState, node: DraftNode, *, placed: bool) -> JsonValue:
     member: dict[str, JsonValue] = {"name": node.name}
     if placed and node.address is not None:
         member["address"] = node.address
@@ -164,7 +170,7 @@ def _member(draft: Draft, node: DraftNode, *, placed: bool) -> JsonValue:
     return member
 
 
-def _first_primary(draft: Draft) -> DraftNode:
+def _first_primary(draft: DraftState) -> DraftNode:
     """Return the stated primary, else the first node that may be one."""
     return min(
         draft.nodes,
@@ -177,7 +183,7 @@ def _first_primary(draft: Draft) -> DraftNode:
     )
 
 
-def _dcs(draft: Draft, *, placed: bool) -> JsonValue:
+def _dcs(draft: DraftState, *, placed: bool) -> JsonValue:
     """Return the members of etcd: as many as the files name, made odd, each on its own host."""
     count = len(draft.dcs) or 1
     if count % 2 == 0:
@@ -197,7 +203,7 @@ def _dcs(draft: Draft, *, placed: bool) -> JsonValue:
     return count
 
 
-def _network(draft: Draft) -> str | None:
+def _network(draft: DraftState) -> str | None:
     """Return a network that holds every node's address. None if some have none or they are too far apart."""
     addresses = [node.address for node in draft.nodes if node.hosts]
     known = [address for address in addresses if address is not None]

@@ -11,7 +11,7 @@ from pydantic import JsonValue
 from outlast.config.cluster import ClusterSpec
 from outlast.config.importers.base import Action, At, Source, shown
 from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Basis, Evidence
+from outlast.plugins.postgres.importers.evidence import Basis, FactEvidence
 from outlast.plugins.postgres.importers.facts import SYNC_KEYS
 
 _SYNC_KEY: Final = re.compile(
@@ -51,7 +51,9 @@ def warn_if_weaker(draft: Draft, stated: Mapping[str, JsonValue], spec: ClusterS
         )
 
 
-def warn_if_unseen(draft: Draft, spec: ClusterSpec, evidence: Evidence, sources: Sequence[Source]) -> None:
+def warn_if_unseen(
+    draft: Draft, spec: ClusterSpec, evidence: FactEvidence, sources: Sequence[Source]
+) -> None:
     """Warn if the cluster is asynchronous only because the mode is unknown, or a line that sets it was left out."""
     if spec.sync != "off" or evidence.basis is Basis.READ:
         return

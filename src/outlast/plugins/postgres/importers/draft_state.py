@@ -1,0 +1,270 @@
+"""What a draft holds, and the methods by which readers record it. ``draft.py`` has the rules for readers."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import Action, At, ImportNote, shown
+from outlast.plugins.postgres.importers.evidence import (
+    Basis,
+    Caveat,
+    Fact,
+    FactEvidence,
+    ImportOptions,
+    Precedence,
+)
+from outlast.plugins.postgres.importers.machine import Machine
+from outlast.registry import default_system
+
+NODES_DEFAULT: Final = 3
+"""The number of nodes when the files describe one or none."""
+
+DEFINITE: Final = 8
+"""The strength of a claim that rests on the manager's own configuration or container."""
+
+SUBNET: Final = "172.28.0.0/24"
+"""The subnet of a cluster whose files name no addresses."""
+
+LOOPBACK: Final = ("localhost", "127.0.0.1", "::1", "0.0.0.0", "")
+NOT_A_NAME: Final = re.compile(r"[^A-Za-z0-9_-]+")
+
+
+@dataclass(slots=True)
+class DraftNode:
+    """A database server. hosts: the names and addresses that files use for it. ports: where it listens."""
+
+    name: str
+    at: At
+    hosts: set[str] = field(default_factory=set)
+    ports: set[int] = field(default_factory=set)
+    role: str | None = None
+    priority: int | None = None
+    tags: dict[str, JsonValue] = field(default_factory=dict)
+
+    @property
+    def address(self) -> str | None:
+        """Its IPv4 address, if a file states it."""
+        return next((host for host in sorted(self.hosts) if is_address(host)), None)
+
+
+@dataclass(slots=True)
+class DraftState:
+    """What is known of the cluster so far.
+
+    Attributes:
+        dcs: The members of the DCS, by ``host:port``.
+        services: Each service's kind, by name.
+        claims: The strongest claim for each system.
+        renamed: The lab's name for each node whose own name is not valid.
+        binds: The purpose of each HAProxy port, as the suffix of a published port's name.
+        without_servers: A place that should name servers and names none. It is an error unless another file does.
+        disputed: For each key on which equal sources disagree, the value that was not taken.
+        selected: Whether a reader found the cluster that ``--cluster`` names.
+        added_nodes: How many of the nodes are in no file.
+    """
+
+    machine: Machine
+    notes: list[ImportNote] = field(default_factory=list)
+    nodes: list[DraftNode] = field(default_factory=list)
+    dcs: dict[str, At] = field(default_factory=dict)
+    services: dict[str, tuple[str, At]] = field(default_factory=dict)
+    settings: dict[Path, tuple[JsonValue, At]] = field(default_factory=dict)
+    claims: dict[str, tuple[int, At]] = field(default_factory=dict)
+    renamed: dict[str, str] = field(default_factory=dict)
+    binds: dict[int, str] = field(default_factory=dict)
+    without_servers: At | None = None
+    options: ImportOptions = field(default_factory=ImportOptions)
+    warnings: list[Caveat] = field(default_factory=list)
+    evidence: dict[Fact, list[FactEvidence]] = field(default_factory=dict)
+    defaults: dict[Path, tuple[JsonValue, str]] = field(default_factory=dict)
+    precedences: dict[Path, int] = field(default_factory=dict)
+    disputed: dict[Path, tuple[JsonValue, At]] = field(default_factory=dict)
+    unsupported: dict[str, At] = field(default_factory=dict)
+    selected: bool = False
+    added_nodes: int = 0
+
+    def read(self, fact: Fact, at: At) -> None:
+        """Record that a file states a fact."""
+        self.evidence.setdefault(fact, []).append(FactEvidence(Basis.READ, at))
+
+    def assume(self, fact: Fact, reason: str, at: At | None = None) -> None:
+        """Record that a fact is inferred. The reason is a short phrase, such as "the image's default"."""
+        self.evidence.setdefault(fact, []).append(FactEvidence(Basis.ASSUMED, at, reason))
+
+    def unknown(self, fact: Fact, reason: str, at: At | None = None) -> None:
+        """Record that a fact is decided somewhere unseen. The reason is a phrase, such as "set inside the image"."""
+        self.evidence.setdefault(fact, []).append(FactEvidence(Basis.UNKNOWN, at, reason))
+
+    def warn(self, at: At | None, text: str) -> None:
+        """Add a warning, which is shown without ``-v`` and written into the cluster file."""
+        self.warnings.append(Caveat(at, text))
+
+    def default(self, to: Path, value: JsonValue, reason: str) -> None:
+        """Set a key unless a file states it. The reason is a phrase, such as "HAProxy's default"."""
+        self.defaults.setdefault(to, (value, reason))
+
+    def unsupported_manager(self, name: str, at: At) -> None:
+        """Record a cluster manager that no lab runs, such as Stolon. The user must then choose ``--system``."""
+        self.unsupported.setdefault(name, at)
+
+    def select(self, clusters: Mapping[str, At]) -> str:
+        """Return a file's only cluster, or the one that ``--cluster`` names. Raises ConfigError otherwise."""
+        wanted, names = self.options.cluster, ", ".join(clusters)
+        if wanted in clusters:
+            self.selected = True
+            return str(wanted)
+        if len(clusters) == 1:
+            return next(iter(clusters))
+        at = list(clusters.values())[1]
+        if wanted is None:
+            raise at.error(
+                f"describes {len(clusters)} clusters: {names}", hint="choose one with --cluster NAME"
+            )
+        raise at.error(f"has no cluster named {shown(wanted)}", hint=f"--cluster takes one of {names}")
+
+    def note(self, at: At, action: Action, text: str) -> None:
+        """Add a note on how a line was used."""
+        self.notes.append(ImportNote(at, action, text))
+
+    def leave_out(self, at: At, why: str) -> None:
+        """Note that a line is not in the cluster file."""
+        self.note(at, Action.LEFT_OUT, why)
+
+    def change(self, at: At, text: str) -> None:
+        """Note that a line was changed to fit the lab."""
+        self.note(at, Action.CHANGED, text)
+
+    def accept(self, at: At, text: str) -> None:
+        """Note that a line applies in the lab as it is."""
+        self.note(at, Action.TAKEN, text)
+
+    def take(
+        self,
+        at: At,
+        to: Path,
+        value: JsonValue,
+        text: str = "",
+        why: str = "",
+        *,
+        precedence: int = Precedence.FILE,
+    ) -> None:
+        """Set a key of the cluster file.
+
+        Args:
+            at: Where a file states the value.
+            to: The key.
+            value: Its value.
+            text: The note's text, instead of ``key: value``.
+            why: The reason, if the value differs from the one in the file.
+            precedence: The strength of this source by the real program's rules.
+        """
+        key = ".".join(map(str, to))
+        before, first = self.settings.get(to, (value, at))
+        held = self.precedences.get(to, Precedence.FILE)
+        if to not in self.settings or precedence > held:
+            if before != value:
+                self.retract(to, f"{at.file}:{at.line} overrides it with {shown(value)}")
+            self.settings[to], self.precedences[to] = (value, at), precedence
+            self.disputed.pop(to, None)
+        elif before != value:
+            if precedence == held:
+                self.disputed.setdefault(to, (value, at))
+            self.leave_out(at, f"{key} is {shown(before)} already, by {first.file}:{first.line}")
+            return
+        words = text or f"{key}: {shown(value)}"
+        self.note(at, Action.CHANGED if why else Action.TAKEN, f"{words}; {why}" if why else words)
+
+    def retract(self, to: Path, why: str) -> None:
+        """Remove a key that was taken, and turn its notes into "left out"."""
+        self.defaults.pop(to, None)
+        self.disputed.pop(to, None)
+        if self.settings.pop(to, None) is None:
+            return
+        prefix = f"{'.'.join(map(str, to))}:"
+        self.notes[:] = [
+            replace(note, action=Action.LEFT_OUT, words=why) if note.words.startswith(prefix) else note
+            for note in self.notes
+        ]
+
+    def claim(self, system: str, strength: int, at: At) -> None:
+        """Record evidence for a system. The strongest claim decides which system it is."""
+        if self.claims.get(system, (0, at))[0] < strength:
+            self.claims[system] = (strength, at)
+
+    @property
+    def system(self) -> str:
+        """The system that the user chose, else the one that the files describe, else Outlast's default."""
+        claimed = max(self.claims, key=lambda name: self.claims[name][0], default=None)
+        return self.options.system or claimed or default_system()
+
+    @property
+    def replaced_system(self) -> str | None:
+        """The manager whose own configuration was read, if ``--system`` chose another."""
+        definite = [name for name, (strength, _) in self.claims.items() if strength >= DEFINITE]
+        return definite[0] if definite and self.system not in definite else None
+
+    def node(self, name: str, host: str, port: int | None, at: At) -> DraftNode:
+        """Return the node with that address or name. Add it if there is none yet."""
+        if host in LOOPBACK and host and port is not None:
+            host = f"localhost:{port}"  # several servers on one machine differ by their ports
+        node = self._find(name, host, port)
+        if node is None:
+            node = DraftNode(self.free_name(name, at), at)
+            self.nodes.append(node)
+        if host and host not in LOOPBACK:
+            node.hosts.add(host)
+        if port is not None and (node.hosts or host):
+            node.ports.add(port)
+        if name:
+            node.hosts.add(name)
+        return node
+
+    def _find(self, name: str, host: str, port: int | None) -> DraftNode | None:
+        if host and host not in LOOPBACK:
+            at_host = [node for node in self.nodes if host in node.hosts]
+            exact = [node for node in at_host if port in node.ports]
+            if exact or len(at_host) == 1:
+                return (exact or at_host)[0]
+        called = self.renamed.get(name, name)
+        return next(
+            (node for node in self.nodes if name and (called == node.name or name in node.hosts)), None
+        )
+
+    def free_name(self, name: str, at: At) -> str:
+        """Return an unused, valid name for a new node, as close to the given one as possible."""
+        clean = NOT_A_NAME.sub("-", name).strip("-_")[:63]
+        number = len(self.nodes) + 1
+        taken = {node.name for node in self.nodes}
+        while not clean or clean in taken:
+            clean, number = f"pg-node-{number}", number + 1
+        if name and clean != name:
+            self.renamed[name] = clean
+            self.change(at, f"the node {shown(name)} is called {clean}: letters, digits, - and _")
+        return clean
+
+    def service(self, kind: str, name: str, at: At) -> str:
+        """Add a service unless there is one of that kind, and return its name."""
+        for known, (known_kind, _) in self.services.items():
+            if known_kind == kind:
+                return known
+        clean = NOT_A_NAME.sub("-", name).strip("-_")[:63] or kind
+        if clean in {node.name for node in self.nodes}:
+            clean = f"{clean}-{kind}"
+        self.services[clean] = (kind, at)
+        return clean
+
+
+def is_address(host: str) -> bool:
+    """Return whether a host is an IPv4 address that a lab can assign."""
+    try:
+        address = ipaddress.IPv4Address(host)
+    except ValueError:
+        return False
+    return not address.is_loopback and not address.is_unspecified
