@@ -37,6 +37,7 @@ nav:
       - drivers.md
       - testing-guide.md
       - import.md
+      - import-patroni.md
       - postgresql-versions.md
       - Words of other tools: words.md
       - suites.md

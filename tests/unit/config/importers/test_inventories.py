@@ -53,7 +53,8 @@ def test_an_autobase_inventory_alone_has_the_defaults_of_the_roles(tmp_path: Pat
     assert [node.name for node in spec.nodes] == ["db01", "db02", "db03"]
     assert (spec.primary().name, len(spec.dcs), timing(spec).ttl) == ("db01", 3, 40)
     assert spec.nodes[2].tags == {"datacenter": "b", "clonefrom": True}
-    assert (spec.sync, spec.watchdog, spec.patroni["failsafe_mode"]) == ("off", True, True)
+    assert (spec.sync, spec.watchdog, spec.patroni["postgresql"]) == ("off", True, {"use_pg_rewind": True})
+    assert spec.pgbouncer["server_login_retry"] == "15"
     assert not found.warnings
 
 
@@ -77,6 +78,17 @@ def test_variables_beside_the_inventory_follow_ansible_s_precedence(tmp_path: Pa
 def test_a_synchronous_mode_that_only_ansible_can_evaluate_is_a_warning(tmp_path: Path) -> None:
     found = read(tmp_path, "patroni_cluster_name: a\nsynchronous_mode: \"{{ stage == 'live' }}\"\n")
     assert "--set sync=" in warnings(found)
+
+
+def test_a_synchronous_setting_of_another_role_is_a_warning(tmp_path: Path) -> None:
+    found = read(tmp_path, INVENTORY + "patroni_bootstrap_dcs_synchronous_mode=true\n")
+    assert "patroni_bootstrap_dcs_synchronous_mode is not read" in warnings(found)
+
+
+def test_groups_with_common_names_do_not_prove_autobase(tmp_path: Path) -> None:
+    found = read(tmp_path, "[master]\na\n[replica]\nb\n")
+    assert (found.spec.watchdog, found.spec.services) == (False, ())
+    assert "--system" in warnings(found)
 
 
 def test_an_existing_etcd_replaces_the_group(tmp_path: Path) -> None:

@@ -117,6 +117,15 @@ def test_the_live_configuration_replaces_all_of_bootstrap_dcs(step: int, tmp_pat
     assert spec.patroni["postgresql"] == {"use_pg_rewind": False}
 
 
+def test_a_node_s_file_is_not_read_as_a_live_configuration() -> None:
+    with pytest.raises(ConfigError, match="is a node's file"):
+        import_files([str(SAMPLES / "patroni-1.yml")], Machine(), format_="patronictl")
+
+
+def test_a_file_with_nothing_but_bootstrap_dcs_is_recognised(tmp_path: Path) -> None:
+    assert read(tmp_path, "bootstrap:\n  dcs: {synchronous_mode: true}\n").spec.sync == "on"
+
+
 def test_the_live_configuration_is_recognised_as_json(tmp_path: Path) -> None:
     assert read(tmp_path, '{"loop_wait": 10, "synchronous_mode": "quorum"}').spec.sync == "quorum"
 

@@ -30,6 +30,9 @@ _DATABASE: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}")
 _SECTION: Final = re.compile(r"\s*\[([\w.-]+)(?::(\w+))?\]\s*(?:[#;].*)?")
 _RANGE: Final = re.compile(r"\[(\d{1,9}|[a-z]):(\d{1,9}|[a-z])(?::([1-9]\d{0,8}))?\]")
 _REFERENCE: Final = re.compile(r"\{\{\s*(\w+)\s*(?:\|\s*(?:int|bool|string)\s*)*\}\}")
+_DECISIVE: Final = re.compile(
+    r"synchronous|sync_(mode|repl|standby)|patroni\w*_(ttl|loop_wait|retry_timeout|dcs|config|bootstrap)$"
+)
 _REFERENCES_MAX: Final = 8
 _JSON: Final[TypeAdapter[JsonValue]] = TypeAdapter(JsonValue)
 
@@ -232,6 +235,13 @@ class Settings:
         for name, variable in self.variables.items():
             if name == VAULT:
                 self.draft.warn(variable.at, "is encrypted, so its variables are not read")
+            elif name not in self._used and _DECISIVE.search(name):
+                self.draft.leave_out(variable.at, why)
+                self.draft.warn(
+                    variable.at,
+                    f"{name} is not read, because it belongs to another role; if it sets "
+                    "synchronous mode or timing, add the output of patronictl show-config",
+                )
             elif name not in self._used:
                 secret = "a password or key: the lab generates its own"
                 self.draft.leave_out(variable.at, secret if is_secret(name) else why)

@@ -34,6 +34,7 @@ from outlast.plugins.patroni.importers.servers import local_section
 from outlast.plugins.patroni.importers.stores import warn_replaced_store
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name, is_address
 from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.pgbouncer import pgbouncer_defaults
 from outlast.plugins.postgres.importers.postgres import take_hba, take_version
 from outlast.plugins.postgres.importers.walk import switch
 
@@ -67,7 +68,7 @@ _PARAMETERS: Final = {
     "local_postgresql_parameters": ("postgresql", "parameters"),
 }
 _POOL: Final[dict[str, tuple[str, JsonValue]]] = {
-    "pgbouncer_max_client_conn": ("max_client_conn", None),
+    "pgbouncer_max_client_conn": ("max_client_conn", 100_000),
     "pgbouncer_max_db_connections": ("max_db_connections", None),
     "pgbouncer_default_pool_size": ("default_pool_size", 100),
     "pgbouncer_query_wait_timeout": ("query_wait_timeout", 120),
@@ -90,13 +91,12 @@ _DEFAULTS: Final[dict[Path, JsonValue]] = {
     ("sync",): "off",
     ("profile",): "default",
     ("watchdog",): True,  # its mode is automatic, and it loads softdog
-    ("patroni", "failsafe_mode"): True,
     ("patroni", "postgresql", "use_pg_rewind"): True,
 }
 _DEFAULT: Final = "Autobase's default"
 _OWN_VARIABLE: Final = (
     r"^(patroni_(cluster_name|ttl|loop_wait|retry_timeout)|postgresql_(parameters|version)"
-    r"|with_haproxy_load_balancing|dcs_type|synchronous_mode)\s*:"
+    r"|with_haproxy_load_balancing|dcs_type)\s*:"
 )
 
 
@@ -107,12 +107,13 @@ class InventoryImporter:
     rank = 40
 
     def fits(self, source: Source) -> bool:
-        """It has Autobase's groups, or its variables."""
+        """It has Autobase's groups or its variables, or lies where Ansible keeps variables."""
         text = source.text
         return bool(
             re.search(rf"^\s*\[({'|'.join(GROUPS)})(:\w+)?\]", text, re.M)
             or (re.search(rf"^\s*({'|'.join(GROUPS[:-1])}):", text, re.M) and re.search(r"\bhosts:", text))
             or re.search(_OWN_VARIABLE, text, re.M)
+            or bool({"group_vars", "host_vars"} & set(FilePath(source.file).parts))
         )
 
     def read(self, source: Source, draft: Draft) -> None:
@@ -125,15 +126,16 @@ class InventoryImporter:
             variables = _read_inventory(source, draft)
         else:
             variables = top
-            draft.claim("patroni", 6, At(source.file, None, ""))
+            if re.search(_OWN_VARIABLE, source.text, re.M):
+                draft.claim("patroni", 6, At(source.file, None, ""))
         settings = Settings(variables, draft)
         _cluster(settings)
         _patroni(settings, source.file)
         _haproxy(settings)
-        _pgbouncer(settings)
+        _pgbouncer(settings, At(source.file, None, ""))
         take_application(settings, ("postgresql_databases", "db"), ("postgresql_users", "name"))
         settings.leave_out_rest("for Autobase or Ansible only")
-        for key, value in _DEFAULTS.items():
+        for key, value in _DEFAULTS.items() if "patroni" in draft.claims else ():
             draft.default(key, value, _DEFAULT)
 
 
@@ -315,10 +317,10 @@ def _haproxy(settings: Settings) -> None:
         draft.take(limit.at, ("haproxy", "maxconn"), _number(limit.value))
 
 
-def _pgbouncer(settings: Settings) -> None:
+def _pgbouncer(settings: Settings, file: At) -> None:
     draft = settings.draft
-    if not _is_stated(draft, "pgbouncer_install"):
-        draft.service("pgbouncer", "pgbouncer", draft.claims.get("patroni", (0, At("", None, "")))[1])
+    if "patroni" in draft.claims and not _is_stated(draft, "pgbouncer_install"):
+        draft.service("pgbouncer", "pgbouncer", file)
     if not _service(settings, "pgbouncer_install", "pgbouncer"):
         return
     for name, (key, default) in _POOL.items():
@@ -326,6 +328,7 @@ def _pgbouncer(settings: Settings) -> None:
             draft.take(stated.at, ("pgbouncer", key), _number(stated.value))
         elif default is not None:
             draft.default(("pgbouncer", key), default, _DEFAULT)
+    pgbouncer_defaults(draft)
 
 
 def _number(value: JsonValue) -> JsonValue:

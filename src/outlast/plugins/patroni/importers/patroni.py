@@ -34,7 +34,6 @@ _PATH_VERSION: Final = re.compile(
     re.IGNORECASE,
 )
 _OLDEST_IN_A_LAB: Final = 13
-_CHECKSUMS_BY_DEFAULT_SINCE: Final = 18
 
 
 class PatroniImporter:
@@ -205,9 +204,6 @@ def _misplaced(walk: Walk) -> None:
 
 def _bootstrap(walk: Walk) -> None:
     initdb(walk, "bootstrap", "initdb")
-    major, _ = walk.draft.settings.get(("version",), walk.draft.defaults.get(("version",), (None, None)))
-    if isinstance(major, int) and major < _CHECKSUMS_BY_DEFAULT_SINCE and walk.get_unseen("bootstrap"):
-        walk.draft.default(("checksums",), False, f"initdb's default in PostgreSQL {major}")
     shared = None if live_config(walk.draft) else walk.get_unseen("bootstrap", "dcs", "postgresql", "pg_hba")
     if shared or walk.get_unseen("postgresql", "pg_hba"):
         walk.leave_out("Patroni uses postgresql.pg_hba instead", "bootstrap", "pg_hba")

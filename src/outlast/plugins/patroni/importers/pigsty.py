@@ -28,6 +28,7 @@ from outlast.plugins.patroni.importers.patroni import take_watchdog
 from outlast.plugins.patroni.importers.servers import live_config
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name
 from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.pgbouncer import pgbouncer_defaults
 from outlast.plugins.postgres.importers.postgres import take_version
 
 _DEFAULT: Final = "Pigsty's default"
@@ -95,9 +96,9 @@ def _selected_hosts(inventory: Inventory, draft: Draft, file: str) -> dict[str, 
     clusters: dict[str, dict[str, tuple[At, Settings]]] = {}
     for host in inventory.hosts(*inventory.groups):
         settings = Settings(inventory.variables(host), draft)
-        if (name := settings.get("pg_cluster")) and (role := settings.get("pg_role")):
-            hosts, entry = clusters.get(str(name.value), {}), {host: (role.at, settings)}
-            clusters[str(name.value)] = entry | hosts if role.value == "primary" else hosts | entry
+        if (cluster := settings.get("pg_cluster")) and (role := settings.get("pg_role")):
+            hosts, entry = clusters.get(str(cluster.value), {}), {host: (role.at, settings)}
+            clusters[str(cluster.value)] = entry | hosts if role.value == "primary" else hosts | entry
     if not clusters:
         raise At(file, None, "").error("has no host with a pg_cluster and a pg_role")
     places = {
@@ -234,5 +235,8 @@ def _services(settings: Settings, plan: list[JsonValue]) -> None:
     if pgbouncer is None or parse_bool(pgbouncer.value):
         draft.service("pgbouncer", "pgbouncer", at)
         draft.default(("pgbouncer", "pool_mode"), "transaction", _DEFAULT)
+        draft.default(("pgbouncer", "max_client_conn"), 20_000, _DEFAULT)
+        draft.default(("pgbouncer", "default_pool_size"), 50, _DEFAULT)
+        pgbouncer_defaults(draft)
         if mode := settings.known("pgbouncer_poolmode"):
             draft.take(mode.at, ("pgbouncer", "pool_mode"), mode.value)

@@ -6,10 +6,9 @@ Source: Patroni's config.py and postgresql/config.py.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Final
 
-from patroni.postgresql.config import ConfigHandler
 from patroni.utils import parse_bool
 from pydantic import JsonValue
 
@@ -94,7 +93,14 @@ def _is_from_dcs(draft: Draft, at: At) -> bool:
 
 
 def _is_dcs_only(name: str) -> bool:
-    return name in ConfigHandler.CMDLINE_OPTIONS
+    return _dcs_only_rule(name) is not None
+
+
+def _dcs_only_rule(name: str) -> tuple[object, Callable[[JsonValue], bool], int] | None:
+    """Return Patroni's default, its validator and the first version, for a parameter that only the DCS may set."""
+    from patroni.postgresql.config import ConfigHandler  # here: recognising a file's format does not need it
+
+    return ConfigHandler.CMDLINE_OPTIONS.get(name)
 
 
 def _options(walk: Walk, path: Path, precedence: int) -> None:
@@ -131,15 +137,14 @@ def _parameters(walk: Walk, path: Path, precedence: int, overridden: Collection[
             _standby_names(draft, at, value, is_local=precedence == Precedence.OVERRIDE)
         elif name in _DURABILITY and is_template(value):
             draft.warn(at, f"{shown(value)} is an unfilled template; the lab runs with {name} on")
-        elif not _is_dcs_only(name) or name in ("listen_addresses", "port", "cluster_name"):
+        elif (rule := _dcs_only_rule(name)) is None or name in ("listen_addresses", "port", "cluster_name"):
             kept[name] = value
         elif precedence == Precedence.OVERRIDE:
             draft.leave_out(at, "Patroni ignores it in a node's own file and reads it only from the DCS")
-        elif is_template(value) or ConfigHandler.CMDLINE_OPTIONS[name][1](value):
+        elif is_template(value) or rule[1](value):
             kept[name] = value
         else:
-            default = ConfigHandler.CMDLINE_OPTIONS[name][0]
-            draft.leave_out(at, f"Patroni rejects {shown(value)} and uses its default, {default}")
+            draft.leave_out(at, f"Patroni rejects {shown(value)} and uses its default, {rule[0]}")
     if "wal_keep_size" in kept and kept.pop("wal_keep_segments", None) is not None:
         draft.leave_out(walk.at(*path, "wal_keep_segments"), "Patroni uses wal_keep_size instead")
     take_parameters(draft, kept, lambda name: walk.at(*path, name), precedence=precedence)

@@ -30,7 +30,7 @@ class ShowConfigImporter:
             keys = set(re.findall(r"^(\w+):", source.text, re.M))
         # Autobase's variables share the names of the synchronous settings.
         is_ansible = any(key.startswith(("patroni_", "postgresql_", "ansible_")) for key in keys)
-        is_certain = bool(keys & {"ttl", "loop_wait", "retry_timeout", "postgresql"})
+        is_certain = any(not key.startswith("synchronous_") for key in keys & {*KEYS, "postgresql"})
         return is_dynamic_config(keys) and is_certain and not is_ansible and keys != {"ttl"}
 
     def read(self, source: Source, draft: Draft) -> None:
@@ -48,6 +48,10 @@ def read_live_config(document: Document, file: str, draft: Draft) -> None:
     walk = Walk(document, draft, file)
     if (earlier := live_config(draft)) is not None:
         raise walk.at().error(f"is a second live configuration, after {earlier.file}", hint="name only one")
+    if any(key in document.data for key in ("scope", "bootstrap", "restapi")):
+        raise walk.at().error(
+            "is a node's file, not the output of patronictl show-config", hint="leave out --format"
+        )
     if draft.nodes:
         raise walk.at().error(
             "is the output of patronictl show-config, not a node's file", hint="leave out --format"

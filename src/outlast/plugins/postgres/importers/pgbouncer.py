@@ -86,8 +86,13 @@ class PgbouncerImporter:
             _setting(draft, line)
         database = _database(draft, databases)
         _pool(draft, database, users)
-        for name, value in _DEFAULTS.items():
-            draft.default(("pgbouncer", name), value, "PgBouncer's default")
+        pgbouncer_defaults(draft)
+
+
+def pgbouncer_defaults(draft: Draft) -> None:
+    """Apply PgBouncer's defaults to the keys that have no other default yet."""
+    for name, value in _DEFAULTS.items():
+        draft.default(("pgbouncer", name), value, "PgBouncer's default")
 
 
 def _expanded(source: Source, draft: Draft, section: str, seen: list[Path]) -> Iterator[Assignment]:
