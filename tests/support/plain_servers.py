@@ -13,11 +13,10 @@ from typing import Any
 
 import psycopg
 from program import ORDINARY
-from skips import require
 from waiting import until
 
 from outlast.pace import scaled
-from outlast.plugins.postgres.builds.install import installed
+from outlast.plugins.postgres.builds.install import find
 
 _AS_USER = ORDINARY if os.geteuid() == 0 else []
 _SETTINGS = """
@@ -95,9 +94,7 @@ class PlainServers:
 @contextlib.contextmanager
 def plain_servers(folder: Path) -> Iterator[PlainServers]:
     """Run db1 and its standby db2 for a with block."""
-    complete = [one.bin_dir for one in installed() if (one.bin_dir / "pg_recvlogical").exists()]
-    require(None if complete else "pg_recvlogical")
-    servers = PlainServers(folder, complete[0])
+    servers = PlainServers(folder, find(None).bin_dir)
     servers.run("initdb", "-D", folder / "db1", "-U", "postgres", "-A", "trust", "--no-sync")
     with (folder / "db1" / "postgresql.conf").open("a") as file:
         file.write(_SETTINGS)

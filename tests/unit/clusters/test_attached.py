@@ -173,6 +173,7 @@ async def test_patroni_tells_the_mode_when_no_server_does(
 ) -> None:
     async with patroni({**ANSWERS, "/config": config}) as (url, _heard):
         reading = await read_sync([], PatroniManager({"db1": url}))
+        assert (await discover([url], None)).sync == mode
     assert (reading.mode, reading.standbys) == (mode, standbys)
 
 

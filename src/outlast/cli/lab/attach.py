@@ -15,6 +15,7 @@ from outlast.cli.lab.node_lines import headline, print_nodes
 from outlast.cli.options import OutputFile, json_option, lab_option
 from outlast.cli.output import asynchronous, print_json, say
 from outlast.clusters import lookup
+from outlast.config.document import read_document
 from outlast.errors import ClusterError, ConfigError
 from outlast.plugins.attached.api_tls import TLS_KEYS, ApiTls
 from outlast.plugins.attached.attachment import amended, as_observed, over_ssh, read_file, write_file
@@ -102,7 +103,12 @@ async def attach(
         if file is None:
             raise
         raise ClusterError(error.message, hint=f"mend {file}, then: outlast attach {file}") from error
-    if file is None and known.sync not in ("off", UNKNOWN, cluster.sync.mode):
+    differs = UNKNOWN not in (known.sync, cluster.sync.mode) and known.sync != cluster.sync.mode
+    if (
+        file is None
+        and differs
+        and (not _is_file(sources[0]) or "sync" in read_document(Path(sources[0])).data)
+    ):
         LOG.warning("warning: sync is recorded as %s, but the cluster shows: %s", known.sync, cluster.sync)
     await _report(cluster, file, as_json=as_json)
     return 0

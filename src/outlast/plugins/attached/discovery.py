@@ -28,6 +28,7 @@ from outlast.plugins.attached.manager_search import ask_beside_servers, ask_host
 from outlast.plugins.attached.managers import ATTACHMENTS, NO_MANAGER, URL, Discovered, ListedMember
 from outlast.plugins.attached.scopes import matching_scopes, scopes_of
 from outlast.plugins.attached.spec import AttachedNode, AttachedSpec, as_name
+from outlast.plugins.attached.sync_mode import reading_of
 from outlast.plugins.postgres.servers.foreign_cluster import ForeignCluster, look
 from outlast.plugins.postgres.servers.sighting import (
     CONNECT_TIMEOUT_S,
@@ -185,7 +186,7 @@ def _spec(found: _Findings, name: str | None) -> AttachedSpec:
     own = {key: value for key, value in params.items() if key not in _PER_SERVER}
     if found.cluster is None:
         own["require_auth"] = "!password"  # never in clear to an address that was only told
-    waited_for = found.cluster is not None and found.cluster.settings.get("synchronous_standby_names")
+    settings = found.cluster.settings if found.cluster and found.cluster.primary else {}
     user = params.get("user") or usual.get("user", "")
     try:
         return AttachedSpec(
@@ -204,7 +205,7 @@ def _spec(found: _Findings, name: str | None) -> AttachedSpec:
             or ("postgres" if found.cluster is None else user),
             user=user,
             connection=own,
-            sync="on" if waited_for else "off",
+            sync=reading_of(settings, found.sync).mode,
             outage_s=found.outage_s,
         )
     except ValidationError as error:

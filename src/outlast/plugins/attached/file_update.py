@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from psycopg.conninfo import conninfo_to_dict
-from ruamel.yaml import YAML, YAMLError
+from ruamel.yaml import YAML
+from ruamel.yaml.error import YAMLError
 
 from outlast.clusters import lookup
 from outlast.config.serialise import to_document
@@ -111,7 +112,8 @@ def _changes(
         "compose": found.compose or old.compose,
         "clients": old.clients or found.clients,
         "connection": {
-            **({} if stated.sources and not found.compose else found.connection),
+            # A new address may only have been told, and discovery restricts what is sent to such a one.
+            **(found.connection if found.compose or _places(found) - _places(old) else {}),
             **old.connection,
             **{key: value for key, value in found.connection.items() if stated.states(key, value)},
         },
@@ -200,7 +202,7 @@ def _rewrite(path: Path, old: AttachedSpec, new: AttachedSpec) -> None:
             temporary.touch(0o600)
             temporary.write_text(text.getvalue(), encoding="utf-8")
             shutil.copymode(path, temporary)
-    except (OSError, YAMLError) as error:
+    except (OSError, UnicodeError, YAMLError) as error:
         raise ConfigError(f"cannot be updated: {error}", file=str(path)) from error
 
 

@@ -13,6 +13,7 @@ from outlast.registry import Registry
 
 if TYPE_CHECKING:
     from outlast.plugins.attached.identity import ServerIdentity
+    from outlast.plugins.attached.sync_mode import SyncPolicy
     from outlast.plugins.postgres.servers.views import Connection
 
 NO_MANAGER: Final = "none"
@@ -100,6 +101,7 @@ class Discovered:
     members: list[ListedMember] = field(default_factory=list)
     tls: ApiTls = field(default_factory=ApiTls)
     unreachable: str = ""
+    sync: SyncPolicy | None = None
 
 
 @dataclass(frozen=True, slots=True)

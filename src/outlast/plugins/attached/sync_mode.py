@@ -7,13 +7,12 @@ block or go on when too few are left.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal, Protocol, runtime_checkable
 
 from outlast.config.cluster import Sync
 from outlast.plugins.postgres.servers.failover_cost import WAITING, standbys_required
-from outlast.plugins.postgres.servers.inspection import Survey
 from outlast.plugins.postgres.servers.sighting import ServerSighting
 
 UNKNOWN: Final = "unknown"
@@ -83,15 +82,15 @@ async def read_sync(seen: Sequence[ServerSighting], manager: object) -> SyncRead
         with contextlib.suppress(OSError):
             policy = await manager.sync_policy()
     primaries = [one.survey for one in seen if one.survey and not one.survey.view.in_recovery]
-    return reading_of(max(primaries, key=lambda one: one.view.timeline, default=None), policy)
+    newest = max(primaries, key=lambda one: one.view.timeline, default=None)
+    return reading_of(newest.settings if newest else {}, policy)
 
 
-def reading_of(primary: Survey | None, policy: SyncPolicy | None) -> SyncReading:
+def reading_of(settings: Mapping[str, str], policy: SyncPolicy | None) -> SyncReading:
     """Return the mode of a primary's settings and a manager's policy.
 
     With the manager's mode off, synchronous_standby_names may still be set by hand, so the primary decides.
     """
-    settings = primary.settings if primary else {}
     names, commit = settings.get("synchronous_standby_names"), settings.get("synchronous_commit")
     if policy is not None and policy.mode != "off":
         return SyncReading(policy.mode, policy.standbys, policy.strict, names, commit)

@@ -86,6 +86,7 @@ class PatroniAttachment(SwitchoverAttachment):
             for member in found.members
         ]
         found.manager, found.name = self.name, scope
+        found.sync = _sync_policy(config)
         pace = {key: config.field(key) for key in ("ttl", "loop_wait")}
         known = {key: value for key, value in pace.items() if isinstance(value, int)}
         found.outage_s = outage_model(PATRONI.replace(ClusterSpec(system="patroni"), known)).outage_s
@@ -242,17 +243,7 @@ class PatroniManager:
 
     async def sync_policy(self) -> SyncPolicy:
         """Return the synchronous settings of the dynamic configuration."""
-        config = await self.ask("/config")
-        mode, strict = (
-            str(config.field(key)).lower() for key in ("synchronous_mode", "synchronous_mode_strict")
-        )
-        count, is_strict = str(config.field("synchronous_node_count")), strict in _TRUE
-        standbys = max(int(count), int(is_strict)) if count.isdecimal() else 1
-        if mode == "quorum":
-            return SyncPolicy("quorum", standbys, is_strict)
-        if mode in _TRUE:
-            return SyncPolicy("strict" if is_strict else "on", standbys, is_strict)
-        return SyncPolicy("off", 0, False)
+        return _sync_policy(await self.ask("/config"))
 
     async def switchover(self, leader: str, target: str | None) -> None:
         """Ask the leader's Patroni, else any other's that manages the servers which were verified last."""
@@ -283,6 +274,17 @@ class PatroniManager:
         raise ClusterError(
             f"no Patroni could be asked for a switchover: {'; '.join(reasons) or 'no node has an api'}"
         )
+
+
+def _sync_policy(config: http.Answer) -> SyncPolicy:
+    mode, strict = (str(config.field(key)).lower() for key in ("synchronous_mode", "synchronous_mode_strict"))
+    count, is_strict = str(config.field("synchronous_node_count")), strict in _TRUE
+    standbys = max(int(count), int(is_strict)) if count.isdecimal() else 1
+    if mode == "quorum":
+        return SyncPolicy("quorum", standbys, is_strict)
+    if mode in _TRUE:
+        return SyncPolicy("strict" if is_strict else "on", standbys, is_strict)
+    return SyncPolicy("off", 0, False)
 
 
 def _own(about: http.Answer, key: str) -> str:
