@@ -48,3 +48,18 @@ def test_a_cluster_that_validate_would_refuse_is_not_written(patroni: str, tmp_p
     done = outlast_in_process("import", patroni, "--set", "patroni.ttl=5", "-o", str(out))
     assert (done.code, out.exists()) == (64, False)
     assert "a lab cannot run this cluster" in done.err
+
+
+@pytest.mark.parametrize("system", ["patroni", "pg_auto_failover", "pgpool", "repmgr", "streaming"])
+def test_system_gives_a_valid_synchronous_cluster_of_that_manager(patroni: str, system: str) -> None:
+    document = outlast_in_process("import", patroni, "--system", system, "--json").json
+    assert (document["system"], document["cluster"]["sync"]) == (system, "on")
+
+
+@pytest.mark.parametrize("version", [15, 16, 17, 18])
+def test_libraries_that_this_machine_lacks_do_not_stop_an_import(tmp_path: Path, version: int) -> None:
+    file, out = tmp_path / "postgresql.conf", str(tmp_path / "cluster.yaml")
+    file.write_text("shared_preload_libraries = 'pg_stat_statements, no_such_library'\n")
+    done = outlast_in_process("import", str(file), "--set", f"version={version}", "-o", out)
+    assert "not preloaded" in done.err
+    assert outlast_in_process("validate", out).code == 0

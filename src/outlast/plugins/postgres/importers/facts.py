@@ -79,6 +79,9 @@ def _manager(draft: Draft) -> FactEvidence:
     if recorded := _recorded(draft, Fact.MANAGER, Basis.READ):
         return recorded
     strength, at = draft.claims.get(draft.system, (0, None))
+    if at is not None and at.line is None:  # the whole file is the evidence, so point to its first setting
+        lines = [note.at for note in draft.notes if note.at.file == at.file and note.at.line]
+        at = min(lines, key=lambda place: place.line or 0, default=at)
     assumed = _recorded(draft, Fact.MANAGER, Basis.ASSUMED)
     if strength >= DEFINITE:
         return assumed or FactEvidence(Basis.READ, at)

@@ -11,6 +11,7 @@ from outlast.config.importers.base import Action, shown
 from outlast.config.importers.importer import ChecksSettings
 from outlast.config.importers.registry import IMPORTERS
 from outlast.plugins.postgres.builds.chosen import PRELOADS
+from outlast.plugins.postgres.builds.install import CONTRIB
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.servers.hba import rule_error
@@ -72,7 +73,10 @@ def _fit_preload(draft: Draft, setting: str, major: int | None) -> None:
     other = draft.machine.with_libraries(lacking)
     has = other is not None and not draft.machine.lacking(other, lacking)
     offer = f"version={other} has it" if has else "no PostgreSQL on this machine has it"
+    if major is not None and CONTRIB.issuperset(lacking):
+        offer += f"; outlast install postgresql {major} fetches a build that has it, for another import"
     why = f"{', '.join(lacking)} is not in the PostgreSQL that will run; {offer}"
+    draft.warn(at, f"not preloaded: {why}")
     if kept:
         draft.settings[path] = (",".join(kept), at)
         draft.notes[:] = [note for note in draft.notes if not note.words.startswith(f"{'.'.join(path)}:")]

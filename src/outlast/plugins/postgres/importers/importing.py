@@ -91,7 +91,10 @@ def import_files(
     sync_guard.warn_if_weaker(draft, stated_sync, spec)
     sync_guard.warn_if_unseen(draft, spec, result.fact(Fact.SYNC).evidence, sources)
     _warn_of_substitutes(draft, result, timing)
-    return replace(result, warnings=tuple(dict.fromkeys(draft.warnings)))
+    warnings: dict[str, Caveat] = {}
+    for warning in draft.warnings:  # the files of a cluster's nodes often repeat each other
+        warnings.setdefault(warning.text, warning)
+    return replace(result, warnings=tuple(warnings.values()))
 
 
 def _read(sources: Sequence[Source], machine: Machine, format_: str | None, options: ImportOptions) -> Draft:

@@ -40,6 +40,7 @@ def lay_out(draft: DraftState, files: Sequence[str], nodes: int | None) -> Docum
     _drop_foreign_services(draft)
     _drop_foreign_sections(draft)
     _drop_foreign_tags(draft)
+    _add_own_proxy(draft, At(files[0], None, ""))
     _add_haproxy(draft)
     network = _network(draft)
     _drop_own_rules(draft, network or SUBNET)
@@ -131,6 +132,13 @@ def _drop_ports(draft: DraftState, member: str) -> None:
     for path in list(draft.settings):
         if path[0] == "ports" and str(path[-1]).split("/")[0] == member:
             draft.retract(path, f"the lab has no {member}")
+
+
+def _add_own_proxy(draft: DraftState, at: At) -> None:
+    """Add the proxy of a system whose proxy is its manager, unless a file describes it."""
+    for kind in traits_of(draft.system).routes:
+        if draft.system in _owners("services", kind):
+            draft.service(kind, kind, at)
 
 
 def _add_haproxy(draft: DraftState) -> None:

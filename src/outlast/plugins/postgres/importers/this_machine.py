@@ -31,10 +31,10 @@ class ThisMachine:
         return major if most else None
 
     def lacking(self, major: int | None, libraries: tuple[str, ...]) -> tuple[str, ...]:
-        """Return which of these libraries to preload a version lacks, here or in a build that can be fetched."""
+        """Return which libraries a version lacks: the installed build, or else the one that would be fetched."""
         install = _found(major, libraries)
         here = tuple(name for name in libraries if install is None or not has_libraries(install, [name]))
-        if major is None:
+        if major is None or _found(major) is not None:
             return here
         return min(here, tuple(name for name in libraries if Path(name).name not in CONTRIB), key=len)
 
