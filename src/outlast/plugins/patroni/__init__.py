@@ -11,6 +11,7 @@ PLUGIN = Plugin(
         "patronictl": ".importers.show_config:ShowConfigImporter",
         "pigsty": ".importers.pigsty:PigstyImporter",
         "operator": ".importers.operator:OperatorImporter",
+        "helm-cloudnative-pg": ".importers.cloudnative:CHART",
         "autobase": ".importers.inventory:InventoryImporter",
     },
     attachments={"patroni": ".attachment:PatroniAttachment"},

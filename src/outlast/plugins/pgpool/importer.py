@@ -36,6 +36,8 @@ _RENAMED: Final = {
 }
 """Old names and current ones. Source: release notes of Pgpool-II 4.0 and 4.2."""
 
+_RANKS: Final = re.compile(r"/failover\.sh %d %P((?: [\w-]+=[0-9]{1,3})+)$")
+"""The failover command that ``outlast export`` writes."""
 _ON: Final = ("on", "true", "yes", "1")
 _UNITS_MS: Final = {"ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
 _CHECK_TIMES: Final = (
@@ -248,7 +250,12 @@ def _in_units(line: Assignment) -> str:
 
 def _setting(draft: Draft, line: Assignment) -> None:
     name, at = line.name, line.at
-    if name in _COMMANDS:
+    if name == "failover_command" and (ranks := _RANKS.search(line.value)):
+        priorities = {node: int(rank) for node, rank in re.findall(r"(\S+)=(\d+)", ranks[1])}
+        for node in draft.nodes:
+            node.priority = priorities.get(node.name, node.priority)
+        draft.accept(at, "the nodes' priorities")
+    elif name in _COMMANDS:
         if line.value:
             draft.leave_out(at, _COMMANDS[name])
     elif is_secret(name) and name != "enable_pool_hba":

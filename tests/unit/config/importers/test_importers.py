@@ -31,6 +31,7 @@ SETS: Mapping[str, tuple[str, ...]] = {
     "patronictl": ("show-config.yml",),
     "pigsty": ("pigsty.yml",),
     "operator": ("operator.yaml",),
+    "helm-cloudnative-pg": ("helm/cloudnative-pg.yaml",),
 }
 LINE_A_SETTING = ("haproxy", "pgbouncer", "pgpool")
 """Formats in which a line is a setting, so that a note for each line can be asked for."""

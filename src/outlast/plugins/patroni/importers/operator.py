@@ -1,205 +1,247 @@
-"""Manifests of Kubernetes operators: Zalando's postgresql, CloudNativePG's Cluster, Crunchy's and Percona's clusters.
+"""Manifests of Kubernetes operators: finds the cluster, and reads those that run Patroni (Zalando, Crunchy, Percona).
 
-Source: Postgres Operator documentation, "Cluster manifest reference"; CloudNativePG documentation, "API Reference",
-"Replication"; PGO documentation, "PostgresCluster".
+Source: the manifest references and the source of Zalando's postgres-operator, Spilo and Crunchy's PGO.
 """
 
 from __future__ import annotations
 
 import re
+from collections import Counter
+from collections.abc import Collection
+from dataclasses import replace
 from typing import Final
 
-from outlast.config.document import kind_of
-from outlast.config.importers.base import At, Source
-from outlast.plugins.patroni.importers.patroni import dynamic, hba, initdb
+from outlast.config.document import Document
+from outlast.config.importers.base import At, Source, shown
+from outlast.plugins.patroni.importers import cloudnative
+from outlast.plugins.patroni.importers.dynamic import dynamic
+from outlast.plugins.patroni.importers.patroni import initdb
+from outlast.plugins.patroni.importers.servers import hba, shared_section
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name
-from outlast.plugins.postgres.importers.postgres import take_parameters, take_version, why_no_user
-from outlast.plugins.postgres.importers.walk import Walk, switch
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.kubernetes import (
+    KUBERNETES_ONLY,
+    Resource,
+    environment,
+    flag,
+    lookup,
+    resources,
+    take_owner,
+    take_pods,
+    take_tag,
+    warn_of_replica,
+    whole_number,
+)
+from outlast.plugins.postgres.importers.walk import Walk
 
-_KIND: Final = re.compile(r"^kind:\s*[\"']?(\w+)", re.MULTILINE)
-_CLUSTERS: Final = ("postgresql", "PostgresCluster", "PerconaPGCluster")
-_CLOUDNATIVE: Final = re.compile(r"^apiVersion:\s*[\"']?postgresql\.cnpg\.io/", re.MULTILINE)
-_IMAGE_VERSION: Final = re.compile(r":(\d{2}(?:\.\d{1,2})?)(?!\d)")
+_CRUNCHY: Final = ("PostgresCluster", "PerconaPGCluster")
+_CLOUDNATIVE: Final = ("postgresql.cnpg.io/", "postgresql.k8s.enterprisedb.io/")
+_OURS: Final = re.compile(
+    r"""(?:^[ \t-]*|[{,] ?)"?(kind"?:\s*["']?(postgresql|PostgresCluster|PerconaPGCluster)\b"""
+    r"""|apiVersion"?:\s*["']?postgresql\.(cnpg|k8s\.enterprisedb)\.io/)""",
+    re.MULTILINE,
+)
+_ZALANDO_KEYS: Final = (
+    *("initdb", "pg_hba", "ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "slots"),
+    *("synchronous_mode", "synchronous_mode_strict", "synchronous_node_count", "failsafe_mode"),
+)
+"""All that Zalando's operator passes on to Patroni."""
+_SPILO_LAG_BYTES: Final = 33554432
+_CRUNCHY_TIMING: Final = {"ttl": ("leaderLeaseDurationSeconds", 30), "loop_wait": ("syncPeriodSeconds", 10)}
+_DYNAMIC: Final = ("spec", "patroni", "dynamicConfiguration")
 
 
 class OperatorImporter:
-    """Reads a cluster's manifest, also from a file with other resources beside it."""
+    """Reads a cluster's manifest, also from a file or a list with other resources."""
 
     name = "operator"
     rank = 30
 
     def fits(self, source: Source) -> bool:
-        """Its kind is one of theirs."""
-        return bool(set(_KIND.findall(source.text)) & set(_CLUSTERS) or _CLOUDNATIVE.search(source.text))
+        """It has a resource of one of the operators."""
+        return _OURS.search(source.text) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
-        """Take instances, parameters and what Patroni is told."""
-        named = False
-        for document in source.documents():
-            match = _KIND.search(document.text)
-            kind = match[1] if match else ""
-            line = document.text[: match.start()].count("\n") + 1 if match else None
-            is_cluster = kind in _CLUSTERS or (kind == "Cluster" and _CLOUDNATIVE.search(document.text))
-            if is_cluster and not named:
-                named = True
-                _cluster(Walk(document.yaml(), draft, source.file), kind)
-            elif kind == "Pooler" and _CLOUDNATIVE.search(document.text):
-                _cloudnative_pooler(Walk(document.yaml(), draft, source.file))
-            else:
-                why = "one import makes one cluster: the first" if is_cluster else "for Kubernetes only"
-                draft.leave_out(At(source.file, line, f"kind: {kind}"), why)
-        if not named:
-            raise At(source.file, None, "").error(
-                "holds no cluster",
-                hint="name the manifest whose kind is Cluster, postgresql or PostgresCluster",
-            )
+        """Take one cluster and its pooler."""
+        found = list(resources(source, _OURS, draft))
+        chosen = _chosen([one for one in found if _is_cluster(one)], draft)
+        if chosen is not None:
+            _take_cluster(chosen, draft)
+        for resource in found:
+            if resource is not chosen and not _took_pooler(resource, chosen, draft):
+                draft.leave_out(resource.at, "another cluster" if _is_cluster(resource) else KUBERNETES_ONLY)
 
 
-def _cluster(walk: Walk, kind: str) -> None:
-    walk.draft.claim("patroni", 9, walk.at("kind"))
-    walk.get("apiVersion"), walk.get("kind")
-    name = walk.text("metadata", "name")
-    if name:
-        walk.draft.take(walk.at("metadata", "name"), ("name",), cluster_name(name))
-    own = (
-        "Patroni and etcd do here what CloudNativePG does"
-        if kind == "Cluster"
-        else "etcd replaces Kubernetes"
-    )
-    walk.draft.change(walk.at("kind"), f"{own}: the operator itself is not tested")
-    if kind == "postgresql":
-        _zalando(walk, name)
-    elif kind == "Cluster":
-        _cloudnative(walk, name)
+def _is_cluster(resource: Resource) -> bool:
+    kind = resource.text("kind")
+    is_cloudnative = kind == "Cluster" and resource.text("apiVersion").startswith(_CLOUDNATIVE)
+    return is_cloudnative or kind in ("postgresql", *_CRUNCHY)
+
+
+def _chosen(clusters: list[Resource], draft: Draft) -> Resource | None:
+    """Return the cluster to import, or None. Those with the same name are called NAMESPACE/NAME."""
+    uses = Counter(cluster.text("metadata", "name") for cluster in clusters)
+    named: dict[str, Resource] = {}
+    for cluster in clusters:
+        name = cluster.text("metadata", "name")
+        name = name if uses[name] == 1 else f"{cluster.text('metadata', 'namespace') or 'default'}/{name}"
+        if named.setdefault(name, cluster) is not cluster:
+            raise cluster.at.error(f"defines the cluster {shown(name)} again", hint="keep one definition")
+    if not named or (len(named) == 1 and draft.options.cluster not in (None, *named)):
+        return None  # another file may have it
+    return named[draft.select({name: cluster.at for name, cluster in named.items()})]
+
+
+def _took_pooler(resource: Resource, cluster: Resource | None, draft: Draft) -> bool:
+    """Take a resource if it is the first Pooler for the cluster's writes."""
+    if resource.text("kind") != "Pooler" or resource.text("spec", "type") not in ("", "rw"):
+        return False
+    owner = resource.text("spec", "cluster", "name")
+    known = draft.settings.get(("name",), (draft.options.cluster or owner,))[0]
+    name = cluster.text("metadata", "name") if cluster else str(known)
+    if cluster_name(owner) != cluster_name(name) or "pgbouncer" in draft.services:
+        return False
+    walk = Walk(resource.document, draft, resource.file)
+    cloudnative.take_pooler(walk, "spec", "pgbouncer")
+    walk.rest(KUBERNETES_ONLY, "spec")
+    return True
+
+
+def _take_cluster(resource: Resource, draft: Draft) -> None:
+    kind, name = resource.text("kind"), resource.text("metadata", "name")
+    prepare = _as_crunchy_runs_it if kind in _CRUNCHY else _as_zalando_runs_it
+    walk = Walk(resource.document if kind == "Cluster" else prepare(resource, draft), draft, resource.file)
+    walk.get("apiVersion"), walk.get("kind"), walk.get("metadata", "name")
+    if cluster_name(name):
+        draft.take(walk.at("metadata", "name"), ("name",), cluster_name(name))
+    if kind == "Cluster":
+        cloudnative.take_cluster(walk, name)
     else:
-        _crunchy(walk, name)
-    walk.rest("for Kubernetes only")
+        draft.claim("patroni", 9, walk.at("kind"))
+        draft.change(
+            walk.at("kind"), "etcd replaces Kubernetes as Patroni's store; the operator is not tested"
+        )
+        draft.default(("sync",), "off", "the operator's default")
+        draft.default(("checksums",), True, "the operator's default")
+        draft.default(("patroni", "postgresql", "use_pg_rewind"), True, "the operator's default")
+        (_crunchy if kind in _CRUNCHY else _zalando)(walk, name)
+    walk.rest(KUBERNETES_ONLY)
+
+
+def _without(document: Document, path: tuple[str, ...], keys: Collection[str]) -> Document:
+    """Return a document whose mapping at path lacks some keys."""
+    mapping = lookup(document.data, *path)
+    if not isinstance(mapping, dict):
+        return document
+    kept = {key: value for key, value in mapping.items() if key not in keys}
+    return replace(document.with_value(path, kept, document.place(path)), places=document.places)
+
+
+def _as_zalando_runs_it(resource: Resource, draft: Draft) -> Document:
+    """Drop the keys of ``spec.patroni`` that the operator does not know, and zeros, which it takes as unset."""
+    walk, path, dropped = Walk(resource.document, draft, resource.file), ("spec", "patroni"), []
+    for key, value in walk.mapping(*path).items():
+        if key not in _ZALANDO_KEYS:
+            draft.warn(walk.at(*path, key), "the operator has no such setting, so it is not applied")
+        if key not in _ZALANDO_KEYS or (value == 0 and value is not False):
+            draft.leave_out(walk.at(*path, key), "the operator does not pass it to Patroni")
+            dropped.append(key)
+    return _without(resource.document, path, dropped)
 
 
 def _zalando(walk: Walk, name: str) -> None:
-    draft = walk.draft
-    _instances(walk, name, "spec", "numberOfInstances")
-    _version(walk, r"^(\d{2})", "spec", "postgresql", "version")
-    _parameters(walk, "spec", "postgresql", "parameters")
+    draft, count = walk.draft, whole_number(walk, "spec", "numberOfInstances")
+    if count is None and not draft.nodes and draft.options.nodes is None:
+        raise walk.at("spec").error("has no numberOfInstances", hint="--nodes sets the number")
+    if count is not None:
+        take_pods(draft, walk.at("spec", "numberOfInstances"), name, count)
+    _take_major(walk, "spec", "postgresql", "version")
+    draft.default(("patroni", "maximum_lag_on_failover"), _SPILO_LAG_BYTES, "Spilo's default")
     dynamic(walk, "spec", "patroni")
+    shared_section(walk, "spec", "postgresql")
     hba(walk, "spec", "patroni", "pg_hba")
     initdb(walk, "spec", "patroni", "initdb")
+    databases = walk.mapping("spec", "databases")
+    for database, owner in list(databases.items())[:1]:
+        walk.get("spec", "databases", database)
+        draft.take(walk.at("spec", "databases", database), ("database",), database)
+        take_owner(draft, walk.at("spec", "databases", database), str(owner))
+    walk.rest("a lab has one database for the application", "spec", "databases")
     for user in walk.mapping("spec", "users"):
         walk.get("spec", "users", user)
-        _user(walk, user, "spec", "users", user)
-    for place, database in enumerate(walk.mapping("spec", "databases")):
-        at = walk.at("spec", "databases", database)
-        walk.get("spec", "databases", database)
-        if place == 0:
-            draft.take(at, ("database",), database)
-        else:
-            draft.leave_out(at, "a lab has one database for the application")
-    if walk.get("spec", "enableConnectionPooler") is True:
-        _pooler(walk, "spec", "enableConnectionPooler")
+        take_owner(draft, walk.at("spec", "users", user), user)
+    pooled = flag(walk, "spec", "enableConnectionPooler")
+    if pooled or (pooled is None and walk.get_unseen("spec", "connectionPooler") is not None):
+        _take_pooler(
+            walk, walk.at("spec", "enableConnectionPooler"), "transaction", "spec", "connectionPooler", "mode"
+        )
+    if walk.get("spec", "standby"):
+        warn_of_replica(draft, walk.at("spec", "standby"))
+    for variable, path in environment(walk, "spec", "env").items():
+        if variable.startswith("PATRONI_") or variable == "SPILO_CONFIGURATION":
+            draft.warn(walk.at(*path), f"{shown(variable)} was not read, and may change Patroni's settings")
 
 
-def _cloudnative(walk: Walk, name: str) -> None:
-    draft = walk.draft
-    _instances(walk, name, "spec", "instances", first=1)
-    _version(walk, _IMAGE_VERSION.pattern, "spec", "imageName")
-    _version(walk, r"^(\d{2})", "spec", "imageCatalogRef", "major")
-    _parameters(walk, "spec", "postgresql", "parameters")
-    path = ("spec", "postgresql", "shared_preload_libraries")
-    if libraries := walk.items(*path):
-        take_parameters(draft, {path[-1]: libraries}, lambda _: walk.at(*path))
-    hba(walk, "spec", "postgresql", "pg_hba")
-    _cloudnative_sync(walk)
-    path = ("spec", "bootstrap", "initdb")
-    if database := walk.text(*path, "database"):
-        draft.take(walk.at(*path, "database"), ("database",), database)
-    if owner := walk.text(*path, "owner"):
-        _user(walk, owner, *path, "owner")
-    if walk.get_unseen(*path, "dataChecksums") is not None:
-        checksums = switch(walk.get(*path, "dataChecksums")) is not False
-        draft.take(walk.at(*path, "dataChecksums"), ("checksums",), checksums)
-
-
-def _cloudnative_sync(walk: Walk) -> None:
-    """Take synchronous replication: any N standbys is Patroni's quorum, the first N its synchronous mode."""
-    draft, path = walk.draft, ("spec", "postgresql", "synchronous")
-    number, method = walk.get(*path, "number"), walk.get(*path, "method")
-    at = walk.at(*path, "method")
-    required = walk.get(*path, "dataDurability") != "preferred"
-    if number is None:  # as it was written until CloudNativePG 1.24
-        walk.get("spec", "minSyncReplicas")
-        number, at, method = walk.get("spec", "maxSyncReplicas"), walk.at("spec", "maxSyncReplicas"), "any"
-    if isinstance(number, int) and number > 0:
-        sync = "quorum" if method == "any" else "strict" if required else "on"
-        draft.take(at, ("sync",), sync)
-        if number > 1:
-            draft.take(at, ("patroni", "synchronous_node_count"), number)
-
-
-def _cloudnative_pooler(walk: Walk) -> None:
-    """Take a PgBouncer of CloudNativePG's."""
-    path = ("spec", "pgbouncer")
-    walk.draft.service("pgbouncer", "pgbouncer", walk.at("kind"))
-    walk.draft.accept(walk.at("kind"), "a PgBouncer")
-    for key in ("apiVersion", "kind"):
-        walk.get(key)
-    if mode := walk.text(*path, "poolMode"):
-        walk.draft.take(walk.at(*path, "poolMode"), ("pgbouncer", "pool_mode"), mode)
-    for name in walk.mapping(*path, "parameters"):
-        value = walk.text(*path, "parameters", name)
-        walk.draft.take(walk.at(*path, "parameters", name), ("pgbouncer", name), value)
-    walk.rest("for Kubernetes only")
+def _as_crunchy_runs_it(resource: Resource, draft: Draft) -> Document:
+    """Put into ``dynamicConfiguration`` what the operator overrides there, and drop what ``spec.config`` does."""
+    walk, document = Walk(resource.document, draft, resource.file), resource.document
+    for key, (own_key, default) in _CRUNCHY_TIMING.items():
+        own, given = whole_number(walk, "spec", "patroni", own_key), walk.get(*_DYNAMIC, key)
+        if given is not None and given != (own or default):
+            draft.warn(
+                walk.at(*_DYNAMIC, key), f"the operator replaces it with {own_key}, which is {own or default}"
+            )
+        if own or given is not None:
+            place = document.place(("spec", "patroni", own_key) if own else (*_DYNAMIC, key))
+            document = document.with_value((*_DYNAMIC, key), own or default, place)
+    document = _without(document, (*_DYNAMIC, "postgresql"), ("use_pg_rewind",))
+    return _without(
+        document, (*_DYNAMIC, "postgresql", "parameters"), walk.mapping("spec", "config", "parameters")
+    )
 
 
 def _crunchy(walk: Walk, name: str) -> None:
-    for index, _ in enumerate(walk.items("spec", "instances")):
-        _instances(walk, name, "spec", "instances", index, "replicas")
-    _version(walk, r"^(\d{2})", "spec", "postgresVersion")
-    for key, ours in (("leaderLeaseDurationSeconds", "ttl"), ("syncPeriodSeconds", "loop_wait")):
-        value = walk.get("spec", "patroni", key)
-        if isinstance(value, int):
-            walk.draft.take(walk.at("spec", "patroni", key), ("patroni", ours), value)
-    dynamic(walk, "spec", "patroni", "dynamicConfiguration")
-    if walk.get_unseen("spec", "proxy", "pgBouncer") is not None:
-        walk.get("spec", "proxy", "pgBouncer")
-        _pooler(walk, "spec", "proxy", "pgBouncer")
+    draft, sets = walk.draft, range(len(walk.items("spec", "instances")))
+    counts = [whole_number(walk, "spec", "instances", index, "replicas") for index in sets]
+    if not counts and not draft.nodes and draft.options.nodes is None:
+        raise walk.at("spec").error("has no instances", hint="--nodes sets the number")
+    if counts:
+        take_pods(draft, walk.at("spec", "instances"), name, sum(1 if n is None else n for n in counts))
+    _take_major(walk, "spec", "postgresVersion")
+    for own_key, _ in _CRUNCHY_TIMING.values():
+        walk.get("spec", "patroni", own_key)
+    draft.default(("patroni", "postgresql", "use_slots"), False, "the operator's default")
+    draft.default(("postgresql", "parameters", "wal_level"), "logical", "the operator's default")
+    dynamic(walk, *_DYNAMIC)
+    shared_section(walk, "spec", "config")
+    for index, _ in enumerate(walk.items("spec", "users")):
+        take_owner(draft, walk.at("spec", "users", index), walk.text("spec", "users", index, "name"))
+        if ("database",) not in draft.settings and (
+            databases := walk.items("spec", "users", index, "databases")
+        ):
+            draft.take(walk.at("spec", "users", index, "databases"), ("database",), databases[0])
+    path = ("spec", "proxy", "pgBouncer")
+    if walk.get_unseen(*path) is not None and whole_number(walk, *path, "replicas") != 0:
+        _take_pooler(walk, walk.at(*path), "session", *path, "config", "global", "pool_mode")
+        for key in (key for key in walk.mapping(*path, "config", "global") if key != "pool_mode"):
+            setting = (*path, "config", "global", key)
+            draft.take(walk.at(*setting), ("pgbouncer", key), walk.text(*setting))
+    if walk.mapping("spec", "standby") and flag(walk, "spec", "standby", "enabled") is not False:
+        warn_of_replica(draft, walk.at("spec", "standby"))
 
 
-def _instances(walk: Walk, name: str, *path: str | int, first: int | None = None) -> None:
-    """Take a number of instances. first: the number in the first one's name, where it is not that of nodes so far."""
-    count = walk.get(*path)
-    if count is None and path[-1] in ("replicas", "instances"):
-        count = 1
-    if isinstance(count, bool) or not isinstance(count, int) or not 1 <= count <= 32:
-        raise walk.at(*path).error(f"must be a number of nodes from 1 to 32, got {kind_of(count)}")
-    first = len(walk.draft.nodes) if first is None else first
-    for place in range(count):
-        walk.draft.node(f"{name or 'pg'}-{first + place}", "", None, walk.at(*path))
-    walk.draft.accept(walk.at(*path), f"nodes: {count}")
-
-
-def _version(walk: Walk, pattern: str, *path: str) -> None:
-    if walk.get_unseen(*path) is not None:
-        match = re.search(pattern, walk.text(*path))
-        take_version(walk.draft, match[1] if match else None, walk.at(*path))
-
-
-def _user(walk: Walk, user: str, *path: str) -> None:
-    if reason := why_no_user(walk.draft, user):
-        walk.draft.leave_out(walk.at(*path), reason)
+def _take_major(walk: Walk, *path: str) -> None:
+    if version := walk.text(*path):
+        take_tag(walk.draft, walk.at(*path), version)
     else:
-        why = "with a generated password and an application's rights"
-        walk.draft.take(walk.at(*path), ("user",), user, why=why)
+        walk.draft.unknown(Fact.VERSION, "the manifest names none")
 
 
-def _parameters(walk: Walk, *path: str) -> None:
-    parameters = walk.mapping(*path)
-    walk.get(*path)
-    take_parameters(walk.draft, parameters, lambda name: walk.at(*path, name))
-
-
-def _pooler(walk: Walk, *path: str) -> None:
-    walk.draft.service("haproxy", "haproxy", walk.at(*path))
-    walk.draft.service("pgbouncer", "pgbouncer", walk.at(*path))
-    walk.draft.change(
-        walk.at(*path), "a PgBouncer in front of an HAProxy, which does what a Service does in Kubernetes"
-    )
+def _take_pooler(walk: Walk, at: At, default_mode: str, *mode_path: str) -> None:
+    draft = walk.draft
+    draft.service("haproxy", "haproxy", at)
+    draft.service("pgbouncer", "pgbouncer", at)
+    draft.change(at, "a PgBouncer in front of an HAProxy, which does what a Service does in Kubernetes")
+    if mode := walk.text(*mode_path):
+        draft.take(walk.at(*mode_path), ("pgbouncer", "pool_mode"), mode)
+    draft.default(("pgbouncer", "pool_mode"), default_mode, "the operator's default")

@@ -1,0 +1,12 @@
+# Values of CloudNativePG's chart cluster.
+type: postgresql
+version:
+  postgresql: "16"
+cluster:
+  instances: 3
+  postgresql:
+    synchronous: {method: any, number: 1}
+    parameters: {max_connections: "60"}
+  initdb: {database: ledger, owner: clerk}
+backups:
+  s3: {secretKey: backup-secret-1}

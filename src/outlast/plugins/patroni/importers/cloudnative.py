@@ -1,0 +1,207 @@
+"""CloudNativePG: its Cluster and Pooler, and the values of its chart ``cluster``. Patroni stands in for it.
+
+Source: CloudNativePG's API reference and pkg/postgres; the chart's templates in cloudnative-pg/charts.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.importers.base import At, shown
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, Chart, Values, keys_of
+from outlast.plugins.postgres.importers.kubernetes import (
+    flag,
+    take_owner,
+    take_pods,
+    take_tag,
+    warn_of_replica,
+    whole_number,
+)
+from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters
+from outlast.plugins.postgres.importers.synchronous import take_sync
+from outlast.plugins.postgres.importers.walk import Walk
+
+_DEFAULT: Final = "CloudNativePG's default"
+_PARAMETERS: Final = {
+    "wal_level": "logical",
+    "wal_keep_size": "512MB",
+    "wal_sender_timeout": "5s",
+    "wal_receiver_timeout": "5s",
+}
+_ANY_LAG_BYTES: Final = 2**40
+"""CloudNativePG promotes the most advanced standby, however far it lags."""
+_CHART_NODES: Final = 3
+_CHART_KEYS: Final = {
+    "storage",
+    "imageName",
+    "imageCatalogRef",
+    "initdb",
+    "postgresql",
+    "enableSuperuserAccess",
+}
+
+
+def take_cluster(walk: Walk, name: str) -> None:
+    """Take a Cluster."""
+    draft = walk.draft
+    _take_instances(walk, "spec", name, (1, _DEFAULT))
+    if not _take_image(walk, "spec"):
+        if major := walk.text("spec", "imageCatalogRef", "major"):
+            take_tag(draft, walk.at("spec", "imageCatalogRef", "major"), major)
+        else:
+            draft.unknown(Fact.VERSION, "it depends on the operator's version")
+    _take_postgresql(walk, "spec")
+    if walk.mapping("spec", "postgresql", "synchronous"):
+        _take_synchronous(walk, "spec", "postgresql", "synchronous")
+    elif (most := whole_number(walk, "spec", "maxSyncReplicas")) is not None:
+        # Never strict: the operator goes below minSyncReplicas when fewer standbys are ready.
+        take_sync(draft, walk.at("spec", "maxSyncReplicas"), "quorum" if most else "off", count=most)
+        walk.leave_out(
+            "the operator waits for fewer standbys when it must, as Patroni does", "spec", "minSyncReplicas"
+        )
+    _take_initdb(walk, "spec", "bootstrap", "initdb")
+    if whole_number(walk, "spec", "failoverDelay"):
+        draft.warn(
+            walk.at("spec", "failoverDelay"), "the lab has no such delay; --set patroni.ttl=N comes closest"
+        )
+    if _is_replica(walk, name):
+        warn_of_replica(draft, walk.at("spec", "replica"))
+
+
+def take_pooler(walk: Walk, *path: str | int) -> None:
+    """Take a PgBouncer, whose ``poolMode`` and ``parameters`` are at path."""
+    draft = walk.draft
+    draft.service("pgbouncer", "pgbouncer", walk.at(*path))
+    draft.accept(walk.at(*path), "a PgBouncer")
+    if mode := walk.text(*path, "poolMode"):
+        draft.take(walk.at(*path, "poolMode"), ("pgbouncer", "pool_mode"), mode)
+    draft.default(("pgbouncer", "pool_mode"), "session", _DEFAULT)
+    for name in walk.mapping(*path, "parameters"):
+        draft.take(
+            walk.at(*path, "parameters", name), ("pgbouncer", name), walk.text(*path, "parameters", name)
+        )
+
+
+def _stand_in(draft: Draft, at: At) -> None:
+    draft.claim("patroni", 9, at)
+    draft.assume(Fact.MANAGER, "it stands in for CloudNativePG", at)
+    draft.unknown(Fact.TIMING, "CloudNativePG has no such settings, so these are Patroni's defaults")
+    draft.warn(
+        at,
+        "CloudNativePG does not use Patroni. The lab has your nodes and PostgreSQL settings, but Patroni's failover "
+        "and fencing, so it does not test the operator",
+    )
+    draft.default(("sync",), "off", _DEFAULT)
+    draft.default(("patroni", "maximum_lag_on_failover"), _ANY_LAG_BYTES, _DEFAULT)
+    draft.default(("patroni", "postgresql", "use_pg_rewind"), True, _DEFAULT)
+    for name, value in _PARAMETERS.items():
+        draft.default(("postgresql", "parameters", name), value, _DEFAULT)
+
+
+def _take_instances(walk: Walk, root: str, name: str, default: tuple[int, str]) -> None:
+    _stand_in(walk.draft, walk.at(root))
+    count = whole_number(walk, root, "instances")
+    if count is None:
+        count = len(walk.draft.nodes) or default[0]
+        walk.draft.assume(Fact.NODES, default[1])
+    take_pods(walk.draft, walk.at(root, "instances"), name, count, first=1)
+
+
+def _take_image(walk: Walk, root: str) -> bool:
+    """Take the version in ``imageName``. Return whether there is an image."""
+    if image := walk.text(root, "imageName"):
+        tag = image.partition("@")[0].rpartition("/")[2].partition(":")[2]
+        take_tag(walk.draft, walk.at(root, "imageName"), tag)
+    return bool(image)
+
+
+def _take_postgresql(walk: Walk, root: str) -> None:
+    path = (root, "postgresql", "parameters")
+    take_parameters(walk.draft, walk.mapping(*path), lambda name: walk.at(*path, name))
+    walk.get(*path)
+    preload = (root, "postgresql", "shared_preload_libraries")
+    if libraries := walk.items(*preload):
+        take_parameters(walk.draft, {preload[-1]: libraries}, lambda _: walk.at(*preload))
+    hba = (root, "postgresql", "pg_hba")
+    take_hba(walk.draft, [(walk.at(*hba, index), str(line)) for index, line in enumerate(walk.items(*hba))])
+
+
+def _take_synchronous(walk: Walk, *path: str) -> None:
+    """Any N standbys is Patroni's quorum, the first N its synchronous mode; required durability is its strict mode."""
+    method = _choice(walk, ("any", "first"), *path, "method")
+    durability = _choice(walk, ("required", "preferred", ""), *path, "dataDurability")
+    number = whole_number(walk, *path, "number", least=1)
+    if number is None:
+        raise walk.at(*path).error("has no number", hint="CloudNativePG needs both method and number")
+    mode = "quorum" if method == "any" else "on"
+    take_sync(walk.draft, walk.at(*path, "method"), mode, count=number, strict=durability != "preferred")
+    for key in ("standbyNamesPre", "standbyNamesPost", "maxStandbyNamesFromCluster"):
+        if walk.get(*path, key) not in (None, []):
+            walk.draft.warn(
+                walk.at(*path, key), "in the lab any node can be synchronous, and no outside server"
+            )
+
+
+def _choice(walk: Walk, choices: tuple[str, ...], *path: str) -> str:
+    value = walk.text(*path)
+    if value not in choices:
+        raise walk.at(*path).error(
+            f"must be {' or '.join(filter(None, choices))}, got {shown(value) or 'nothing'}"
+        )
+    return value
+
+
+def _take_initdb(walk: Walk, *path: str) -> None:
+    draft = walk.draft
+    if database := walk.text(*path, "database"):
+        draft.take(walk.at(*path, "database"), ("database",), database)
+    if owner := walk.text(*path, "owner"):
+        take_owner(draft, walk.at(*path, "owner"), owner)
+    if (checksums := flag(walk, *path, "dataChecksums")) is not None:
+        draft.take(walk.at(*path, "dataChecksums"), ("checksums",), checksums)
+
+
+def _is_replica(walk: Walk, name: str) -> bool:
+    path = ("spec", "replica")
+    if not walk.mapping(*path):
+        return False
+    enabled = flag(walk, *path, "enabled")
+    return (walk.text(*path, "self") or name) != walk.text(*path, "primary") if enabled is None else enabled
+
+
+def _matches(values: Values, chart: str) -> bool:
+    own = keys_of(values, "cluster")
+    if values.get("type") in ("postgresql", "postgis", "timescaledb") and (own or "mode" in values):
+        return True
+    beside = chart == "cluster" or "backups" in values or "poolers" in values or keys_of(values, "version")
+    has_own_keys = keys_of(values, "cluster", "postgresql") & {"synchronous", "parameters"}
+    return bool(has_own_keys or ("instances" in own and (beside or own & _CHART_KEYS)))
+
+
+def _take_values(walk: Walk, name: str) -> None:
+    draft = walk.draft
+    _take_instances(walk, "cluster", name, (_CHART_NODES, CHART_DEFAULT))
+    has_catalog = walk.get_unseen("cluster", "imageCatalogRef", "name") or walk.get_unseen(
+        "imageCatalog", "images"
+    )
+    if has_catalog or not _take_image(walk, "cluster"):
+        if version := walk.text("version", "postgresql"):
+            take_tag(draft, walk.at("version", "postgresql"), version)
+        else:
+            draft.unknown(Fact.VERSION, "it depends on the chart's version")
+    _take_postgresql(walk, "cluster")
+    if walk.mapping("cluster", "postgresql", "synchronous"):
+        _take_synchronous(walk, "cluster", "postgresql", "synchronous")
+    _take_initdb(walk, "cluster", "initdb")
+    if walk.text("mode") == "replica":
+        warn_of_replica(draft, walk.at("mode"))
+    poolers = range(len(walk.items("poolers")))
+    if writers := [index for index in poolers if walk.text("poolers", index, "type") in ("", "rw")]:
+        take_pooler(walk, "poolers", writers[0])
+    elif walk.get_unseen("pooler", "enabled") is True:  # the chart's only pooler, before it had a list
+        take_pooler(walk, "pooler")
+
+
+CHART: Final = Chart("helm-cloudnative-pg", 31, _matches, _take_values)

@@ -1,0 +1,148 @@
+"""What the readers of Kubernetes files share: the resources in a file, numbers of pods, and versions in image tags."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.cluster import NODES_MAX
+from outlast.config.document import Document, kind_of
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import At, Source
+from outlast.plugins.postgres.importers.draft import Draft, cluster_name
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.postgres import take_version, why_no_user
+from outlast.plugins.postgres.importers.walk import Walk, switch
+
+KUBERNETES_ONLY: Final = "for Kubernetes only"
+
+_KIND: Final = re.compile(r"^kind:\s*[\"']?(\w+)", re.MULTILINE)
+_TAG_VERSION: Final = re.compile(r"(?:^|.*\bpg)([1-3]\d(?:\.\d{1,2})?)(?!\d)")
+
+
+@dataclass(frozen=True, slots=True)
+class Resource:
+    """One Kubernetes object, whose paths start at its own root."""
+
+    document: Document
+    file: str
+
+    def text(self, *path: str) -> str:
+        """Return the text at a path, "" if there is none."""
+        value = lookup(self.document.data, *path)
+        return value if isinstance(value, str) else ""
+
+    @property
+    def at(self) -> At:
+        """The line of its kind."""
+        return At(self.file, self.document.place(("kind",)).line, f"kind: {self.text('kind')}")
+
+
+def lookup(data: object, *path: str) -> object:
+    """Return the value at a path of nested mappings, or None."""
+    for key in path:
+        data = data.get(key) if isinstance(data, Mapping) else None
+    return data
+
+
+def subdocument(document: Document, root: Path, data: Mapping[str, JsonValue]) -> Document:
+    """Return the mapping at root as a document of its own, with its lines."""
+    places = {path[len(root) :]: at for path, at in document.places.items() if path[: len(root)] == root}
+    return Document(data, {(): document.place(root), **places})
+
+
+def resources(source: Source, wanted: re.Pattern[str], draft: Draft) -> Iterator[Resource]:
+    """Yield the objects of a file, with each list opened. Documents in which wanted is not found are not parsed."""
+    for part in source.documents():
+        if wanted.search(part.text):
+            yield from _opened(part.yaml(), source.file)
+        elif kind := _KIND.search(part.text):
+            line = part.text.count("\n", 0, kind.start()) + 1
+            draft.leave_out(At(source.file, line, f"kind: {kind[1]}"), KUBERNETES_ONLY)
+
+
+def _opened(document: Document, file: str) -> Iterator[Resource]:
+    items = document.data.get("items")
+    if not str(document.data.get("kind")).endswith("List") or not isinstance(items, list):
+        yield Resource(document, file)
+        return
+    for index, item in enumerate(items):
+        if isinstance(item, dict):
+            yield from _opened(subdocument(document, ("items", index), item), file)
+
+
+def whole_number(walk: Walk, *path: str | int, least: int = 0) -> int | None:
+    """Return the whole number at a path, or None. Raises ConfigError for any other value."""
+    value = walk.get(*path)
+    if value is None or value == "":
+        return None
+    if not re.fullmatch(r"[0-9]{1,12}", str(value)) or int(str(value)) < least:
+        raise walk.at(*path).error(f"must be a whole number from {least}, got {kind_of(value)}")
+    return int(str(value))
+
+
+def flag(walk: Walk, *path: str | int) -> bool | None:
+    """Return the switch at a path, or None. Raises ConfigError for any other value."""
+    value = switch(walk.get(*path))
+    if value is not None and not isinstance(value, bool):
+        raise walk.at(*path).error(f"must be true or false, got {kind_of(value)}")
+    return value
+
+
+def take_pods(draft: Draft, at: At, prefix: str, count: int, *, first: int = 0) -> None:
+    """Add a cluster's pods as nodes, numbered from first. Raises ConfigError for a number that no lab can have."""
+    if not 1 <= count <= NODES_MAX:
+        if draft.options.nodes is None:
+            raise at.error(
+                f"must be a number of nodes from 1 to {NODES_MAX}, got {count}", hint="--nodes sets another"
+            )
+        count = draft.options.nodes
+    if count == 1 and draft.options.nodes is None:
+        draft.warn(
+            at, "your cluster has one server and cannot fail over; the lab adds standbys unless --nodes 1"
+        )
+    known = [node for node in draft.nodes if node.at.key == at.key]
+    if known and len(known) != count and draft.options.nodes is None:
+        raise at.error(
+            f"has {count} nodes, but {known[0].at.file} has {len(known)}",
+            hint="import the merged file, or settle it with --nodes",
+        )
+    for number in range(first, first + count):
+        draft.node(f"{cluster_name(prefix) or 'pg'}-{number}", "", None, at)
+    draft.accept(at, f"nodes: {count}")
+
+
+def take_tag(draft: Draft, at: At, tag: str) -> None:
+    """Take the PostgreSQL version in an image's tag, such as 16.4-bookworm or 2.15-pg16."""
+    match = _TAG_VERSION.match(tag[:128])
+    take_version(draft, match[1] if match else None, at)
+    if match is None:
+        draft.unknown(Fact.VERSION, "the image's tag names none", at)
+
+
+def take_owner(draft: Draft, at: At, user: str) -> None:
+    """Take the application's role."""
+    if reason := why_no_user(draft, user):
+        draft.leave_out(at, reason)
+    else:
+        draft.take(at, ("user",), user, why="with a generated password and an application's rights")
+
+
+def warn_of_replica(draft: Draft, at: At) -> None:
+    """Warn that a cluster follows another, which the lab does not have."""
+    draft.warn(
+        at, "this is a read-only replica of another cluster; the lab runs it as promoted, and takes writes"
+    )
+
+
+def environment(walk: Walk, *path: str) -> dict[str, tuple[str | int, ...]]:
+    """Return the path of each entry in a container's list of variables, by name."""
+    entries = walk.get_unseen(*path)
+    return {
+        str(lookup(entry, "name")): (*path, index)
+        for index, entry in enumerate(entries if isinstance(entries, list) else ())
+    }
