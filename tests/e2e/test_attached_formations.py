@@ -53,11 +53,29 @@ async def set_up(host: Host) -> None:
     await wait_for_states(host, a1="primary", a2="secondary", b1="primary", b2="secondary")
 
 
+async def check_clone(host: Host) -> None:
+    """A copy of b1 has the system identifier of sales, and the monitor does not know it."""
+    copy = f"{BIN}/pg_basebackup -h 127.0.0.1 -p 5003 -U postgres -D clone -c fast -N"
+    await start_as_postgres(host, "clone", f"{copy}; exec {BIN}/postgres -D clone -p 5005 -c fsync=off")
+    clone = "host=127.0.0.1 port=5005 user=postgres"
+
+    async def answers() -> bool:
+        return await psql(host, clone, "SELECT 1") == "1"
+
+    await until_async(answers, "the clone", 90)
+    await run_outlast(host, "attach", MONITOR, clone, "--name=clone", "--allow=switchover")
+    refused = await run_outlast(host, "switchover", "--lab=clone")
+    assert refused.code == 64 and "is not the primary of sales/0" in refused.err
+
+
 async def test_only_the_formation_of_the_attached_nodes_is_read_and_switched_over() -> None:
     async with bare_hosts("formations", {"db": "10.77.0.11"}) as (host,):
         await set_up(host)
         unclear = await run_outlast(host, "attach", MONITOR)
         assert unclear.code != 0 and "several clusters: default/0, sales/0" in unclear.err
+        alone = await run_outlast(host, "attach", SALES, "--name=alone")
+        assert "pg_auto_failover seems to manage these servers: add its monitor" in alone.err
+        await check_clone(host)
 
         found = await run_outlast(host, "attach", MONITOR, SALES, "--name=sales", "--json")
         assert (found.json["primary"], sorted(found.json["nodes"])) == ("b1", ["b1", "b2"])

@@ -175,16 +175,12 @@ class OutsideMonitor(Monitor):
                 f"system identifier; it has: {', '.join(scopes_of(members)) or 'none'}"
             )
         group = [one for one in members if one.scope == scopes[0]]
+        slots = {one.slot for one in group}
         for name, server in servers.items():
-            slots = {slot for slot in server.slots if slot.startswith(_SLOT)}
-            if (
-                slots
-                and not server.is_standby
-                and len(group) > 1
-                and slots.isdisjoint(one.slot for one in group)
-            ):
+            # A primary has a slot for each other node of its group. Base backups leave slots out, so a clone has none.
+            if len(group) > 1 and not server.is_standby and server.shows_slots and not slots & server.slots:
                 raise WrongTargetError(
-                    f"{name} is not the primary of {scopes[0]}: its replication slots are those of other nodes"
+                    f"{name} is not the primary of {scopes[0]}: it has no replication slot for a node of that group"
                 )
         return group
 
