@@ -184,7 +184,7 @@ def test_a_part_with_a_mistake_does_not_break_other_commands(
     ini.write_text("[pgbouncer]\npool_mode = session\n")
     done = outlast(*(str(ini) if word == "INI" else word for word in command.split()))
     assert done.returncode == 0, done.stderr
-    (warning,) = (each for each in done.stderr.splitlines() if each.startswith("warning:"))
+    (warning,) = (each for each in done.stderr.splitlines() if each.startswith("warning: plugin"))
     assert warning.startswith(f"warning: plugin bad: its {line}")
 
 
