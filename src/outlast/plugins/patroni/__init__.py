@@ -14,6 +14,7 @@ PLUGIN = Plugin(
         "helm-cloudnative-pg": ".importers.cloudnative:CHART",
         "autobase": ".importers.inventory:InventoryImporter",
     },
+    containers={"patroni": ".importers.containers:PatroniContainers"},
     attachments={"patroni": ".attachment:PatroniAttachment"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",

@@ -8,6 +8,7 @@ PLUGIN = Plugin(
     sections={"pg_auto_failover": ".section:PG_AUTO_FAILOVER"},
     services={"monitor": ".system:MonitorService"},
     attachments={"pg_auto_failover": ".attachment:MonitorAttachment"},
+    containers={"pg_auto_failover": ".containers:PgAutoFailoverContainers"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
     drill_formats={".pgaf": ".pgaf.runner:load_run"},

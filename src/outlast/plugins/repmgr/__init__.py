@@ -9,6 +9,7 @@ PLUGIN = Plugin(
     services={"witness": ".system:WitnessService"},
     importers={"repmgr": ".importer:RepmgrImporter"},
     attachments={"repmgr": ".attachment:RepmgrAttachment"},
+    containers={"repmgr": ".containers:RepmgrContainers"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
     programs={"repmgr": MachineProgram("repmgr", "the system repmgr", rank=40)},

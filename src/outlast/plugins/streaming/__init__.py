@@ -5,5 +5,6 @@ from outlast.registry import Plugin
 PLUGIN = Plugin(
     systems={"streaming": ".system:SYSTEM"},
     traits={"streaming": "outlast.plugins.postgres.traits:SERVER_TRAITS"},
+    containers={"streaming": ".containers:StreamingContainers"},
     presets="presets/*.yaml",
 )

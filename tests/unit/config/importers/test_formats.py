@@ -228,22 +228,22 @@ def test_spilo_s_environment_is_read_as_patroni_s_own(tmp_path: Path) -> None:
     assert "words-of-mine" not in repr(found)
 
 
-def test_repmgr_is_said_to_be_none_of_outlast_s_systems(tmp_path: Path) -> None:
+def test_bitnamis_repmgr_image_makes_a_cluster_of_repmgr(tmp_path: Path) -> None:
     (file,) = files(tmp_path, c_yml=REPMGR)
     found = imported(file)
     assert (found.spec.system, found.spec.primary().name, found.spec.database) == (
-        "streaming",
+        "repmgr",
         "pg-0",
         "shop",
     )
-    assert any("Outlast has no repmgr" in words for _, words in said(found, "services.pg-0"))
     assert "words-of-mine" not in repr(found)
 
 
-def test_pgpool_before_repmgr_makes_a_cluster_of_pgpool(tmp_path: Path) -> None:
+def test_pgpool_before_repmgr_is_left_out_with_a_warning(tmp_path: Path) -> None:
     (file,) = files(tmp_path, c_yml=REPMGR + "  pgpool: {image: bitnami/pgpool:4, ports: ['15432:5432']}\n")
     found = imported(file)
-    assert found.spec.system == "pgpool" and dict(found.spec.ports) == {"pgpool": 15432}
+    assert found.spec.system == "repmgr" and not found.spec.ports
+    assert any("has no Pgpool-II" in warning.text for warning in found.warnings)
 
 
 def test_a_single_timescale_container_is_the_form_of_a_cluster(tmp_path: Path) -> None:

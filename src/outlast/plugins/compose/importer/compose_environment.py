@@ -1,6 +1,6 @@
-"""Environment variables that images of PostgreSQL and its balancers make settings of.
+"""What the images of PostgreSQL and its poolers make of tags and variables, whichever manager runs them.
 
-Source: documentation of the images of Patroni, Spilo, pg_auto_failover, Bitnami, edoburu/pgbouncer and PostgreSQL.
+Source: documentation of the images postgres, bitnami/postgresql, bitnami/pgpool and edoburu/pgbouncer.
 """
 
 from __future__ import annotations
@@ -10,15 +10,17 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast.config.importers.base import At
-from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, host_and_port, words_of
-from outlast.plugins.postgres.importers.postgres import take_parameters, take_version, why_no_user
+from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.variables import Text
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.postgres import take_version, why_no_user
 
-_ETCD_HOSTS: Final = (
-    *("PATRONI_ETCD3_HOSTS", "PATRONI_ETCD3_HOST", "PATRONI_ETCD_HOSTS", "PATRONI_ETCD_HOST"),
-    *("ETCD3_HOSTS", "ETCD3_HOST", "ETCD_HOSTS", "ETCD_HOST", "ETCDCTL_ENDPOINTS"),
+_NUMBER: Final = r"(9\.\d|[12]\d(?:\.\d{1,2})?)(?!\d)"
+_TAG: Final = re.compile(
+    rf"(?:spilo-(?:cdp-)?|(?<![a-z])pg-?|(?:postgres|postgis|pgsql|percona)[\w-]*:|postgres(?:ql)?-?){_NUMBER}"
 )
-_DATABASES: Final = ("POSTGRES_DB", "POSTGRESQL_DATABASE", "PGDATABASE")
-_USERS: Final = ("POSTGRES_USER", "POSTGRESQL_USERNAME", "PGUSER")
+_PACKAGE: Final = re.compile(rf"\bpostgresql-?{_NUMBER}")
 _PGPOOL: Final[Mapping[str, str]] = {
     "PGPOOL_ENABLE_LOAD_BALANCING": "load_balance_mode",
     "PGPOOL_ENABLE_STATEMENT_LOAD_BALANCING": "statement_level_load_balance",
@@ -49,61 +51,40 @@ _PGBOUNCER: Final = (
 )
 
 
-def take_node_variable(
-    draft: Draft, node: DraftNode, hosts: set[str], at: At, assignment: tuple[str, str]
-) -> bool:
-    """Take a variable of a container that is a node; return whether an image makes a setting of it.
-
-    hosts: what the container is called. assignment: the variable's name and value.
-    """
-    key, value = assignment
-    if key in ("PATRONI_SCOPE", "SCOPE") and value:
-        draft.take(at, ("name",), cluster_name(value))
-    elif key in ("PATRONI_NAME", "REPMGR_NODE_NAME"):
-        draft.accept(at, f"the node {node.name}")
-    elif key in _ETCD_HOSTS and value:
-        for host in words_of(value):
-            name, port = host_and_port(host, 2379)
-            draft.dcs.setdefault(f"{name}:{port}", at)
-        draft.accept(at, f"dcs: {len(draft.dcs)} members of etcd")
-    elif key == "PATRONI_POSTGRESQL_CONNECT_ADDRESS":
-        node.hosts.add(host_and_port(value, 5432)[0])
-        draft.accept(at, f"the node {node.name}")
-    elif key in _DATABASES:
-        if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}", value) and value != "postgres":
-            draft.take(at, ("database",), value)
+def take_database(draft: Draft, container: Container) -> None:
+    """Take the application's database and role from a server's variables."""
+    if name := container.variable("POSTGRES_DB", "POSTGRESQL_DATABASE", "PGDATABASE"):
+        if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}", name) and name != "postgres":
+            draft.take(name.at, ("database",), str(name))
         else:
-            draft.leave_out(at, "every lab has that database, or cannot have one of that name")
-    elif key in _USERS:
-        reason = why_no_user(draft, value)
-        draft.leave_out(at, reason) if reason else draft.take(at, ("user",), value)
-    elif key in ("PGVERSION", "PG_VERSION", "PG_MAJOR"):
-        number = re.match(r"9\.\d|[1-9]\d(\.\d{1,2})?", value)
-        take_version(draft, number[0] if number else None, at)
-    else:
-        return _take_role(draft, node, hosts, at, assignment)
-    return True
+            draft.leave_out(name.at, "every lab has that database, or cannot have one of that name")
+    if user := container.variable("POSTGRES_USER", "POSTGRESQL_USERNAME", "PGUSER"):
+        reason = why_no_user(draft, user)
+        draft.leave_out(user.at, reason) if reason else draft.take(user.at, ("user",), str(user))
 
 
-def _take_role(draft: Draft, node: DraftNode, hosts: set[str], at: At, assignment: tuple[str, str]) -> bool:
-    """Take a variable of Bitnami's images: who starts as the primary, and how the servers replicate."""
-    key, value = assignment
-    if key == "REPMGR_PRIMARY_HOST":
-        if value in hosts:
-            node.role = "primary"
-        draft.accept(at, f"{value} starts as the primary")
-    elif key == "POSTGRESQL_REPLICATION_MODE":
-        node.role = "primary" if value in ("master", "primary") else None
-        draft.accept(at, f"{node.name} starts as the {node.role or 'standby'}")
-    elif key == "POSTGRESQL_NUM_SYNCHRONOUS_REPLICAS" and value not in ("", "0"):
-        draft.take(at, ("sync",), "on")
-    elif key in ("POSTGRESQL_MAX_CONNECTIONS", "POSTGRESQL_SHARED_PRELOAD_LIBRARIES") and value:
-        name = key.removeprefix("POSTGRESQL_").lower()
-        libraries = ",".join(library for library in words_of(value) if library != "repmgr")
-        take_parameters(draft, {name: libraries}, lambda _: at)
+def take_image_version(draft: Draft, container: Container) -> None:
+    """Take a server's PostgreSQL version from its variables, its Dockerfile or its image's tag."""
+    found: list[tuple[re.Match[str] | None, At]] = []
+    if chosen := container.variable("PGVERSION"):  # Spilo holds several versions
+        found.append((re.match(_NUMBER, chosen), chosen.at))
+    found.append((_TAG.search(container.base_image), container.base_image.at))
+    for run in container.stage.runs if container.stage else ():
+        found.append((_PACKAGE.search(run.text), At(run.file, run.text.count("\n") + 1, "RUN")))
+    arguments = [
+        value
+        for name, value in (container.build.get("args") or {}).items()
+        if re.fullmatch(r"(PG|POSTGRES\w*?)_?(VERSION|MAJOR)", name)
+    ]
+    for value in (container.variable("PG_VERSION", "PG_MAJOR"), *arguments):
+        if isinstance(value, Text):
+            found.append((re.match(_NUMBER, value), value.at))
+    found.append((_TAG.search(container.image), container.image.at))
+    number, at = next(((match[1], at) for match, at in found if match), (None, container.base_image.at))
+    if number is None:
+        draft.unknown(Fact.VERSION, "the image's name does not give it", at)
     else:
-        return False
-    return True
+        take_version(draft, number, at)
 
 
 def take_service_variable(draft: Draft, kind: str, at: At, key: str, value: str) -> bool:

@@ -1,102 +1,204 @@
-"""What a docker-compose.yml refers to: files it includes, its .env, env_file, and the Dockerfile of a build."""
+"""Loads Compose files into one project, as ``docker compose config`` does.
 
+Each file is interpolated, its services get their long form, ``extends`` and ``include`` are followed, and later files
+are merged over earlier ones. Every scalar stays a ``Text``, so a note can name its file and line.
+Source: Compose specification, "Merge", "Include" and "extends".
+"""
+
+# os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
+# ruff: noqa: PTH113
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
-from pydantic import JsonValue
+from ruamel.yaml import YAML
+from ruamel.yaml.nodes import MappingNode, Node, SequenceNode
 
-from outlast.config.document import Document, read_text
-from outlast.config.formats.env import parse_env
-from outlast.config.importers.base import At, Source, is_secret
-from outlast.errors import ConfigError
+from outlast.config.document import dotted
+from outlast.config.importers.base import At, Source
+from outlast.plugins.compose.importer.long_form import Replaced, Tree, as_list, as_mapping, long_form
+from outlast.plugins.compose.importer.variables import Text, interpolate, read_env_file
 
-_VARIABLE: Final = re.compile(r"\$\{(?P<name>\w+)(?::?[-?+](?P<default>[^}]*))?\}|\$(?P<bare>\w+)")
-_BASE_IMAGE: Final = re.compile(r"^FROM\s+(?:--\S+\s+)*(\S+)", re.MULTILINE | re.IGNORECASE)
+FILES_MAX: Final = 200
+"""Files that a project may load, repeats included, and the length of a chain of ``extends``."""
+
+_DEFAULT_NAMES: Final = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+_OVERRIDES: Final = (
+    *("compose.override.yml", "compose.override.yaml"),
+    *("docker-compose.override.yml", "docker-compose.override.yaml"),
+)
+_NOT_APPENDED: Final = ("command", "entrypoint", "test")
 
 
-@dataclass(frozen=True, slots=True)
-class ComposeFile:
-    """A compose file, read. variables: of the .env beside it, which Compose fills in."""
+@dataclass(slots=True)
+class LoadedProject:
+    """A loaded project.
 
-    document: Document
-    folder: Path
+    Attributes:
+        at: The ``services`` of its first file.
+        model: Its merged files.
+        variables: What its files were interpolated with.
+        override: The override file that was found beside the only file given.
+        missing: The paths in ``include`` and ``extends`` that name no file.
+    """
+
+    at: At
+    model: Tree
     variables: Mapping[str, str]
-
-    @classmethod
-    def read(cls, source: Source) -> ComposeFile:
-        """Return a file with its variables; a password is none of them. Raises ConfigError for what is no YAML."""
-        folder = Path(source.file).parent
-        beside = read_variables(folder / ".env")
-        variables = {key: value for key, (value, _) in beside.items() if not is_secret(key)}
-        return cls(source.yaml(), folder, variables)
-
-    def filled(self, text: object) -> str:
-        """Return a text with its variables filled in; one without value or default is empty."""
-
-        def value(match: re.Match[str]) -> str:
-            return self.variables.get(match["name"] or match["bare"]) or match["default"] or ""
-
-        return _VARIABLE.sub(value, "" if text is None else str(text))
-
-    def included(self) -> Iterator[Path]:
-        """Yield the files that its ``include`` names and that are there."""
-        entries = self.document.data.get("include")
-        for entry in entries if isinstance(entries, list) else ():
-            paths = entry.get("path") if isinstance(entry, dict) else entry
-            for path in paths if isinstance(paths, list) else [paths]:
-                file = self.folder / self.filled(path)
-                if path and file.is_file():
-                    yield file
-
-    def env_files(self, service: Mapping[str, JsonValue]) -> Iterator[tuple[At, str]]:
-        """Yield each variable of a service's ``env_file``, as the place that sets it and its value."""
-        entries = service.get("env_file")
-        for entry in entries if isinstance(entries, list) else [entries]:
-            path = entry.get("path") if isinstance(entry, dict) else entry
-            if path:
-                file = self.folder / self.filled(path)
-                for key, (value, line) in read_variables(file).items():
-                    yield At(str(file), line, key), self.filled(value)
-
-    def built_from(self, service: Mapping[str, JsonValue]) -> str:
-        """Return what tells what a service's ``build`` makes: its folder, its Dockerfile's name and base image."""
-        build = service.get("build")
-        entry: Mapping[str, JsonValue] = build if isinstance(build, dict) else {"context": build}
-        context, name = self.filled(entry.get("context")), self.filled(entry.get("dockerfile"))
-        if not context:
-            return ""
-        file = self.folder / context / (name or "Dockerfile")
-        images = _BASE_IMAGE.findall(read_text(file)) if file.is_file() else []
-        return " ".join([*images[-1:], name, Path(context).name])
+    override: str | None = None
+    missing: list[Text] = field(default_factory=list)
 
 
-def read_files(source: Source) -> Iterator[tuple[Source, ComposeFile]]:
-    """Yield a compose file and all that it includes, each once. Raises ConfigError naming the file."""
-    waiting, seen = [source], {Path(source.file).resolve()}
-    while waiting:
-        here = waiting.pop(0)
-        file = ComposeFile.read(here)
-        yield here, file
-        for path in file.included():
-            if path.resolve() not in seen:
-                seen.add(path.resolve())
-                waiting.append(Source.read(str(path)))
+def load_project(sources: Sequence[Source]) -> LoadedProject:
+    """Return the project of files that are given together. Raises ConfigError with file and line."""
+    first = Path(sources[0].file)
+    beside = [
+        first.with_name(name) for name in _OVERRIDES if len(sources) == 1 and first.name in _DEFAULT_NAMES
+    ]
+    override = next((str(path) for path in beside if os.path.isfile(path)), None)
+    variables = _with_env_files(os.environ, [first.parent / ".env"])
+    loader = _Loader()
+    model = loader.load(
+        [*sources, *([Source.read(override)] if override else [])], first.parent, variables, ()
+    )
+    at = next(
+        (key.at for key in model if key == "services" and isinstance(key, Text)), At(str(first), None, "")
+    )
+    return LoadedProject(at, model, variables, override, loader.missing)
 
 
-def read_variables(file: Path) -> dict[str, tuple[str, int]]:
-    """Return the variables of an env file with their lines; {} when there is none. What Compose would not read, and
-    what is not an assignment, is passed over: the file is not the one that is imported."""
-    if not file.is_file():
-        return {}
-    variables: dict[str, tuple[str, int]] = {}
-    for number, line in enumerate(read_text(file).splitlines(), start=1):
-        try:
-            variables |= {key: (value, number) for key, (value, _) in parse_env(line, file="").items()}
-        except ConfigError:
-            continue
-    return variables
+def _with_env_files(variables: Mapping[str, str], files: Sequence[Path]) -> dict[str, str]:
+    found: dict[str, str] = {}
+    for file in filter(os.path.isfile, files):
+        found |= read_env_file(file, variables)
+    return {**found, **variables}
+
+
+class _Loader:
+    def __init__(self) -> None:
+        self.missing: list[Text] = []
+        self._loaded = 0
+
+    def load(
+        self, sources: Sequence[Source], folder: Path, variables: Mapping[str, str], above: tuple[Path, ...]
+    ) -> Tree:
+        """Return the merged model of some files. above: the files that include them."""
+        model: Tree = {}
+        for source in sources:
+            tree = self._read(source, folder, variables)
+            services = tree.get("services")
+            if isinstance(services, dict):
+                tree["services"] = {
+                    name: self._extended(name, tree, folder, variables, ()) for name in services
+                }
+            for entry in as_list(tree.pop("include", None)):
+                included = self._included(entry, folder, variables, (*above, Path(source.file).resolve()))
+                model = _merged(model, {key: included[key] for key in included if key != "name"})
+            model = _merged(model, tree)
+        return model
+
+    def _read(self, source: Source, folder: Path, variables: Mapping[str, str]) -> Tree:
+        self._loaded += 1
+        if self._loaded > FILES_MAX:
+            raise At(source.file, None, "").error(f"the project loads more than {FILES_MAX} files")
+        source.yaml()  # refuses bad syntax, and bounds what aliases unfold to
+        tree = _value(YAML(typ="safe", pure=True).compose(source.text), source.file, (), variables)
+        return long_form(tree.value if isinstance(tree, Replaced) else tree, folder, variables)
+
+    def _source(self, path: Text, folder: Path) -> Source | None:
+        if os.path.isfile(folder / path):
+            return Source.read(os.path.normpath(folder / path))
+        self.missing.append(path)
+        return None
+
+    def _included(
+        self, entry: Any, folder: Path, variables: Mapping[str, str], above: tuple[Path, ...]
+    ) -> Tree:
+        entry = entry if isinstance(entry, dict) else {"path": entry}
+        paths = [path for path in as_list(entry.get("path")) if isinstance(path, Text)]
+        sources = [source for path in paths if (source := self._source(path, folder))]
+        if not sources:
+            return {}
+        if any(Path(source.file).resolve() in above for source in sources):
+            raise paths[0].at.error(
+                "includes a file that includes this one", hint="remove one of the two entries"
+            )
+        home = entry.get("project_directory")
+        own = folder / home if isinstance(home, str) else Path(sources[0].file).parent
+        env_files = [folder / str(file) for file in as_list(entry.get("env_file"))] or [own / ".env"]
+        return self.load(sources, own, _with_env_files(variables, env_files), above)
+
+    def _extended(
+        self, name: str, tree: Tree, folder: Path, variables: Mapping[str, str], chain: tuple[At, ...]
+    ) -> Any:
+        """Return a service merged over the one that it extends. chain: the ``extends`` that led here."""
+        service = tree["services"][name]
+        if not isinstance(service, dict) or not service.get("extends"):
+            return service
+        extends = (
+            service["extends"] if isinstance(service["extends"], dict) else {"service": service["extends"]}
+        )
+        base, file = extends.get("service"), extends.get("file")
+        at = next(key.at for key in service if key == "extends")
+        if at in chain or len(chain) > FILES_MAX:
+            raise at.error("extends itself", hint="remove one extends of the circle")
+        own = {key: value for key, value in service.items() if key != "extends"}
+        if isinstance(file, Text):
+            source = self._source(file, folder)
+            if source is None:
+                return own
+            folder = Path(source.file).parent
+            tree = self._read(source, folder, variables)
+        if not isinstance(base, str) or base not in as_mapping(tree.get("services")):
+            raise at.error(f"names no service of {file or 'this file'}")
+        inherited = _merged({}, self._extended(base, tree, folder, variables, (*chain, at)))
+        return _merged(inherited, own) | {
+            key: value for key, value in own.items() if isinstance(value, Replaced)
+        }
+
+
+def _value(node: Node, file: str, path: tuple[str | int, ...], variables: Mapping[str, str]) -> Any:
+    """Return a YAML node as dicts, lists, interpolated Text and None."""
+    tag = str(node.tag)
+    value: Any
+    if tag == "!reset":
+        return Replaced(None)
+    if isinstance(node, MappingNode):
+        value = {}
+        for key, below in node.value:
+            if key.value == "<<":
+                for item in as_list(_value(below, file, path, variables)):
+                    value = as_mapping(item) | value
+            elif not (str(key.value).startswith("x-") and not path):
+                at = At(file, key.start_mark.line + 1, dotted((*path, key.value)))
+                value.pop(key.value, None)
+                value[Text(key.value, at)] = _value(below, file, (*path, key.value), variables)
+    elif isinstance(node, SequenceNode):
+        value = [_value(item, file, (*path, index), variables) for index, item in enumerate(node.value)]
+    elif tag.endswith(":null"):
+        value = None
+    else:
+        value = interpolate(node.value, At(file, node.start_mark.line + 1, dotted(path)), variables)
+    return Replaced(value) if tag == "!override" else value
+
+
+def _merged(base: Any, over: Any, key: str = "") -> Any:
+    """Return one value merged over another: mappings by key, lists appended, anything else replaced."""
+    if isinstance(over, Replaced):
+        return _merged(None, over.value)
+    if isinstance(over, dict):
+        result = dict(as_mapping(base))
+        for name, value in over.items():
+            if isinstance(value, Replaced) and value.value is None:
+                result.pop(name, None)
+            elif value is not None or name not in result or key == "environment":
+                result[name] = _merged(result.get(name), value, name)
+        return result
+    if isinstance(over, list):
+        kept = base if isinstance(base, list) and key not in _NOT_APPENDED else []
+        return kept + [_merged(None, item) for item in over if item not in kept]
+    return over

@@ -1,0 +1,91 @@
+"""The configuration files and scripts that a container gets from mounts, configs and its Dockerfile."""
+
+# os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
+# ruff: noqa: PTH112, PTH113, PTH118, PTH119, PTH207
+from __future__ import annotations
+
+import glob
+import os
+import re
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import islice
+from typing import Final
+
+from outlast.config.importers.base import Source
+from outlast.errors import ConfigError
+from outlast.plugins.compose.importer.shell import embedded
+from outlast.plugins.compose.importer.variables import Text
+
+_FOLDER_FILES_MAX: Final = 200
+CONFIGURATION: Final = re.compile(
+    r"\.(ya?ml|conf|cfg|ini|sh|bash|sql|te?m?pl|template|j2)(\.\w+)?$|entrypoint"
+)
+_CONFIGURATION_FOLDER: Final = re.compile(
+    r"(initdb\.d|conf(\.d|igs?)?|scripts|^/etc/(patroni|postgresql))/?$"
+)
+_HOST_FOLDER: Final = re.compile(r"/(etc|var|run|var/run|var/lib/docker|(proc|sys|dev)(/.*)?)?")
+"""What monitoring agents mount. It is not part of the project, so it is not read."""
+
+
+@dataclass(frozen=True)
+class ContainerFile:
+    """A file that a container gets from the project.
+
+    Attributes:
+        target: Its path in the container.
+        origin: Its path in the project, or its content, with the place that names it.
+        is_inline: Whether origin is the content.
+    """
+
+    target: str
+    origin: Text
+    is_inline: bool = False
+
+    @property
+    def name(self) -> str:
+        """Its name in the container."""
+        return os.path.basename(self.target)
+
+    @cached_property
+    def source(self) -> Source | None:
+        """Its content, or None if it is missing, too large or not text."""
+        try:
+            return embedded(self.origin) if self.is_inline else Source.read(str(self.origin))
+        except ConfigError:
+            return None
+
+
+def copied_files(origin: Text, target: str) -> list[ContainerFile]:
+    """Return the files of one ``COPY``, whose origin may hold wildcards."""
+    found = []
+    for path in sorted(islice(glob.iglob(origin), _FOLDER_FILES_MAX)) or [str(origin)]:
+        into_folder = not os.path.isdir(path) and (target.endswith(("/", "/.", ".d")) or path != origin)
+        found += mounted_files(
+            Text(path, origin.at), os.path.join(target, os.path.basename(path)) if into_folder else target
+        )
+    return found
+
+
+def mounted_files(origin: Text, target: str) -> list[ContainerFile]:
+    """Return a file, or the configuration in a directory and its subdirectories, by its path in the container."""
+    target = os.path.normpath(target)
+    if not os.path.isdir(origin):
+        is_wanted = (
+            CONFIGURATION.search(origin)
+            or CONFIGURATION.search(target)
+            or _CONFIGURATION_FOLDER.search(target)
+        )
+        return [ContainerFile(target, origin)] if is_wanted else []
+    if _HOST_FOLDER.fullmatch(origin) or os.path.isfile(f"{origin}/PG_VERSION"):
+        return []
+    paths = [
+        path
+        for depth in ("*", "*/*")
+        for path in sorted(islice(glob.iglob(depth, root_dir=origin), _FOLDER_FILES_MAX))
+    ]
+    return [
+        ContainerFile(os.path.join(target, path), Text(os.path.join(origin, path), origin.at))
+        for path in paths
+        if CONFIGURATION.search(os.path.basename(path)) and os.path.isfile(os.path.join(origin, path))
+    ]

@@ -1,0 +1,112 @@
+"""What a service's Dockerfile shows of its image: base, command, variables and copied files.
+
+Source: Dockerfile reference.
+"""
+
+# os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
+# ruff: noqa: PTH113, PTH118
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Final
+
+from outlast.config.importers.base import At, Source, is_secret
+from outlast.plugins.compose.importer.long_form import Tree, as_mapping
+from outlast.plugins.compose.importer.shell import embedded, expand, split_words, without_comments
+from outlast.plugins.compose.importer.variables import Text
+
+_INSTRUCTION: Final = re.compile(
+    r"^[ \t]*(FROM|ARG|ENV|COPY|ADD|WORKDIR|CMD|ENTRYPOINT|RUN)[ \t]+((?:\\[ \t]*\n\s*|.)*)",
+    re.MULTILINE | re.IGNORECASE,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class BuildStage:
+    """A build stage, with what it inherits from earlier ones.
+
+    Attributes:
+        base: The image that it starts from.
+        entrypoint: Its ``ENTRYPOINT``, if it has one.
+        command: Its ``CMD``, if it has one.
+        env: Its variables.
+        copies: The source of each ``COPY``, as a path that may hold wildcards, with the target.
+        runs: Its ``RUN`` instructions.
+        workdir: Its working directory.
+    """
+
+    base: Text
+    entrypoint: Source | None = None
+    command: Source | None = None
+    env: Mapping[str, Text] = field(default_factory=dict)
+    copies: tuple[tuple[Text, str], ...] = ()
+    runs: tuple[Source, ...] = ()
+    workdir: str = "/"
+
+
+def read_stage(build: Tree) -> BuildStage | None:
+    """Return the stage that a service's ``build`` makes, or None if its Dockerfile is not there."""
+    context = Path(str(build.get("context") or build["folder"]))
+    inline, path = build.get("dockerfile_inline"), context / str(build.get("dockerfile") or "Dockerfile")
+    if not isinstance(inline, Text) and not os.path.isfile(path):
+        return None
+    source = embedded(inline) if isinstance(inline, Text) else Source.read(str(path))
+    text = without_comments(source.text)
+    given = {name: value for name, value in as_mapping(build.get("args")).items() if isinstance(value, str)}
+    arguments, stages, name = dict(given), dict[str, BuildStage](), ""
+    for match in _INSTRUCTION.finditer(text):
+        word, at = match[1].upper(), At(source.file, text.count("\n", 0, match.start()) + 1, match[1])
+        rest = re.sub(r"\\[ \t]*\n", " ", match[2])
+        known = {**arguments, **(stages[name].env if stages else {})}
+        words = [part for part in _words(expand(rest, known)) if not part.startswith("--")]
+        if word == "ARG":
+            arguments |= dict(part.split("=", 1) for part in words if "=" in part) | given
+        elif word == "FROM" and words:
+            name = words[2].lower() if words[2:] else str(at.line)
+            stages[name] = stages.get(words[0].lower()) or BuildStage(Text(words[0], at))
+        elif stages and (whole := re.fullmatch(r"--from=(\S+)\s+/\s+/\s*", rest)) and whole[1] in stages:
+            stages[name] = replace(stages[name], base=stages[whole[1]].base, runs=stages[whole[1]].runs)
+        elif stages and words and "--from=" not in rest:
+            stages[name] = _applied(stages[name], Text(word, at), rest, words, context)
+    return stages.get(str(build.get("target") or name).lower())
+
+
+def _words(text: str) -> list[str]:
+    """Return the arguments of an instruction in exec form or in shell form."""
+    try:
+        return [str(word) for word in json.loads(text)] if text.startswith("[") else split_words(text)
+    except (ValueError, RecursionError):
+        return split_words(text)
+
+
+def _applied(stage: BuildStage, word: Text, rest: str, words: list[str], context: Path) -> BuildStage:
+    at = word.at
+    line = embedded(Text(" ".join(_words(rest)) if rest.startswith("[") else rest, at))
+    if word == "ENTRYPOINT":
+        return replace(stage, entrypoint=line)
+    if word == "CMD":
+        return replace(stage, command=line)
+    if word == "RUN":
+        return replace(stage, runs=(*stage.runs, line))
+    if word == "WORKDIR":
+        return replace(stage, workdir=os.path.join(stage.workdir, words[0]))
+    if word == "ENV":
+        pairs = (
+            [part.partition("=")[::2] for part in words]
+            if "=" in words[0]
+            else [(words[0], " ".join(words[1:]))]
+        )
+        own = {key: Text(value, replace(at, key=key)) for key, value in pairs if not is_secret(key)}
+        return replace(stage, env={**stage.env, **own})
+    target = os.path.join(stage.workdir, words[-1])
+    copies = [
+        (Text(os.path.normpath(context / part.lstrip("/")), at), target)
+        for part in words[:-1]
+        if "://" not in part and not part.startswith("<<")
+    ]
+    return replace(stage, copies=(*stage.copies, *copies))

@@ -1,0 +1,131 @@
+"""Gives each part of a Compose file one form, with paths resolved, so that files can be merged by key.
+
+Source: Compose specification, "Services".
+"""
+
+# os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
+# ruff: noqa: PTH111, PTH118
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, TypeAlias
+
+from outlast.config.importers.base import At
+from outlast.plugins.compose.importer.variables import Text
+
+Tree: TypeAlias = dict[Any, Any]
+"""A mapping of a Compose file. Its keys and scalars are ``Text``."""
+
+
+@dataclass(frozen=True, slots=True)
+class Replaced:
+    """A value tagged ``!override``, or None for ``!reset``. It replaces what earlier files have."""
+
+    value: Any
+
+
+def as_list(value: Any) -> list[Any]:
+    """Return a list as it is, nothing as an empty list, and any other value as a list of one."""
+    return value if isinstance(value, list) else [] if value is None else [value]
+
+
+def as_mapping(value: Any) -> Tree:
+    """Return a mapping as it is, and an empty one for any other value."""
+    return value if isinstance(value, dict) else {}
+
+
+def long_form(tree: Tree, folder: Path, variables: Mapping[str, str]) -> Tree:
+    """Return a file in which lists that Compose merges by key are mappings. Raises ConfigError for a bad service."""
+    forms: dict[str, Callable[[Any], Any]] = {
+        "environment": lambda value: _assignments(value, variables),
+        "env_file": lambda value: [_env_file(entry, folder, variables) for entry in as_list(value)],
+        "build": lambda value: _build(value, folder, variables),
+        "volumes": lambda value: dict(_volume(entry, folder) for entry in as_list(value)),
+        "configs": lambda value: dict(_config(entry, "/") for entry in as_list(value)),
+        "secrets": lambda value: dict(_config(entry, "/run/secrets/") for entry in as_list(value)),
+        "networks": _by_name,
+        "depends_on": _by_name,
+    }
+    for name, services in tree.items():
+        if name == "services" and not isinstance(services, dict | Replaced | None):
+            raise name.at.error("must be a mapping of services")
+    for name, service in _entries(tree.get("services")):
+        if not isinstance(service, dict):
+            raise name.at.error("must be a mapping, such as {image: postgres}")
+        for key, value in service.items():
+            if key in forms and (inner := value.value if isinstance(value, Replaced) else value) is not None:
+                try:
+                    service[key] = (
+                        Replaced(forms[key](inner)) if isinstance(value, Replaced) else forms[key](inner)
+                    )
+                except (AttributeError, KeyError, TypeError) as error:
+                    raise key.at.error(
+                        "has a form that Compose does not accept",
+                        hint="docker compose config checks the file",
+                    ) from error
+    for _, config in (*_entries(tree.get("configs")), *_entries(tree.get("secrets"))):
+        if isinstance(as_mapping(config).get("file"), Text):
+            config["file"] = _path(config["file"], folder)
+    return tree
+
+
+def _entries(section: Any) -> list[tuple[Text, Any]]:
+    """Return the entries of a top-level section that have a value, without their tags."""
+    entries = as_mapping(section.value if isinstance(section, Replaced) else section).items()
+    plain = [(name, value.value if isinstance(value, Replaced) else value) for name, value in entries]
+    return [(name, value) for name, value in plain if value is not None]
+
+
+def _path(text: Text, folder: Path) -> Text:
+    return Text(os.path.normpath(folder / os.path.expanduser(text)), text.at, text.unset)
+
+
+def _by_name(value: Any) -> Tree:
+    return value if isinstance(value, dict) else dict.fromkeys(as_list(value))
+
+
+def _assignments(value: Any, variables: Mapping[str, str]) -> Tree:
+    """Return ``environment`` or build ``args`` by name. A name without a value takes the project's."""
+    pairs = list(as_mapping(value).items())
+    for entry in () if isinstance(value, dict) else as_list(value):
+        name, equals, text = entry.partition("=")
+        at = At(entry.at.file, entry.at.line, f"{entry.at.key.rpartition('.')[0]}.{name}")
+        pairs.append((Text(name, at), Text(text, at, entry.unset) if equals else None))
+    return {
+        name: Text(variables[name], name.at) if text is None and name in variables else text
+        for name, text in pairs
+    }
+
+
+def _env_file(entry: Any, folder: Path, variables: Mapping[str, str]) -> Tree:
+    entry = entry if isinstance(entry, dict) else {"path": entry}
+    return {**entry, "path": _path(entry["path"], folder), "variables": variables}
+
+
+def _build(value: Any, folder: Path, variables: Mapping[str, str]) -> Tree:
+    build = dict(value) if isinstance(value, dict) else {"context": value}
+    if "context" in build:
+        build["context"] = _path(build["context"], folder)
+    if not isinstance(build.get("args"), Replaced | None):
+        build["args"] = _assignments(build["args"], variables)
+    return build | {"folder": str(folder)}
+
+
+def _volume(entry: Any, folder: Path) -> tuple[str, Replaced]:
+    """Return a mount's target and its source: a path for a bind mount, else the volume's name or nothing."""
+    if isinstance(entry, dict):
+        target = entry["target"]
+        source, is_bind = entry.get("source") or Text("", target.at), entry.get("type") == "bind"
+    else:
+        parts = entry.split(":")
+        source, target = Text(parts[0] if parts[1:] else "", entry.at, entry.unset), parts[:2][-1]
+        is_bind = source.startswith((".", "/", "~"))
+    return target.rstrip("/"), Replaced({"path": _path(source, folder)} if is_bind else {"volume": source})
+
+
+def _config(entry: Any, below: str) -> tuple[str, Text]:
+    source = entry["source"] if isinstance(entry, dict) else entry
+    return os.path.join(below, as_mapping(entry).get("target") or source), Text(source, source.at)

@@ -1,0 +1,175 @@
+"""Decides what a container is for: a PostgreSQL server, a program beside the servers, a job, or something else.
+
+The command decides first, because one image often serves several purposes. Then come the image, the scripts, the
+volumes and variables, and last the service's name.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import Final
+
+from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.readers import MANAGED, ContainerRole
+from outlast.plugins.compose.importer.shell import runs
+
+SERVER: Final = "server"
+JOB: Final = "job"
+OTHER: Final = "other"
+
+STOCK_IMAGE: Final = re.compile(
+    r"postgres|postgis/postgis|(pgvector|ankane)/pgvector|timescale/timescaledb(-ha)?|citusdata/(citus|pg_auto_failover)"
+    r"|bitnami\w*/postgresql(-repmgr)?|zalando/spilo-\w+|acid/spilo-[\w-]+|percona/percona-distribution-postgresql"
+)
+"""Images whose documentation says how they configure a server. Any other may hold configuration of its own."""
+
+_POSTGRESQL: Final = re.compile(
+    r"postgres(?!t)|postgis|pgsql|timescale|pgvector|patroni|spilo|repmgr"
+    r"|pg_?-?auto_?-?failover|pgaf|citus|stolon|pgedge|paradedb"
+)
+_PROGRAMS: Final = {
+    OTHER: r"pgadmin\d?|adminer|pgweb|ivory|postgrest|postgres-meta|pghero|pgwatch\d?"
+    r"|etcd-?(?:keeper|manager|browser|viewer|workbench)"
+    r"|(?:node|redis|blackbox|haproxy|pgbackrest)[-_]exporter|keepalived|stolon-(?:sentinel|proxy)",
+    "exporter": r"[\w-]*exporter",
+    "pooler": r"pgcat|odyssey|pgdog|supavisor|pgagroal",
+    "haproxy": r"haproxy",
+    "pgbouncer": r"pgbouncer",
+    "pgpool": r"pgpool\w*",
+    "etcd": r"etcd",
+    "consul": r"consul",
+    "zookeeper": r"zookeeper",
+    "alertmanager": r"alertmanager",
+    "prometheus": r"prometheus",
+    "grafana": r"grafana",
+}
+"""The programs of each kind, as commands and as words in the names of images and services."""
+
+_JOB_NAME: Final = re.compile(
+    r"(?<![a-z])(backups?|barman|(pg)?backrest|(pg)?dump|restore|init|setup|bootstrap|seed|migrat\w+|client|cli|psql|pgbench|tests?|base|builder)(?![a-z])"
+)
+_DATABASE_NAME: Final = re.compile(
+    r"(?<![a-z])(pg|db|patroni(?![-_]?[a-z])|postgres\w*|database|node|primary|master|replica|standby|slave)(?![a-z])"
+)
+_CLIENT_VARIABLE: Final = re.compile(
+    r"PGHOST|(POSTGRES(QL)?|PG|DB|DATABASE)_(HOST|URL|URI|DSN)|\w*DATASOURCE_URL"
+)
+_SERVER_VARIABLE: Final = re.compile(r"PGDATA|POSTGRES(QL)?_(PASSWORD|REPLICATION_MODE|HOST_AUTH_METHOD)")
+_IDLE: Final = runs(r"sleep[ \t]+inf\w*|tail[ \t]+-[fF]|s?sshd|init|systemd|supervisord|runsvdir")
+
+
+def purpose_of(container: Container, role: ContainerRole | None, starts: Iterable[str]) -> str:
+    """Return ``SERVER``, ``JOB``, ``OTHER`` or the kind of a program, such as ``haproxy``.
+
+    Args:
+        container: The container.
+        role: Its strongest role under any manager, should it be a server.
+        starts: Regular expressions for the commands that start a server.
+    """
+    start = runs("|".join((*starts, "stolon-keeper")))
+    for command in (container.own_command, container.command):
+        text = " ".join(part.text.strip() for part in command)
+        if start.search(text) and not re.search(r"\.sh\s+(haproxy|etcd)\b", text):
+            return _server_or_job(container, text)
+        for kind, program in _PROGRAMS.items():
+            if runs(program).search(text) or re.search(rf"\.sh\s+({program})(\s|$)", text):
+                return OTHER if re.search(r"etcd\s+(gateway|grpc-proxy)", text) else kind
+    for kind in () if container.find(start) else ("pgpool", "haproxy", "pgbouncer", "etcd"):
+        if container.find(runs(_PROGRAMS[kind])) and not container.unseen_scripts and container.command:
+            return kind
+    is_managed = role is not None and role.strength >= MANAGED
+    is_postgresql = _POSTGRESQL.search(container.labels) is not None
+    has_identity = container.keeps_data or (role is not None and bool(role.name))
+    named = _program_in(container.labels)
+    if named and not (has_identity and is_postgresql):
+        return (
+            JOB
+            if named == "etcd" and container.find(runs("etcdctl")) and not container.find(runs("etcd"))
+            else named
+        )
+    if not has_identity and not container.find(runs("pg_basebackup")):
+        named = _program_in(container.name.lower())
+        if (
+            named
+            and not any(map(STOCK_IMAGE.fullmatch, container.repositories))
+            and _may_be_anything(container, named)
+        ):
+            return named
+    if container.find(start):
+        return JOB if not has_identity and _JOB_NAME.search(container.name.lower()) else SERVER
+    return _by_circumstance(
+        container, is_postgresql=is_postgresql, is_managed=is_managed, has_identity=has_identity
+    )
+
+
+def _server_or_job(container: Container, command: str) -> str:
+    """Tell a server from a job that starts one only for a moment, or only prepares one."""
+    stops = re.search(r"pg_ctl\b[^;&\n]*\bstop\W*$", command)
+    return (
+        JOB
+        if stops
+        or (
+            not container.keeps_data
+            and _JOB_NAME.search(container.name.lower())
+            and not container.own_command
+        )
+        else SERVER
+    )
+
+
+def _may_be_anything(container: Container, kind: str) -> bool:
+    """Return whether a container's name is all that there is to go by, or its Dockerfile agrees with it."""
+    if container.stage is not None:
+        return any(
+            re.search(_PROGRAMS[kind], part.text) for part in (*container.stage.runs, *container.startup)
+        )
+    return (
+        not container.image
+        or bool(container.build or _POSTGRESQL.search(container.labels))
+        or (not container.own_command and kind != "grafana")
+    )
+
+
+def _program_in(names: str) -> str | None:
+    for kind, program in _PROGRAMS.items():
+        if re.search(rf"(?<![a-z])(?:{program})(?![a-z])", names):
+            return JOB if kind != OTHER and _JOB_NAME.search(names.replace("base", "")) else kind
+    return None
+
+
+def _by_circumstance(
+    container: Container, *, is_postgresql: bool, is_managed: bool, has_identity: bool
+) -> str:
+    """Decide for a container in whose visible commands nothing starts a server."""
+    name = container.name.lower()
+    is_client = any(_CLIENT_VARIABLE.fullmatch(key) and value for key, value in container.env.items())
+    command = " ".join(part.text.strip() for part in container.command)
+    only_options = not command or command.startswith("-")
+    is_stock = any(map(STOCK_IMAGE.fullmatch, container.repositories))
+    if not only_options and not container.unseen_scripts:
+        is_host = (
+            container.find(_IDLE) and (container.keeps_data or is_managed) and not _JOB_NAME.search(name)
+        )
+        if is_host and not is_client and (is_postgresql or container.keeps_data):
+            return SERVER
+        if is_stock or container.stage is not None or not has_identity or _JOB_NAME.search(name):
+            return JOB if is_postgresql or container.keeps_data else OTHER
+        return JOB if container.find(runs(r"pg_\w+|psql|pgb\w+|chown|chmod|patronictl|repmgr")) else SERVER
+    if only_options and is_stock:
+        return SERVER
+    is_backup = re.search(r"backup|barman|dump|client", container.labels) or _JOB_NAME.search(name)
+    if (
+        is_backup and not (has_identity and not is_client and is_postgresql and not _JOB_NAME.search(name))
+    ) or (is_client and not has_identity):
+        return JOB if is_postgresql or container.keeps_data else OTHER
+    if container.keeps_data or (has_identity and container.stage is None):
+        return SERVER
+    published = str([container.service.get(key) for key in ("ports", "expose", "healthcheck")])
+    looks_like_one = bool(_DATABASE_NAME.search(name) or re.search(r"5432'|pg_isready", published))
+    has_variables = any(map(_SERVER_VARIABLE.fullmatch, container.env))
+    if is_postgresql:
+        is_built_on_it = container.stage is not None and _POSTGRESQL.search(container.base_image)
+        return SERVER if looks_like_one or has_variables or is_managed or is_built_on_it else OTHER
+    is_unseen = container.stage is None and (is_managed or container.build or not container.image)
+    return SERVER if is_unseen and looks_like_one and (has_variables or is_managed) else OTHER

@@ -1,0 +1,126 @@
+"""Sorts a project's servers into clusters, and picks the one to import."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.config.importers.base import shown
+from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.purpose import SERVER, purpose_of
+from outlast.plugins.compose.importer.readers import CONTAINER_READERS, MANAGED, ContainerRole
+from outlast.plugins.postgres.importers.draft import Draft
+
+_UNSUPPORTED: Final = {
+    "Stolon": r"stolon|STKEEPER_",
+    "Spock": r"pgedge|\bspock\b",
+    "pglogical": r"pglogical",
+    "BDR": r"\bbdr\b|\bpgd\b",
+    "Bucardo": r"bucardo",
+    "Citus without a failover manager": r"\bcitus\b",
+    "Pacemaker": r"pacemaker|corosync",
+    "EDB Failover Manager": r"\befm\b",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Classified:
+    """A container with its purpose. A server also has a system, and a role in it."""
+
+    container: Container
+    purpose: str
+    system: str
+    role: ContainerRole
+
+
+def classify(containers: Sequence[Container]) -> list[Classified]:
+    """Return what each container is, by the reader that has the strongest evidence."""
+    readers = CONTAINER_READERS.items()
+    members = []
+    for container in containers:
+        roles = [(name, role) for name, reader in readers if (role := reader.role(container, containers))]
+        system, role = max(
+            roles, key=lambda entry: entry[1].strength, default=("", ContainerRole(0, container.at))
+        )
+        members.append(
+            Classified(
+                container, purpose_of(container, role, [reader.starts for _, reader in readers]), system, role
+            )
+        )
+    return members
+
+
+def select_cluster(members: Sequence[Classified], draft: Draft) -> list[Classified]:
+    """Return the nodes of the cluster to import, and note why other servers are left out.
+
+    Raises ConfigError if there are several clusters and ``--cluster`` names none of them.
+    """
+    servers = [member for member in members if member.purpose == SERVER and member.role.kind == "node"]
+    for member in servers:
+        if member.role.excluded:
+            draft.leave_out(member.container.at, member.role.excluded)
+            draft.warn(member.container.at, f"{member.container.name} is left out: {member.role.excluded}")
+    groups = _groups([member for member in servers if not member.role.excluded])
+    clusters = {
+        name: group for name, group in groups.items() if len(group) > 1 or group[0].role.strength >= MANAGED
+    }
+    if not groups:
+        return []
+    if draft.options.cluster in groups:
+        clusters = groups
+    if not clusters and len(groups) > 1:
+        if draft.options.system and not draft.options.cluster:
+            draft.warn(
+                servers[0].container.at,
+                "nothing shows replication between the servers; --system makes them one cluster",
+            )
+            return [group[0] for group in groups.values()]
+        _refuse_independent(groups, draft)
+    chosen = groups[
+        draft.select({name: group[0].container.at for name, group in (clusters or groups).items()})
+    ]
+    _find_unsupported(chosen, draft)
+    for name, group in groups.items():
+        for member in group if group is not chosen else ():
+            draft.leave_out(member.container.at, f"a server of {shown(name)}, not of this cluster")
+            if name not in clusters and member.role.cluster != member.container.name and not draft.selected:
+                draft.warn(
+                    member.container.at,
+                    f"{member.container.name} is left out: it seems to be a standby outside the cluster",
+                )
+    return chosen
+
+
+def _groups(nodes: Sequence[Classified]) -> dict[str, list[Classified]]:
+    """Return the nodes by cluster. One whose cluster is not stated joins the only one of its manager."""
+    groups: dict[tuple[str, str], list[Classified]] = {}
+    for member in nodes:
+        stated = {other.role.cluster for other in nodes if other.system == member.system} - {""}
+        cluster = member.role.cluster or (stated.pop() if len(stated) == 1 else "")
+        groups.setdefault((member.system, cluster), []).append(member)
+    names = [cluster for _, cluster in groups]
+    return {
+        cluster if cluster and names.count(cluster) == 1 else group[0].container.name: group
+        for (_, cluster), group in groups.items()
+    }
+
+
+def _refuse_independent(groups: dict[str, list[Classified]], draft: Draft) -> None:
+    servers = [group[0] for group in groups.values()]
+    _find_unsupported(servers, draft)
+    found = "".join(f"; they use {name}, which no lab runs" for name in draft.unsupported)
+    raise servers[1].container.at.error(
+        f"nothing shows physical replication between the servers {', '.join(groups)}{found}",
+        hint="--cluster NAME imports one of them; if they are one cluster, name its manager with --system",
+    )
+
+
+def _find_unsupported(nodes: Sequence[Classified], draft: Draft) -> None:
+    for member in nodes:
+        container = member.container
+        words = " ".join([container.labels, *container.env, *(script.text for script in container.startup)])
+        for name, pattern in _UNSUPPORTED.items():
+            if member.role.strength < MANAGED and re.search(pattern, words):
+                draft.unsupported_manager(name, container.at)

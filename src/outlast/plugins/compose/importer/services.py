@@ -1,0 +1,115 @@
+"""Reads the containers beside the servers, and the ports that a project publishes."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.config.importers.base import At, shown
+from outlast.config.importers.registry import IMPORTERS
+from outlast.errors import ConfigError
+from outlast.plugins.compose.importer.compose_environment import take_service_variable
+from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.long_form import as_list
+from outlast.plugins.compose.importer.readers import ContainerCluster
+from outlast.plugins.postgres.importers.draft import Draft
+
+PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
+SERVICES: Final = (*PROXIES, "exporter", "prometheus", "alertmanager", "grafana")
+_HAPROXY_PORTS: Final = {5000: "", 5001: "/read", 7000: "/stats"}
+_SERVICE_PORTS: Final = (6432, 9999, 5432, 9187, 9090, 9093, 3000)
+
+
+def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
+    """Take the first container of a kind as the lab's service, with the configuration that it gets."""
+    container = containers[0]
+    name = draft.service(kind, container.name, container.at)
+    draft.accept(container.at, f"a service of kind {kind}")
+    for other in containers[1:]:
+        draft.change(other.at, f"the lab has one {kind}, {name}")
+    if kind in PROXIES:
+        _take_configuration(draft, kind, container)
+    for published, target, entry in _ports(container):
+        purpose = (
+            (draft.binds or _HAPROXY_PORTS).get(target)
+            if kind == "haproxy"
+            else ""
+            if target in _SERVICE_PORTS
+            else None
+        )
+        _take_port(draft, None if purpose is None else name + purpose, published, entry, container)
+
+
+def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
+    source = container.configuration(IMPORTERS[kind].fits) if kind in IMPORTERS else None
+    if source is not None:
+        before = list(draft.nodes)
+        try:
+            IMPORTERS[kind].read(source, draft)
+        except ConfigError as error:  # often a template, which the container fills in when it starts
+            draft.warn(
+                At(source.file, error.line, error.key or ""),
+                f"{error.reason}, so the lab's {kind} may lack settings of this file",
+            )
+        for node in draft.nodes[len(before) :] if before else ():
+            draft.warn(
+                node.at,
+                f"{kind} names the server {node.name}, which is not a node of this project; it is left out",
+            )
+        if before:
+            del draft.nodes[len(before) :]
+    elif kind == "pgpool":
+        draft.warn(
+            container.at,
+            f"no file gives {container.name} a failover command, but the lab's promotes a standby",
+        )
+    taken = [
+        take_service_variable(draft, kind, value.at, key, str(value)) for key, value in container.env.items()
+    ]
+    if (
+        source is None
+        and not any(taken)
+        and not any(key.startswith(f"{kind.upper()}_") for key in container.env)
+    ):
+        draft.warn(
+            container.at,
+            f"the configuration of {container.name} cannot be seen, so the lab's differs; import that file too",
+        )
+
+
+def take_node_ports(draft: Draft, cluster: ContainerCluster) -> None:
+    """Take the ports at which the servers are published."""
+    for container, nodes in cluster.nodes.items():
+        for published, target, entry in _ports(container):
+            purpose = {5432: "", 8008: "/rest" if draft.system == "patroni" else None}.get(target)
+            _take_port(
+                draft, None if purpose is None else nodes[0].name + purpose, published, entry, container
+            )
+
+
+def _take_port(draft: Draft, name: str | None, published: int, entry: object, container: Container) -> None:
+    at = getattr(entry, "at", container.place("ports"))
+    in_use = [value for path, (value, _) in draft.settings.items() if path[0] == "ports"]
+    if (
+        name is None
+        or not 1024 <= published <= 65535
+        or published in in_use
+        or ("ports", name) in draft.settings
+    ):
+        draft.leave_out(at, f"{shown(entry)}: the lab publishes no such port, or a free one")
+    else:
+        draft.take(at, ("ports", name), published)
+
+
+def _ports(container: Container) -> list[tuple[int, int, object]]:
+    """Return the published port and the container's port of each entry of ``ports``; 0 for one that is not stated."""
+    found = []
+    for entry in as_list(container.service.get("ports")):
+        parts = (
+            [entry.get("published"), entry.get("target")]
+            if isinstance(entry, dict)
+            else ["", *str(entry).split("/")[0].split(":")][-2:]
+        )
+        published, target = (int(str(part)) if re.fullmatch("[0-9]{1,5}", str(part)) else 0 for part in parts)
+        found.append((published, target, entry))
+    return found

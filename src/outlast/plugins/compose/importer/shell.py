@@ -1,0 +1,96 @@
+"""Reads shell commands and scripts as text. Nothing is executed."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from outlast.config.importers.base import Source, is_secret
+from outlast.plugins.compose.importer.variables import HIDDEN, TEXT_MAX, Text
+
+_VARIABLE: Final = re.compile(
+    r"\$\{(?P<name>\w+)(?:(?P<how>:?[-=?])(?P<default>[^{}]*))?\}|\$(?P<bare>[A-Za-z_]\w*)"
+)
+_ASSIGNMENT: Final = re.compile(
+    r"""^[ \t]*(?:export |readonly |local )?(\w+)=["']?([^\s"'`(]*)["']?[ \t]*$""", re.MULTILINE
+)
+_HERE_DOCUMENT: Final = re.compile(
+    r"""<<-?[ \t]*["']?(\w+)["']?[^\n]*\n(.*?)^[ \t]*\1[ \t]*$""", re.MULTILINE | re.DOTALL
+)
+_COMMAND_START: Final = (
+    r"""(?:^|[;&|(]|\bcommand=|\s-\w{0,3}c\s)[ \t"']*"""
+    r"(?:(?:exec|then|do|else|if|until|while|!|env|nohup|sudo|su|runuser"
+    r"|dumb-init|tini|python3?|bash|sh|(?:gosu|su-exec|chpst|-u)[ \t]+\S+"
+    r"""|/bin/\w*sh|-[-\w]*|\w+=\S*)[ \t]+["']?){0,8}(?:[\w./${}*-]*/)?"""
+)
+
+
+def runs(program: str) -> re.Pattern[str]:
+    """Return a pattern that finds a program where a script runs it, not where it only names it."""
+    return re.compile(
+        rf"""{_COMMAND_START}(?P<program>{program})(?=[\s;&"')]|$)(?![ \t]*[=:]|[ \t]+--(?:version|help))""",
+        re.MULTILINE,
+    )
+
+
+def embedded(text: Text) -> Source:
+    """Return a value of a file as a source whose line numbers are that file's."""
+    is_block = "\n" in text
+    return Source(text.at.file, "\n" * ((text.at.line or 1) - 1 + is_block) + text)
+
+
+def without_comments(text: str) -> str:
+    """Return a script with its comment lines left empty."""
+    return re.sub(r"(?m)^[ \t]*(#|-- ).*$", "", text.replace("\r\n", "\n"))
+
+
+def split_words(text: str) -> list[str]:
+    """Return the words of a command. Quotes that do not close are kept."""
+    try:
+        return shlex.split(text)
+    except ValueError:
+        return text.split()
+
+
+def expand(text: str, variables: Mapping[str, str]) -> str:
+    """Return a script or template with known variables and defaults filled in. Other variables stay as they are."""
+    room = TEXT_MAX
+
+    def value(match: re.Match[str]) -> str:
+        nonlocal room
+        name = match["name"] or match["bare"]
+        if is_secret(name):
+            return HIDDEN
+        found = variables.get(name)
+        if not found and (match["how"] or "?")[-1] != "?":
+            found = match["default"]
+        room -= len(found or "")
+        return match[0] if found is None or "\n" in found or room < 0 else found
+
+    return _VARIABLE.sub(value, text)
+
+
+def expand_script(text: str, variables: Mapping[str, str]) -> str:
+    """Like ``expand``, and also fill in the variables that the script sets to one value."""
+    values: dict[str, set[str]] = {}
+    for name, value in _ASSIGNMENT.findall(text):
+        values.setdefault(name, set()).add(expand(value, variables))
+    return expand(
+        text, {name: found.pop() for name, found in values.items() if len(found) == 1} | dict(variables)
+    )
+
+
+def here_documents(script: Source) -> Iterator[Source]:
+    """Yield the here-documents of a script, with its line numbers."""
+    for match in _HERE_DOCUMENT.finditer(script.text):
+        yield Source(script.file, "\n" * script.text.count("\n", 0, match.start(2)) + match[2])
+
+
+def is_conditional(script: str, position: int) -> bool:
+    """Return whether a place in a script is inside an ``if`` or a ``case``."""
+    before = script[:position]
+    return len(re.findall(r"\bthen\b|\bcase\b.*\bin\b", before)) > len(
+        re.findall(r"\b(?:fi|elif|esac)\b", before)
+    )

@@ -1,0 +1,131 @@
+"""Compose's variables: env files, and interpolation such as ``${NAME:-default}``.
+
+Source: Compose specification, "Interpolation" and "Env_file format".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from outlast.config.document import read_text
+from outlast.config.formats.base import DEPTH_MAX
+from outlast.config.importers.base import At, is_secret
+
+HIDDEN: Final = "hidden"
+"""Replaces the value of a password, so that none can reach a note."""
+
+TEXT_MAX: Final = 1 << 20
+"""Characters of a value after interpolation. Variables that refer to each other can double it on every line."""
+
+_NAME: Final = re.compile(r"[A-Za-z_]\w*", re.ASCII)
+_OPERATOR: Final = re.compile(r":?[-?+]")
+_ENTRY: Final = re.compile(
+    r"""^[ \t]*(?:export[ \t]+)?(?P<key>[\w.\[\]-]+)[ \t]*
+    (?:[=:][ \t]*(?:'(?P<single>(?:[^'\\]|\\.)*)'|"(?P<double>(?:[^"\\]|\\.)*)"|(?P<bare>[^\n]*))|$)""",
+    re.MULTILINE | re.VERBOSE | re.DOTALL,
+)
+_ESCAPES: Final = {"n": "\n", "t": "\t", "r": "\r", "$": "$$", '"': '"', "\\": "\\"}
+
+
+class Text(str):
+    """A string that knows where it was written.
+
+    Attributes:
+        at: Its file and line.
+        unset: The variables in it that have neither a value nor a default.
+    """
+
+    __slots__ = ("at", "unset")
+    at: At
+    unset: tuple[str, ...]
+
+    def __new__(cls, value: str, at: At, unset: tuple[str, ...] = ()) -> Text:
+        """Return the string with its place."""
+        text = super().__new__(cls, value)
+        text.at, text.unset = at, unset
+        return text
+
+
+def interpolate(text: str, at: At, variables: Mapping[str, str]) -> Text:
+    """Return a text with its variables filled in. One that is not set is empty, even if ``:?`` requires it.
+
+    Raises ConfigError for a ``${`` that Compose refuses.
+    """
+    unset: list[str] = []
+    return Text(_filled(text, at, variables, unset, 0), at, tuple(dict.fromkeys(unset)))
+
+
+def _filled(text: str, at: At, variables: Mapping[str, str], unset: list[str], depth: int) -> str:
+    parts, position, size = [], 0, 0
+    while (dollar := text.find("$", position)) >= 0:
+        parts.append(text[position:dollar])
+        braced = text.startswith("${", dollar)
+        name = _NAME.match(text, dollar + 1 + braced)
+        if not braced and name is None:
+            parts.append("$")
+            position = dollar + 1 + text.startswith("$$", dollar)
+            continue
+        end = _closing_brace(text, dollar + 1) if braced else None
+        operator = _OPERATOR.match(text, name.end()) if name and braced else None
+        if (
+            name is None
+            or depth > DEPTH_MAX
+            or (braced and (end is None or not (operator or end == name.end())))
+        ):
+            raise at.error(
+                "has a ${…} that Compose cannot read", hint="write ${NAME:-default}, or $$ for a dollar sign"
+            )
+        value, how = variables.get(name[0]), operator[0] if operator else ""
+        is_set = bool(value) if how.startswith(":") else value is not None
+        if operator and how[-1] == ("+" if is_set else "-"):
+            parts.append(_filled(text[operator.end() : end], at, variables, unset, depth + 1))
+        elif is_set and value:
+            parts.append(HIDDEN if is_secret(name[0]) else value)
+            unset += getattr(value, "unset", ())
+        elif not is_set and not how.endswith("+") and not is_secret(name[0]):
+            unset.append(name[0])
+        if (size := size + len(parts[-1])) > TEXT_MAX:
+            raise at.error("is larger than 1 MiB once its variables are filled in")
+        position = name.end() if end is None else end + 1
+    return "".join(parts) + text[position:]
+
+
+def _closing_brace(text: str, opening: int) -> int | None:
+    depth = 0
+    for index in range(opening, len(text)):
+        depth += (text[index] == "{") - (text[index] == "}")
+        if depth == 0:
+            return index
+    return None
+
+
+def read_env_file(path: Path, known: Mapping[str, str], *, raw: bool = False) -> dict[str, Text]:
+    """Return the variables of an env file. Of two lines for one name the later counts.
+
+    Args:
+        path: The file.
+        known: Variables that its values may refer to. They go before the file's own.
+        raw: Whether values keep their quotes and dollar signs (``format: raw``).
+    """
+    content = read_text(path).replace("\r\n", "\n")
+    found: dict[str, Text] = {}
+    for entry in _ENTRY.finditer(content):
+        key = entry["key"]
+        at = At(str(path), content.count("\n", 0, entry.start()) + 1, key)
+        if raw:
+            found[key] = Text(entry[0].partition("=")[2], at)
+        elif is_secret(key):
+            found[key] = Text(HIDDEN, at)
+        elif entry["single"] is not None:
+            found[key] = Text(entry["single"].replace("\\'", "'"), at)
+        elif entry["double"] is not None:
+            value = re.sub(r"\\(.)", lambda escape: _ESCAPES.get(escape[1], escape[0]), entry["double"])
+            found[key] = interpolate(value, at, {**found, **known})
+        elif entry["bare"] is not None:
+            found[key] = interpolate(entry["bare"].partition(" #")[0].strip(), at, {**found, **known})
+        elif key in known:
+            found[key] = Text(known[key], at)
+    return found

@@ -1,0 +1,255 @@
+"""Reads containers of Patroni, Spilo and timescaledb-ha: their configuration, their variables and their store.
+
+Source: Patroni documentation, "Environment Configuration Settings"; Spilo's ENVIRONMENT.rst.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+from textwrap import dedent
+from typing import Final
+
+from outlast.config.importers.base import At, Source
+from outlast.errors import ConfigError
+from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.readers import MANAGED, ContainerCluster, ContainerRole
+from outlast.plugins.compose.importer.shell import embedded, runs
+from outlast.plugins.compose.importer.variables import Text
+from outlast.plugins.patroni.importers.patroni import read_patroni
+from outlast.plugins.postgres.importers.draft import (
+    Draft,
+    DraftNode,
+    cluster_name,
+    host_and_port,
+    is_address,
+    words_of,
+)
+from outlast.plugins.postgres.importers.evidence import Fact, Precedence
+
+_PROGRAM: Final = r"patroni(?:\.py)?|launch\.sh"
+_NODE_VARIABLE: Final = re.compile(
+    r"PATRONI_(NAME|SCOPE|CONFIG|ENABLED|POSTGRESQL_|RESTAPI_(LISTEN|CONNECT)|ETCD|CONSUL|ZOOKEEPER|RAFT)|^SPILO_"
+)
+_SECTION: Final = re.compile(r"^(bootstrap|restapi|scope):", re.MULTILINE)
+_STORE_VARIABLE: Final = re.compile(
+    r"(?:PATRONI_)?(ETCD3?|CONSUL|ZOOKEEPER|EXHIBITOR|RAFT)_(?:HOSTS?|URL|PARTNER_ADDRS)"
+)
+_DYNAMIC_VARIABLE: Final = re.compile(
+    r"\w*(SYNCHRONOUS\w*|SYNC_MODE|_TTL|LOOP_WAIT|RETRY_TIMEOUT|MAXIMUM_LAG\w*|FAILSAFE\w*)|PATRONI_(BOOTSTRAP|POSTGRESQL_PARAMETERS)\w*"
+)
+_TAGS: Final = (
+    "nofailover",
+    "noloadbalance",
+    "clonefrom",
+    "nosync",
+    "replicatefrom",
+    "failover_priority",
+    "sync_priority",
+)
+_UNFILLED: Final = re.compile(r"\$\{[^}\n]*\}|\$\([^)\n]*\)|\$\w+|\{\{[^}\n]*\}\}|\b__[A-Z]\w*__|`[^`\n]*`")
+_DECISIVE: Final = re.compile(
+    r"synchronous|ttl|loop_wait|retry_timeout|nofailover|nosync|failsafe|maximum_lag|^\s*$"
+)
+_SPILO_LAG_BYTES: Final = 33_554_432
+
+
+class PatroniContainers:
+    """The reader for images that run Patroni."""
+
+    starts = _PROGRAM
+
+    def role(self, container: Container, project: Sequence[Container]) -> ContainerRole | None:
+        """Return a node of the cluster that its scope names."""
+        source = _configuration(container)
+        found = container.find(runs(_PROGRAM))
+        variables = [value for key, value in container.env.items() if _NODE_VARIABLE.search(key)]
+        installs = container.stage is not None and any("patroni" in run.text for run in container.stage.runs)
+        is_named = re.search("patroni|spilo", container.labels) or (
+            not container.stage
+            and re.search(r"patroni[-_]?(node|pg|db|\d|$)", container.name)
+            and container.repositories[-1:] != ["postgres"]
+        )
+        runs_postgres = not found and any(
+            runs("postgres").search(part.text) for part in container.own_command
+        )
+        is_stock = container.repositories == ["postgres"] and not container.command and not container.build
+        if (
+            runs_postgres
+            or is_stock
+            or not (
+                found or variables or is_named or source or (installs and not container.find("pg_basebackup"))
+            )
+        ):
+            return None
+        at = found.at if found else variables[0].at if variables else container.image.at
+        group = next(
+            (value for key, value in container.env.items() if key.endswith("CITUS_GROUP")), None
+        ) or _value(source, r"\s+group")
+        if group and group != "0":
+            return ContainerRole(
+                MANAGED,
+                at,
+                excluded="a worker of Citus is a cluster of its own; the lab is the coordinator's",
+            )
+        name = str(container.variable("PATRONI_NAME") or "")
+        if not name and (stated := _value(source, "name")):
+            is_shared = sum(_value(_configuration(other), "name") == stated for other in project) > 1
+            name = "" if is_shared else stated
+        return ContainerRole(
+            MANAGED,
+            at,
+            cluster=str(_scope(container) or _value(source, "scope")),
+            name=name,
+        )
+
+    def read(self, cluster: ContainerCluster, draft: Draft) -> None:
+        """Take each node's configuration, then the variables that override it, then the members of the store."""
+        is_given = draft.claims["patroni"][0] > MANAGED  # a patroni.yml was given beside the project
+        unseen = []
+        for container, nodes in cluster.nodes.items():
+            if not all([_take_configuration(draft, container, node) for node in nodes]):  # noqa: C419 - reads every node
+                unseen.append(container)
+            for node in nodes:
+                _take_variables(draft, container, node)
+        if unseen and not is_given:
+            _report_unseen(draft, unseen[0])
+        if "spilo" in cluster.primary.labels:
+            draft.default(("patroni", "maximum_lag_on_failover"), _SPILO_LAG_BYTES, "Spilo's default")
+            draft.default(("patroni", "postgresql", "use_pg_rewind"), value=True, reason="Spilo's default")
+        _take_store(draft, cluster)
+        for container in (*cluster.nodes, *cluster.others.get("job", ()), *cluster.others.get("other", ())):
+            if found := container.find(
+                r"patronictl\b.*edit-config|PATCH\b.*/config|\bsed\b.*(synchronous|ttl|nofailover)|>>.*patroni\w*\.ya?ml"
+            ):
+                draft.warn(
+                    found.at,
+                    "a script changes Patroni's configuration; import the output of patronictl show-config too",
+                )
+
+
+def _scope(container: Container) -> Text | None:
+    return container.variable("PATRONI_SCOPE") or (
+        container.variable("SCOPE") if "spilo" in container.labels else None
+    )
+
+
+def _configuration(container: Container) -> Source | None:
+    if text := container.variable("SPILO_CONFIGURATION", "PATRONI_CONFIGURATION"):
+        return replace(embedded(text), text=dedent(embedded(text).text))
+    return container.configuration(lambda source: _SECTION.search(source.text) is not None)
+
+
+def _value(source: Source | None, key: str) -> str:
+    """Return a key's value without parsing the file, or "" if it is absent or a placeholder."""
+    match = re.search(
+        rf"""(?m)^{key}:[ \t]*["']?([\w.-]+)["']?[ \t\r]*(#.*)?$""", source.text if source else ""
+    )
+    return match[1] if match and not _UNFILLED.search(match[1]) else ""
+
+
+def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> bool:
+    """Read a container's patroni.yml. Return whether all that Patroni gets is known."""
+    source = _configuration(container)
+    is_spilo = "spilo" in container.labels
+    if source is None and (not is_spilo or container.missing):
+        return False
+    source = source or Source(container.at.file, "\n" * ((container.at.line or 1) - 1))
+    lines = source.text.splitlines()
+    if is_spilo and not re.search(r"(?m)^(bootstrap:|\{)", source.text):
+        lines.append(
+            "bootstrap: {dcs: {}}"
+        )  # Spilo merges the document into its own template, which has the section
+    is_template = False
+    for number, line in enumerate(lines):
+        if unfilled := _UNFILLED.search(line.partition("#")[0]):
+            is_template, lines[number] = True, ""
+            if _DECISIVE.search(line[: unfilled.start()]):
+                at = At(source.file, number + 1, line.partition(":")[0].strip())
+                draft.warn(
+                    at,
+                    f"{unfilled[0][:40]} is filled in at run time, so this line is left out; state it with --set",
+                )
+                if "synchronous" in line or not line[: unfilled.start()].strip():
+                    draft.unknown(Fact.SYNC, "filled in at run time", at)
+                elif re.search("ttl|loop_wait|retry_timeout", line):
+                    draft.unknown(Fact.TIMING, "filled in at run time", at)
+        elif re.match(r"(name|scope):", line) and (line[0] == "n" or _scope(container)):
+            lines[number] = ""  # the node has its name, and a variable overrides the scope
+    try:
+        document = replace(source, text="\n".join(lines)).yaml()
+    except ConfigError:
+        if is_template:
+            return False
+        raise
+    read_patroni(document, source.file, draft, node)
+    return True
+
+
+def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None:
+    if scope := _scope(container):
+        draft.take(scope.at, ("name",), cluster_name(scope), precedence=Precedence.OVERRIDE)
+    if address := container.variable("PATRONI_POSTGRESQL_CONNECT_ADDRESS"):
+        host = host_and_port(address, 5432)[0]
+        node.hosts |= set() if host in ("", "localhost", "127.0.0.1", "0.0.0.0") else {host}
+        draft.accept(address.at, f"the node {node.name}")
+    used = " ".join(source.text for file in container.files if (source := file.source))
+    for key, value in container.env.items():
+        if _DYNAMIC_VARIABLE.fullmatch(key) and value and not re.search(rf"\${{?{key}\b", used):
+            draft.leave_out(value.at, "Patroni does not read this variable")
+            draft.warn(
+                value.at,
+                "Patroni does not read this variable, so it is not applied; if your image does, state it with --set",
+            )
+        elif (tag := re.sub("^PATRONI_TAGS?_", "", key).lower()) in _TAGS and value and tag not in node.tags:
+            draft.warn(
+                value.at,
+                f"the tag {tag} of {node.name} is not applied: no file shows that the image reads this variable",
+            )
+
+
+def _report_unseen(draft: Draft, container: Container) -> None:
+    missing = [text for text in container.missing if re.search(r"\.ya?ml|Dockerfile", text)]
+    where = f"in {missing[0]}, which is missing" if missing else "inside the image"
+    at = missing[0].at if missing else container.image.at
+    for fact in (Fact.SYNC, Fact.TIMING):
+        draft.unknown(fact, f"set {where}", at)
+    draft.warn(
+        at,
+        f"Patroni's configuration is {where}; import your patroni.yml or the output of patronictl show-config too",
+    )
+
+
+def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
+    """Take the members of the store: the project's containers, or else the hosts that the nodes name."""
+    stated = [
+        (match[1].lower(), value)
+        for key, value in cluster.primary.env.items()
+        if value and (match := _STORE_VARIABLE.fullmatch(key))
+    ]
+    for store, value in stated:
+        if not store.startswith("etcd"):
+            draft.warn(value.at, f"etcd replaces {store}, so {store} itself is not tested")
+        hosts = [host_and_port(host, 2379) for host in words_of(value.strip("[]"))]
+        draft.dcs = {f"{host}:{port}": value.at for host, port in hosts}
+        draft.accept(value.at, f"dcs: {len(draft.dcs)} members of etcd")
+    kind = next((kind for kind in ("etcd", "consul", "zookeeper") if kind in cluster.others), None)
+    members = cluster.others.get(kind or "", [])
+    named = [member for member in members if member.is_named_in(" ".join(draft.dcs))]
+    if named:
+        peers = " ".join([*named[0].env.values(), *(script.text for script in named[0].startup)])
+        joined = [member for member in members if member in named or member.is_named_in(peers)]
+        members = joined if kind == "etcd" and (len(joined) > 1 or "2380" in peers) else members
+    if members and (
+        len(named) >= len(draft.dcs) or sum(member.copies for member in members) >= len(draft.dcs)
+    ):
+        draft.dcs = {}
+        for member in members:
+            host = next(filter(is_address, sorted(member.hosts)), member.name)
+            draft.dcs |= {
+                f"{host}{f'-{copy}' if copy else ''}:2379": member.at for copy in range(member.copies)
+            }
+            draft.accept(member.at, "a member of etcd")
+    if kind not in (None, "etcd") and not stated:
+        draft.warn(members[0].at, f"etcd replaces {kind}, so {kind} itself is not tested")

@@ -1,0 +1,183 @@
+"""Reads containers of repmgr: Bitnami's postgresql-repmgr, and images that bring their own repmgr.conf.
+
+Source: the scripts of the image bitnami/postgresql-repmgr.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from outlast.config.importers.base import Source, shown
+from outlast.errors import ConfigError
+from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.readers import MANAGED, ContainerCluster, ContainerRole
+from outlast.plugins.compose.importer.server_settings import take_server_settings
+from outlast.plugins.compose.importer.variables import Text
+from outlast.plugins.postgres.importers.draft import Draft, DraftNode
+from outlast.plugins.postgres.importers.evidence import Fact, Precedence
+from outlast.plugins.repmgr.importer import take_repmgr_conf
+
+_BITNAMI: Final = {
+    "REPMGR_RECONNECT_ATTEMPTS": ("reconnect_attempts", 3),
+    "REPMGR_RECONNECT_INTERVAL": ("reconnect_interval", 5),
+    "REPMGR_DEGRADED_MONITORING_TIMEOUT": ("degraded_monitoring_timeout", 5),
+    "REPMGR_MASTER_RESPONSE_TIMEOUT": ("async_query_timeout", 20),
+}
+"""The setting that each variable becomes, and the image's default."""
+
+_FENCING: Final = (
+    "child_nodes_check_interval",
+    "child_nodes_connected_min_count",
+    "child_nodes_disconnect_timeout",
+)
+_PARTNERS: Final = re.compile(r"(PRIMARY|MASTER|UPSTREAM)_(HOST|NODE)$|PARTNER_NODES|PEERS")
+_CONNECT_TIMEOUT_S: Final = 5
+_DEFAULT: Final = "the default of Bitnami's image"
+_YES: Final = ("yes", "true", "1")
+
+
+class RepmgrContainers:
+    """The reader for images that run repmgrd."""
+
+    starts = r"repmgrd|(?<=postgresql-repmgr/)run\.sh"
+
+    def role(self, container: Container, project: Sequence[Container]) -> ContainerRole | None:
+        """Return the witness, or a node of the cluster that its first primary names."""
+        variable = next(
+            (
+                value
+                for key, value in container.env.items()
+                if re.match("REPMGR_(NODE|PRIMARY|PARTNER|ROLE)", key)
+            ),
+            None,
+        )
+        found = container.find(r"\brepmgrd?\b.*(register|clone|-f )")
+        installs = container.stage is not None and any("repmgr" in run.text for run in container.stage.runs)
+        if not (
+            variable is not None
+            or found
+            or installs
+            or "repmgr" in container.labels
+            or _configuration(container)
+        ):
+            return None
+        at = container.image.at if "repmgr" in container.image else found.at if found else container.at
+        name = str(container.variable("REPMGR_NODE_NAME") or "")
+        kind = container.variable("REPMGR_NODE_TYPE")
+        if kind == "witness" or (not kind and "witness" in container.name):
+            return ContainerRole(MANAGED, at, kind="witness", name=name or container.name)
+        return ContainerRole(MANAGED, at, cluster=_first_partner(container, project), name=name)
+
+    def read(self, cluster: ContainerCluster, draft: Draft) -> None:
+        """Take the primary, the witness, priorities, repmgrd's settings and the servers' parameters."""
+        for witness in cluster.others.get("witness", [])[:1]:
+            draft.service("witness", witness.name, witness.at)
+            draft.accept(witness.at, "a service of kind witness")
+        for container, nodes in cluster.nodes.items():
+            first = container.variable("REPMGR_PRIMARY_HOST", "REPLICATION_PRIMARY_HOST", "PRIMARY_HOST")
+            for other, theirs in cluster.nodes.items() if first else ():
+                if (
+                    first
+                    and other.is_named_in(first)
+                    and not any(node.role == "primary" for node in draft.nodes)
+                ):
+                    theirs[0].role = "primary"
+                    draft.read(Fact.ROLES, first.at)
+                    draft.accept(first.at, f"{theirs[0].name} starts as the primary")
+            is_bitnami = "postgresql-repmgr" in container.labels or bool(
+                container.variable("REPMGR_PARTNER_NODES", "REPMGR_NODE_NETWORK_NAME")
+            )
+            for node in nodes:
+                if value := container.variable("REPMGR_NODE_PRIORITY", "NODE_PRIORITY"):
+                    node.priority = _number(value)
+                    draft.accept(value.at, f"the priority of {node.name}")
+                if is_bitnami:
+                    _take_variables(draft, container, node)
+                if (
+                    not _take_configuration(draft, container, node)
+                    and not is_bitnami
+                    and container is cluster.primary
+                ):
+                    draft.unknown(Fact.TIMING, "set in a repmgr.conf that cannot be seen", container.at)
+                    draft.warn(
+                        container.at,
+                        f"the repmgr.conf of {container.name} cannot be seen; import it too, or use --set",
+                    )
+        if missing := next(
+            (name for name in cluster.primary.missing if re.search("repmgr.*conf|env|Dockerfile", name)), None
+        ):
+            draft.unknown(Fact.TIMING, f"may be set in {missing}, which is missing", missing.at)
+        take_server_settings(cluster, draft)
+
+
+def _first_partner(container: Container, project: Sequence[Container]) -> str:
+    """Return the first of the containers that variables link with this one, or "" if the project has no such links."""
+    named = {
+        one: " ".join(value for key, value in one.env.items() if _PARTNERS.search(key)) for one in project
+    }
+    if not any(other.is_named_in(text) for text in set(named.values()) for other in project):
+        return ""
+    linked = [container]
+    for member in linked:
+        linked += [
+            other
+            for other in project
+            if other not in linked and (other.is_named_in(named[member]) or member.is_named_in(named[other]))
+        ]
+    return min(linked, key=project.index).name
+
+
+def _configuration(container: Container) -> Source | None:
+    return container.configuration(
+        lambda source: (
+            re.search(r"(?m)^\s*(node_id|promote_command|reconnect_attempts)\s*=", source.text) is not None
+        )
+    )
+
+
+def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> bool:
+    source = _configuration(container)
+    if source is None:
+        return False
+    try:
+        take_repmgr_conf(draft, source, node)
+    except ConfigError:
+        if "$" not in source.text and "{{" not in source.text:
+            raise
+        return False  # a template, filled in at run time
+    return True
+
+
+def _number(value: Text) -> int:
+    if not re.fullmatch("-?[0-9]{1,9}", value):
+        raise value.at.error(f"must be a whole number, got {shown(value)}")
+    return int(value)
+
+
+def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None:
+    """Take what Bitnami's image writes into repmgr.conf. A mounted file overrides it."""
+
+    def take(value: Text, name: str, setting: int | str) -> None:
+        draft.take(value.at, ("repmgr", name), setting, precedence=Precedence.WEAK)
+
+    for variable, (name, default) in _BITNAMI.items():
+        draft.default(("repmgr", name), default, _DEFAULT)
+        if value := container.variable(variable):
+            take(value, name, _number(value))
+    draft.default(("repmgr", "conninfo"), f"connect_timeout={_CONNECT_TIMEOUT_S}", _DEFAULT)
+    if value := container.variable("REPMGR_CONNECT_TIMEOUT"):
+        take(value, "conninfo", f"connect_timeout={_number(value)}")
+    if value := container.variable("REPMGR_FAILOVER"):
+        take(value, "failover", value.lower())
+    if (value := container.variable("REPMGR_PRIMARY_VISIBILITY_CONSENSUS")) and value.lower() in _YES:
+        take(value, "primary_visibility_consensus", "on")
+    if (value := container.variable("REPMGR_FENCE_OLD_PRIMARY")) and value.lower() in _YES:
+        take(value, "child_nodes_disconnect_command", "fence")
+        for name in _FENCING:
+            if value := container.variable(f"REPMGR_{name.upper()}"):
+                take(value, name, _number(value))
+    if value := container.variable("REPMGR_NODE_LOCATION"):
+        node.tags["location"] = str(value)
+        draft.accept(value.at, f"the location of {node.name}")

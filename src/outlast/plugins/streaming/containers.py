@@ -1,0 +1,163 @@
+"""Reads containers of PostgreSQL that no manager runs: which of them replicate, and from which.
+
+Source: documentation of the images postgres, bitnami/postgresql, sameersbn/postgresql and crunchy-postgres.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from outlast.config.importers.base import At
+from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.readers import ContainerCluster, ContainerRole
+from outlast.plugins.compose.importer.server_settings import take_server_settings
+from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.evidence import Fact
+
+_COPY: Final = re.compile(r"pg_basebackup(?:\\\n|.)*|primary_conninfo.*")
+_MODE: Final = re.compile(r"\w*(?:REPLICATION_(?:MODE|ROLE)|PG_MODE|ROLE|NODE_TYPE)")
+_UPSTREAM: Final = re.compile(
+    r"\w*(?:(?:MASTER|PRIMARY|UPSTREAM)(?:_(?:HOST|SERVICE|NODE|ADDR)\w*)?|REPLICATE_FROM|REPLICATION_HOST)"
+)
+_STANDBY_NAME: Final = re.compile(r"replica(?!tion)|standby|slave|secondary|follower", re.IGNORECASE)
+_PRIMARY_NAME: Final = re.compile(r"primary|master|leader|main", re.IGNORECASE)
+_LOGICAL: Final = re.compile(r"(?i)create\s+subscription|pglogical")
+
+
+class _Link(NamedTuple):
+    """Evidence that a server is a standby. upstream: None if it is not known. is_guess: only its name shows it."""
+
+    upstream: Container | None
+    at: At
+    is_guess: bool = False
+
+
+class StreamingContainers:
+    """The reader for the official image, Bitnami's, and images built on them."""
+
+    starts = (
+        r"postgres|postmaster|pg_ctl(?:cluster)?\b[^;&\n]*\b(?:re)?start|service[ \t]+postgresql[ \t]+start"
+        r"|docker-entrypoint\.sh[ \t]+(?:postgres|-\S+|\W*\$@)|(?<=postgresql/)run\.sh"
+    )
+
+    def role(self, container: Container, project: Sequence[Container]) -> ContainerRole:
+        """Return a node of the cluster that is named after the server at the top of its replication chain."""
+        chain = [container]
+        while (link := _link(chain[-1], project)) and link.upstream and link.upstream not in chain:
+            chain.append(link.upstream)
+        if link and link.upstream:  # the same script is on both, and decides at run time
+            return ContainerRole(
+                3, link.at, cluster=min(chain[chain.index(link.upstream) :], key=project.index).name
+            )
+        return ContainerRole(3, container.at, cluster=chain[-1].name + (" (standby)" if link else ""))
+
+    def read(self, cluster: ContainerCluster, draft: Draft) -> None:
+        """Take the roles and the primary's parameters."""
+        project = [*cluster.nodes, *(other for others in cluster.others.values() for other in others)]
+        links = {container: _link(container, project) for container in cluster.nodes}
+        primary = next((container for container, link in links.items() if link is None), cluster.primary)
+        cluster.nodes[primary][0].role = "primary"
+        for container, link in links.items():
+            if link is None or container is primary:
+                continue
+            if link.is_guess:
+                draft.assume(Fact.ROLES, "from the names of the services", link.at)
+                draft.warn(
+                    link.at,
+                    f"{container.name} is taken for a standby by its name alone; no file shows how it replicates",
+                )
+            else:
+                draft.read(Fact.ROLES, link.at)
+            if link.upstream not in (primary, None):
+                draft.warn(
+                    link.at, f"{container.name} follows another standby; in the lab it follows the primary"
+                )
+            if delay := container.find(r"recovery_min_apply_delay"):
+                draft.warn(delay.at, f"{container.name} is a delayed standby; in the lab it is not delayed")
+        if len(links) == 1 and (link := links[primary]):
+            draft.warn(
+                link.at,
+                f"{primary.name} is a standby of a server outside this project; in the lab it is the primary",
+            )
+        if primary.copies > 1:
+            draft.warn(
+                primary.at,
+                f"nothing shows replication between the replicas of {primary.name}; in the lab they are one cluster",
+            )
+        take_server_settings(cluster, draft)
+
+
+def _link(container: Container, project: Sequence[Container]) -> _Link | None:
+    """Return the evidence that a container is a physical standby, or None."""
+    others = [other for other in project if other is not container]
+    modes = [value for key, value in container.env.items() if _MODE.fullmatch(key)]
+    if any(_PRIMARY_NAME.fullmatch(mode) for mode in modes):
+        return None
+    hosts = [value for key, value in container.env.items() if _UPSTREAM.fullmatch(key) and value]
+    if any(container.is_named_in(host) for host in hosts):
+        return None
+    helpers = [
+        other
+        for other in others
+        if other.volumes & container.volumes
+        and not other.find(r"\bpostgres\s*$|exec\b")
+        and other.name in container.service.get("depends_on", ())
+    ]
+    copies = [found for source in (container, *helpers) for found in source.find_all(_COPY)]
+    stated = [(found.match[0], found.at) for found in copies]
+    stated += [(host, host.at) for host in hosts]
+    stated += [(host, host.at) for host in [container.variable("PGHOST")] if host and copies]
+    for file in container.files:
+        if (
+            ".conf" in file.name
+            and file.source
+            and (line := re.search(r"(?m)^\s*primary_conninfo.*host.*", file.source.text))
+        ):
+            stated.append((line[0], file.origin.at))
+    is_called_primary = _PRIMARY_NAME.search(container.name) and not _STANDBY_NAME.search(container.name)
+    if is_called_primary and not any(map(_STANDBY_NAME.search, modes)):
+        return None
+    if not copies and container.find(_LOGICAL):
+        return None
+    for text, at in stated:
+        if container.is_named_in(" ".join(re.findall(r"(?:-h\s*|host[= ])\S+", text))):
+            return None
+        if upstream := next((other for other in others if other.is_named_in(text)), None):
+            return _Link(upstream, at)
+    if copies and (named := _first_server_named(container, project)):
+        return None if named is container else _Link(named, copies[0].at)
+    signs = [mode.at for mode in modes if _STANDBY_NAME.search(mode)]
+    if _STANDBY_NAME.search(container.name):
+        signs += [found.at for found in copies]
+    elif not signs:
+        return None
+    return _Link(_likely_primary(container, others), signs[0] if signs else container.at, is_guess=not signs)
+
+
+def _first_server_named(container: Container, project: Sequence[Container]) -> Container | None:
+    """Return the first server in the arguments and variables from which a script may take its primary."""
+    words = [word for part in container.own_command for word in part.text.split()]
+    words += [value for key, value in container.env.items() if "HOST" in key and key != "HOSTNAME"]
+    servers = [other for other in project if other.keeps_data]
+    return next((server for word in words for server in servers if word in server.hosts), None)
+
+
+def _likely_primary(standby: Container, others: Sequence[Container]) -> Container | None:
+    """Return the one server that a standby depends on, or whose name or image makes it the primary."""
+    alike = [
+        other
+        for other in others
+        if not _STANDBY_NAME.search(other.name)
+        and (other.keeps_data or other.repositories == standby.repositories)
+    ]
+    for candidates in (
+        [other for other in alike if other.name in standby.service.get("depends_on", ())],
+        [other for other in alike if _PRIMARY_NAME.search(other.name)],
+        [other for other in alike if standby.name.startswith(other.name)],
+        alike,
+    ):
+        if len(candidates) == 1:
+            return candidates[0]
+    return None
