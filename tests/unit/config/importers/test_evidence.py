@@ -236,3 +236,19 @@ def test_a_replaced_manager_leaves_its_synchronous_default_but_not_its_tags(run)
     found = run(read, system="repmgr")
     assert (found.spec.sync, found.spec.nodes[1].tags) == ("on", {})
     assert "repmgr lacks the tags of db2: own" in warnings(found)
+
+
+@pytest.mark.parametrize(
+    ("name", "nodes", "is_doubtful"), [("", 2, False), ("name: db1\n", 2, False), ("name: other\n", 3, True)]
+)
+def test_a_node_that_a_proxy_may_list_is_not_counted_twice_silently(
+    tmp_path: Path, name: str, nodes: int, is_doubtful: bool
+) -> None:
+    patroni, haproxy = tmp_path / "patroni.yml", tmp_path / "haproxy.cfg"
+    patroni.write_text(f"scope: shop\n{name}")
+    servers = "".join(f"  server db{number} db{number}:5432 check port 8008\n" for number in (1, 2))
+    haproxy.write_text(f"listen pg\n  mode tcp\n  option httpchk GET /primary\n{servers}")
+    found = import_files([str(patroni), str(haproxy)], ThisMachine())
+    assert len(found.spec.nodes) == nodes
+    assert ("each counts as a node" in warnings(found)) is is_doubtful
+    assert found.fact("nodes").evidence.basis is (Basis.ASSUMED if is_doubtful else Basis.READ)

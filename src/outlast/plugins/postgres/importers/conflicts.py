@@ -8,8 +8,8 @@ from typing import Final
 from outlast.config.document import dotted
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Action, At, shown
-from outlast.plugins.postgres.importers.draft import DEFINITE, Draft
-from outlast.plugins.postgres.importers.evidence import Basis, location
+from outlast.plugins.postgres.importers.draft import DEFINITE, Draft, DraftNode
+from outlast.plugins.postgres.importers.evidence import Basis, Fact, location
 
 _DECISIVE: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",), ("version",))
 
@@ -79,3 +79,33 @@ def check_settings(draft: Draft, timing: Collection[Path]) -> None:
         if path in _DECISIVE or path in timing:
             raise at.error(text, hint=f"choose with --set {key}={shown(value)} or --set {key}={shown(other)}")
         draft.warn(at, f"{text}; the lab uses {shown(value)} unless you --set {key}")
+
+
+def check_nodes(draft: Draft) -> None:
+    """Compare the nodes with each file that lists several, such as a proxy's, so that none counts twice silently."""
+    for file in sorted({file for node in draft.nodes for file in node.files}):
+        listed = [node for node in draft.nodes if file in node.files and node.hosts]
+        if len(listed) < 2:
+            continue
+        others = [node for node in draft.nodes if node.files and file not in node.files]
+        for node in others:
+            if not node.hosts and node.role is None:
+                _drop_template(draft, node, file)
+        unmatched = ", ".join(node.name for node in listed if node.files == {file})
+        strangers = [node for node in others if node in draft.nodes]
+        if unmatched and strangers and draft.options.nodes is None:
+            names = ", ".join(node.name for node in strangers)
+            draft.assume(Fact.NODES, "servers with different names and addresses are different nodes")
+            draft.warn(
+                strangers[0].at,
+                f"no name or address ties {names} to {unmatched} of {file}, so each counts as a node; "
+                "if some are the same server, set the number with --nodes",
+            )
+
+
+def _drop_template(draft: Draft, node: DraftNode, file: str) -> None:
+    """Remove a node without a name or an address: its file is the configuration that all nodes share."""
+    draft.nodes.remove(node)
+    draft.change(node.at, f"it names no node, so it applies to the nodes of {file}")
+    for other in draft.nodes:
+        other.tags = {**node.tags, **other.tags}

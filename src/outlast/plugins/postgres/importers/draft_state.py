@@ -38,7 +38,7 @@ NOT_A_NAME: Final = re.compile(r"[^A-Za-z0-9_-]+")
 
 @dataclass(slots=True)
 class DraftNode:
-    """A database server. hosts: the names and addresses that files use for it. ports: where it listens."""
+    """A database server. hosts: its names and addresses. ports: where it listens. files: those that describe it."""
 
     name: str
     at: At
@@ -47,6 +47,7 @@ class DraftNode:
     role: str | None = None
     priority: int | None = None
     tags: dict[str, JsonValue] = field(default_factory=dict)
+    files: set[str] = field(default_factory=set)
 
     @property
     def address(self) -> str | None:
@@ -218,6 +219,7 @@ class DraftState:
         if node is None:
             node = DraftNode(self.free_name(name, at), at)
             self.nodes.append(node)
+        node.files.add(at.file)
         if host and host not in LOOPBACK:
             node.hosts.add(host)
         if port is not None and (node.hosts or host):

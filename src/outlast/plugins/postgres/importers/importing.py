@@ -78,6 +78,7 @@ def import_files(
     draft = _read_cluster(sources, machine, format_, options)
     conflicts.check_manager(draft)
     conflicts.check_understood(draft, files)
+    conflicts.check_nodes(draft)
     _add_program_defaults(draft)
     stated_sync = sync_guard.stated_sync(draft)
     withdraw_overridden(draft)
