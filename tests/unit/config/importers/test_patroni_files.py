@@ -163,3 +163,9 @@ def test_a_member_of_the_dcs_on_each_host_is_counted(store: str, tmp_path: Path)
 )
 def test_the_version_comes_from_the_directories(local: str, version: int | None, tmp_path: Path) -> None:
     assert read(tmp_path, node(local=local)).spec.version == version
+
+
+def test_spilo_s_default_for_pg_rewind_outranks_patroni_s(tmp_path: Path) -> None:
+    variables = "{SCOPE: shop, SPILO_CONFIGURATION: 'bootstrap: {dcs: {ttl: 40}}'}"
+    spec = read(tmp_path, f"services:\n  db: {{image: zalando/spilo-16, environment: {variables}}}\n").spec
+    assert (spec.patroni["ttl"], spec.patroni["postgresql"]) == (40, {"use_pg_rewind": True})

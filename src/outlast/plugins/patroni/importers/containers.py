@@ -107,6 +107,9 @@ class PatroniContainers:
     def read(self, cluster: ContainerCluster, draft: Draft) -> None:
         """Take each node's configuration, then the variables that override it, then the members of the store."""
         is_given = draft.claims["patroni"][0] > MANAGED  # a patroni.yml was given beside the project
+        if "spilo" in cluster.primary.labels:  # first, because the first default of a key holds
+            draft.default(("patroni", "maximum_lag_on_failover"), _SPILO_LAG_BYTES, "Spilo's default")
+            draft.default(("patroni", "postgresql", "use_pg_rewind"), value=True, reason="Spilo's default")
         unseen = []
         for container, nodes in cluster.nodes.items():
             if not all([_take_configuration(draft, container, node) for node in nodes]):  # noqa: C419 - reads every node
@@ -115,9 +118,6 @@ class PatroniContainers:
                 _take_variables(draft, container, node)
         if unseen and not is_given:
             _report_unseen(draft, unseen[0])
-        if "spilo" in cluster.primary.labels:
-            draft.default(("patroni", "maximum_lag_on_failover"), _SPILO_LAG_BYTES, "Spilo's default")
-            draft.default(("patroni", "postgresql", "use_pg_rewind"), value=True, reason="Spilo's default")
         _take_store(draft, cluster)
         for container in (*cluster.nodes, *cluster.others.get("job", ()), *cluster.others.get("other", ())):
             if found := container.find(

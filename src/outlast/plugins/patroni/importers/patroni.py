@@ -86,9 +86,7 @@ def read_patroni(document: Document, file: str, draft: Draft, node: DraftNode | 
 
 def _defaults(walk: Walk) -> None:
     draft = walk.draft
-    if "SPILO_CONFIGURATION" in walk.at().file:  # Spilo merges the document into its own template
-        draft.default(("patroni", "postgresql", "use_pg_rewind"), True, "Spilo's default")
-    elif not walk.get_unseen("bootstrap") and live_config(draft) is None:
+    if not walk.get_unseen("bootstrap") and live_config(draft) is None:
         for fact in (Fact.SYNC, Fact.TIMING):
             draft.unknown(fact, "kept in the DCS; add the output of patronictl show-config", walk.at())
     defaults(draft)
