@@ -6,5 +6,6 @@ PLUGIN = Plugin(
     systems={"streaming": ".system:SYSTEM"},
     traits={"streaming": "outlast.plugins.postgres.traits:SERVER_TRAITS"},
     containers={"streaming": ".containers:StreamingContainers"},
+    importers={"helm-postgresql": ".helm_values:CHART"},
     presets="presets/*.yaml",
 )

@@ -32,6 +32,8 @@ SETS: Mapping[str, tuple[str, ...]] = {
     "pigsty": ("pigsty.yml",),
     "operator": ("operator.yaml",),
     "helm-cloudnative-pg": ("helm/cloudnative-pg.yaml",),
+    "helm-postgresql-ha": ("helm/postgresql-ha.yaml",),
+    "helm-postgresql": ("helm/postgresql.yaml",),
 }
 LINE_A_SETTING = ("haproxy", "pgbouncer", "pgpool")
 """Formats in which a line is a setting, so that a note for each line can be asked for."""

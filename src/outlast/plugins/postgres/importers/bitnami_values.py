@@ -1,0 +1,89 @@
+"""What the values of Bitnami's two PostgreSQL charts have in common."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.config.importers.base import At, Source, shown
+from outlast.plugins.postgres.importers.conf_file import last_lines, read_conf
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.helm import CHART_DEFAULT
+from outlast.plugins.postgres.importers.kubernetes import environment, take_owner, take_tag, whole_number
+from outlast.plugins.postgres.importers.postgres import take_parameters
+from outlast.plugins.postgres.importers.postgresql_conf import take_server_lines
+from outlast.plugins.postgres.importers.synchronous import take_sync
+from outlast.plugins.postgres.importers.walk import Walk
+
+_DECISIVE_VARIABLE: Final = re.compile(
+    r"SYNCHRONOUS|EXTRA_FLAGS|FSYNC|^REPMGR_(FAILOVER|RECONNECT|NODE_PRIORITY)"
+)
+
+
+def stated(walk: Walk, *keys: str) -> tuple[str, ...]:
+    """Return the path of the first dotted key that has a value, or else of the last. The keys are alternatives."""
+    paths = [tuple(key.split(".")) for key in keys]
+    return next((path for path in paths if walk.get_unseen(*path) not in (None, "")), paths[-1])
+
+
+def take_identity(
+    walk: Walk, *, tag: tuple[str, ...], database: tuple[str, ...], user: tuple[str, ...]
+) -> None:
+    """Take the version, the database and its owner from these paths."""
+    if text := walk.text(*tag):
+        take_tag(walk.draft, walk.at(*tag), text)
+    else:
+        walk.draft.unknown(Fact.VERSION, "it depends on the chart's version")
+    if text := walk.text(*database):
+        walk.draft.take(walk.at(*database), ("database",), text)
+    if text := walk.text(*user):
+        take_owner(walk.draft, walk.at(*user), text)
+
+
+def take_replicas(walk: Walk, section: str, at: At, count: int, method: str = "", commit: str = "") -> None:
+    """Take the number of synchronous standbys. The variables in a section's ``extraEnvVars`` override the arguments."""
+    for name, entry in environment(walk, section, "extraEnvVars").items():
+        path = (*entry, "value")
+        if name.endswith("_NUM_SYNCHRONOUS_REPLICAS") and (number := whole_number(walk, *path)) is not None:
+            at, count = walk.at(*path), number
+        elif name.endswith("_SYNCHRONOUS_REPLICAS_MODE") and walk.text(*path):
+            method = walk.text(*path)
+        elif name.endswith("_SYNCHRONOUS_COMMIT_MODE") and walk.text(*path):
+            commit = walk.text(*path)
+        elif _DECISIVE_VARIABLE.search(name):
+            walk.draft.warn(walk.at(*entry), f"{shown(name)} is not applied in the lab")
+    if method.upper() not in ("", "FIRST", "ANY"):
+        raise at.error(f"the synchronous mode must be FIRST or ANY, got {shown(method)}")
+    if count == 0:
+        walk.draft.default(("sync",), "off", CHART_DEFAULT)
+        if at.line is not None:
+            walk.draft.read(Fact.SYNC, at)
+        return
+    take_sync(walk.draft, at, "quorum" if method.upper() == "ANY" else "strict", count=count, strict=True)
+    if commit not in ("", "on"):
+        take_parameters(walk.draft, {"synchronous_commit": commit}, lambda _: at)
+
+
+def take_configuration(walk: Walk, *keys: str) -> None:
+    """Take the blocks of postgresql.conf under dotted keys, weakest first. Older charts have mappings in camel case."""
+    sources = []
+    for path in (tuple(key.split(".")) for key in keys):
+        value, at = walk.get(*path), walk.at(*path)
+        if isinstance(value, dict):
+            names = {name: re.sub(r"(?<=[a-z])(?=[A-Z])", "_", name).lower() for name in value}
+            for name, setting in value.items():
+                skipped = (walk.at(*path, name).line or 1) - 1
+                sources.append(Source(at.file, "\n" * skipped + f"{names[name]} = {setting}"))
+        elif text := walk.text(*path):
+            sources.append(Source(at.file, "\n" * (at.line or 0) + text))
+    lines = (line for source in sources for line in read_conf(source, walk.draft).values())
+    take_server_lines(walk.draft, last_lines(lines, walk.draft))
+
+
+def warn_of_unseen(walk: Walk, *keys: str) -> None:
+    """Warn of each dotted key that brings settings which are not read."""
+    for path in (key.split(".") for key in keys):
+        if walk.get(*path):
+            walk.draft.warn(
+                walk.at(*path), "these settings were not read, and may change replication or failover"
+            )

@@ -1,0 +1,95 @@
+"""Values of Bitnami's chart ``postgresql``: a primary with read replicas, and no manager.
+
+Source: the chart's values.yaml and templates, in bitnami/charts. The keys from before its version 11 are read too.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.importers.base import At, shown
+from outlast.plugins.postgres.importers import bitnami_values as bitnami
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, Chart, Values, keys_of
+from outlast.plugins.postgres.importers.kubernetes import flag, take_pods, warn_of_replica, whole_number
+from outlast.plugins.postgres.importers.walk import Walk, switch
+
+_OWN_KEYS: Final = {"postgresqlUsername", "postgresqlPassword", "postgresqlDatabase", "postgresqlDataDir"}
+
+
+def _matches(values: Values, chart: str) -> bool:
+    """Bitnami's charts of other databases have ``architecture``, ``auth`` and ``primary`` too."""
+    is_named = chart in ("postgresql", "postgres")
+    return bool(
+        values.keys()
+        & ({"architecture", "auth", "primary", *_OWN_KEYS} if is_named else {"postgresqlDataDir"})
+        or (len(values.keys() & _OWN_KEYS) > 1 and values.keys() & {"replication", "persistence"})
+        or keys_of(values, "readReplicas")
+        or keys_of(values, "auth") & {"postgresPassword", "enablePostgresUser"}
+        or keys_of(values, "replication") & {"synchronousCommit", "numSynchronousReplicas", "slaveReplicas"}
+        or (keys_of(values, "global", "postgresql", "auth") and values.keys() & {"architecture", "primary"})
+    )
+
+
+def _take(walk: Walk, name: str) -> None:
+    draft = walk.draft
+    draft.claim("streaming", 9, walk.at("architecture"))
+    draft.warn(None, "the chart never promotes a replica; in the lab, Outlast acts as the operator who does")
+    _take_sync(walk, is_replicated=_take_nodes(walk, name))
+    bitnami.take_identity(
+        walk,
+        tag=("image", "tag"),
+        database=bitnami.stated(
+            walk, "global.postgresql.auth.database", "auth.database", "postgresqlDatabase"
+        ),
+        user=bitnami.stated(walk, "global.postgresql.auth.username", "auth.username", "postgresqlUsername"),
+    )
+    if flag(walk, "primary", "standby", "enabled"):
+        warn_of_replica(draft, walk.at("primary", "standby", "enabled"))
+    bitnami.take_configuration(
+        walk,
+        "postgresqlConfiguration",
+        "primary.configuration",
+        "postgresqlExtendedConf",
+        "primary.extendedConfiguration",
+    )
+    bitnami.warn_of_unseen(
+        walk,
+        *("primary.existingConfigmap", "primary.existingExtendedConfigmap", "primary.extraEnvVarsCM"),
+        *("readReplicas.extendedConfiguration", "configurationConfigMap", "extendedConfConfigMap"),
+    )
+
+
+def _take_nodes(walk: Walk, name: str) -> bool:
+    """Add the primary and its replicas. Return whether the chart replicates."""
+    architecture = walk.text("architecture")
+    if architecture not in ("", "standalone", "replication"):
+        raise walk.at("architecture").error(f"must be standalone or replication, got {shown(architecture)}")
+    is_replicated = (
+        architecture == "replication" if architecture else bool(flag(walk, "replication", "enabled"))
+    )
+    path = bitnami.stated(
+        walk, "replication.slaveReplicas", "replication.readReplicas", "readReplicas.replicaCount"
+    )
+    replicas = whole_number(walk, *path) if is_replicated else 0
+    if replicas is None:
+        replicas = 1
+        walk.draft.assume(Fact.NODES, CHART_DEFAULT)
+    take_pods(walk.draft, walk.at(*path), name or "postgresql", 1 + replicas)
+    return is_replicated
+
+
+def _take_sync(walk: Walk, *, is_replicated: bool) -> None:
+    """The chart passes the number of synchronous replicas on only if ``synchronousCommit`` is not off."""
+    path = ("replication", "numSynchronousReplicas")
+    count = whole_number(walk, *path)
+    at = At(walk.at().file, None, "") if count is None else walk.at(*path)
+    commit = shown(switch(walk.get("replication", "synchronousCommit")) or "off")
+    if count and (commit == "off" or not is_replicated):
+        needs = "replication.synchronousCommit" if is_replicated else "architecture: replication"
+        walk.draft.warn(at, f"the chart ignores it without {needs}, so the cluster is asynchronous")
+        count = 0
+    bitnami.take_replicas(walk, "primary", at, count or 0, commit="" if commit == "off" else commit)
+
+
+CHART: Final = Chart("helm-postgresql", 33, _matches, _take)
