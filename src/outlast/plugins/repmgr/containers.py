@@ -33,6 +33,9 @@ _FENCING: Final = (
     "child_nodes_disconnect_timeout",
 )
 _PARTNERS: Final = re.compile(r"(PRIMARY|MASTER|UPSTREAM)_(HOST|NODE)$|PARTNER_NODES|PEERS")
+_HINTED: Final = 4
+"""The strength of a variable that a client of the cluster may have too, such as repmgr's password."""
+
 _CONNECT_TIMEOUT_S: Final = 5
 _DEFAULT: Final = "the default of Bitnami's image"
 _YES: Final = ("yes", "true", "1")
@@ -62,7 +65,8 @@ class RepmgrContainers:
             or "repmgr" in container.labels
             or _configuration(container)
         ):
-            return None
+            hint = next((value for key, value in container.env.items() if key.startswith("REPMGR_")), None)
+            return None if hint is None else ContainerRole(_HINTED, hint.at)
         at = container.image.at if "repmgr" in container.image else found.at if found else container.at
         name = str(container.variable("REPMGR_NODE_NAME") or "")
         kind = container.variable("REPMGR_NODE_TYPE")

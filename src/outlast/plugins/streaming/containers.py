@@ -86,6 +86,8 @@ class StreamingContainers:
                 primary.at,
                 f"nothing shows replication between the replicas of {primary.name}; in the lab they are one cluster",
             )
+        if "pgpool" not in cluster.others and draft.system == "streaming":
+            draft.assume(Fact.MANAGER, "no container shows a failover manager", primary.at)
         take_server_settings(cluster, draft)
 
 
