@@ -92,6 +92,16 @@ async def test_refused_functions_are_named_and_the_cluster_is_still_healthy(
         assert {(node.lsn, node.lag_bytes) for node in found.nodes} == {(None, None)}
 
 
+@pytest.mark.parametrize("revoked", ["", "pg_current_wal_insert_lsn"])
+async def test_only_what_is_revoked_counts_as_refused(servers: PlainServers, revoked: str) -> None:
+    if revoked:
+        revoke(servers, revoked)
+    found = await look(servers.dsn())
+    refused = [remark.partition(" refuses ")[2].partition(";")[0] for remark in found.remarks]
+    assert [names for names in refused if names] == [revoked] * 2 * bool(revoked)
+    assert [(node.timeline, node.lsn is not None) for node in found.nodes] == [(1, True)] * 2
+
+
 @pytest.mark.parametrize("workload", ["append", pytest.param("bank", marks=pytest.mark.slow)])
 def test_a_load_runs_without_wal_functions_in_the_mode_of_that_moment(
     servers: PlainServers, workload: str

@@ -17,8 +17,11 @@ _ON_PRIMARY: Final = "SELECT {} WHERE NOT pg_is_in_recovery()"
 _ON_STANDBY: Final = "SELECT {} WHERE pg_is_in_recovery()"
 _TABLE: Final = "SELECT count(*) FROM {}"
 _WAL_FILE: Final = "pg_walfile_name(pg_current_wal_insert_lsn())"
-_ANY_WAL_FILE: Final = "pg_walfile_name('0/1')"
-"""The name begins with the current timeline, whichever position is given."""
+_ANY_WAL_FILE: Final = "pg_walfile_name(CASE WHEN NOT pg_is_in_recovery() THEN '0/1'::pg_lsn END)"
+"""The name begins with the current timeline, whichever position is given.
+
+With a constant argument the planner would call it even on a standby, where it raises an error.
+"""
 
 
 class _Optional(NamedTuple):
