@@ -48,6 +48,7 @@ _SWITCHES: Final = (
     *("use_pg_rewind", "use_slots", "remove_data_directory_on_rewind_failure"),
     "remove_data_directory_on_diverged_timelines",
 )
+_Rule = tuple[object, Callable[[JsonValue], bool], int]
 _OVERRIDDEN: Final = "the node's own value overrides it"
 
 
@@ -96,11 +97,12 @@ def _is_dcs_only(name: str) -> bool:
     return _dcs_only_rule(name) is not None
 
 
-def _dcs_only_rule(name: str) -> tuple[object, Callable[[JsonValue], bool], int] | None:
+def _dcs_only_rule(name: str) -> _Rule | None:
     """Return Patroni's default, its validator and the first version, for a parameter that only the DCS may set."""
     from patroni.postgresql.config import ConfigHandler  # here: recognising a file's format does not need it
 
-    return ConfigHandler.CMDLINE_OPTIONS.get(name)
+    rule: _Rule | None = ConfigHandler.CMDLINE_OPTIONS.get(name)
+    return rule
 
 
 def _options(walk: Walk, path: Path, precedence: int) -> None:
