@@ -121,8 +121,9 @@ def _quoted(value: object) -> object:
         return {key: _quoted(below) for key, below in value.items()}
     if isinstance(value, list | tuple):
         return [_quoted(below) for below in value]
-    is_ambiguous = isinstance(value, str) and _NOT_TEXT_IN_YAML_1_1.fullmatch(value)
-    return SingleQuotedScalarString(value) if is_ambiguous else value
+    if isinstance(value, str) and _NOT_TEXT_IN_YAML_1_1.fullmatch(value):
+        return SingleQuotedScalarString(value)
+    return value
 
 
 if not TYPE_CHECKING:

@@ -12,7 +12,11 @@ from typing import Final
 from outlast.config.importers.base import At, shown
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.readers import MANAGED, ContainerCluster, ContainerRole
-from outlast.plugins.compose.importer.server_settings import report_unseen, server_parameters
+from outlast.plugins.compose.importer.server_settings import (
+    report_unseen,
+    server_parameters,
+    take_checksums_and_hba,
+)
 from outlast.plugins.compose.importer.variables import Text
 from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
 from outlast.plugins.postgres.importers.draft import Draft
@@ -76,6 +80,7 @@ class PgAutoFailoverContainers:
         take_parameters(
             draft, {name: str(value) for name, value in parameters.items()}, lambda name: parameters[name].at
         )
+        take_checksums_and_hba(cluster.primary, draft)
         monitors = cluster.others.get("monitor", [])
         hosts = " ".join(map(_monitor_host, cluster.nodes))
         for monitor in [other for other in monitors if other.is_named_in(hosts)][:1] or monitors[:1]:

@@ -13,7 +13,8 @@ from typing import Final
 from outlast.config.importers.assignments import Assignment
 from outlast.config.importers.base import At, shown
 from outlast.errors import ConfigError
-from outlast.plugins.compose.importer.container import Container, ContainerFile
+from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.container_files import ContainerFile
 from outlast.plugins.compose.importer.purpose import JOB, STOCK_IMAGE
 from outlast.plugins.compose.importer.readers import ContainerCluster
 from outlast.plugins.compose.importer.shell import expand, is_conditional, runs, split_words
@@ -21,11 +22,13 @@ from outlast.plugins.compose.importer.variables import Text
 from outlast.plugins.postgres.importers.conf_file import read_conf
 from outlast.plugins.postgres.importers.draft import Draft, words_of
 from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.postgres import take_hba
 from outlast.plugins.postgres.importers.postgresql_conf import take_server_lines
 
 NAMES: Final = "synchronous_standby_names"
 
 _ASYNCHRONOUS: Final = "the lab is asynchronous; --set sync=strict changes that"
+_CHECKSUMS: Final = r"(?<![\w-])(?:--(no-)?data-checksums|-k)\b"
 _VALUE: Final = r"""(?P<value>\\?'[^'\n]*'|\\?"[^"\n]*"|[^\s'";]+)"""
 _IN_SCRIPTS: Final = re.compile(
     r"(?<![\w$#{-])(?P<name>synchronous_\w+|fsync|full_page_writes|hot_standby_feedback"
@@ -83,6 +86,20 @@ def take_server_settings(cluster: ContainerCluster, draft: Draft) -> None:
                 )
     lines = {name: Assignment(value.at, "", name, str(value)) for name, value in known.items()}
     take_server_lines(draft, lines)
+    take_checksums_and_hba(primary, draft)
+
+
+def take_checksums_and_hba(container: Container, draft: Draft) -> None:
+    """Take initdb's choice of data checksums, and the rules of a server's only pg_hba.conf."""
+    arguments = container.variable("POSTGRES_INITDB_ARGS", "POSTGRESQL_INITDB_ARGS")
+    if arguments and (match := re.search(_CHECKSUMS, arguments)):
+        draft.take(arguments.at, ("checksums",), not match[1])
+    elif found := container.find(rf"\binitdb [^\n;&|]*?{_CHECKSUMS}"):
+        draft.take(found.at, ("checksums",), not found.match[1])
+    files = [file.source for file in container.files if "pg_hba" in file.name and "monitor" not in file.name]
+    if len(files) == 1 and (source := files[0]):
+        rules = enumerate(expand(source.text, container.env).splitlines(), start=1)
+        take_hba(draft, [(At(source.file, number, "pg_hba"), rule) for number, rule in rules])
 
 
 def report_unseen(container: Container, draft: Draft, *facts: Fact) -> bool:

@@ -48,7 +48,9 @@ _TAGS: Final = (
     "failover_priority",
     "sync_priority",
 )
-_UNFILLED: Final = re.compile(r"\$\{[^}\n]*\}|\$\([^)\n]*\)|\$\w+|\{\{[^}\n]*\}\}|\b__[A-Z]\w*__|`[^`\n]*`")
+_UNFILLED: Final = re.compile(
+    r"\$\{[^}\n]*\}|\$\([^)\n]*\)|\$(?!user\b|libdir\b)\w+|\{\{[^}\n]*\}\}|\b__[A-Z]\w*__|`[^`\n]*`"
+)
 _DECISIVE: Final = re.compile(
     r"synchronous|ttl|loop_wait|retry_timeout|nofailover|nosync|failsafe|maximum_lag|^\s*$"
 )

@@ -42,6 +42,7 @@ GROUPS: Final = (
     *("etcd_cluster", "consul_instances", "balancers"),
     *("master", "replica", "postgres_cluster", "pgbackrest"),
 )
+_YAML_GROUP: Final = rf"^[ \t]*({'|'.join(GROUPS[:-1])}):[\s{{]*(hosts|children|vars):"
 _PRIMARY: Final = ("master", "primary")
 _HOST_VARIABLES: Final = ("hostname", "bind_address", "ansible_host", "patroni_tags", "patroni_replicatefrom")
 _DCS: Final = ("bootstrap", "dcs")
@@ -111,7 +112,7 @@ class InventoryImporter:
         text = source.text
         return bool(
             re.search(rf"^\s*\[({'|'.join(GROUPS)})(:\w+)?\]", text, re.M)
-            or (re.search(rf"^\s*({'|'.join(GROUPS[:-1])}):", text, re.M) and re.search(r"\bhosts:", text))
+            or re.search(_YAML_GROUP, re.sub(r"#.*", "", text), re.M)
             or re.search(_OWN_VARIABLE, text, re.M)
             or bool({"group_vars", "host_vars"} & set(FilePath(source.file).parts))
         )

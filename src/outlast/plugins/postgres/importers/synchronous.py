@@ -82,7 +82,8 @@ def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue
         draft.accept(at, "it is empty, which is PostgreSQL's default")
         return
     take_sync(draft, at, "quorum" if wanted.quorum else "strict", count=wanted.count, strict=True)
-    if "*" not in wanted.names and len(wanted.names) < len(draft.nodes) - 1:
+    primaries = {node.name for node in draft.nodes if node.role == "primary"}
+    if "*" not in wanted.names and len(set(wanted.names) - primaries) < len(draft.nodes) - 1:
         draft.warn(at, "it lists only some standbys, but in the lab any standby can be synchronous")
     if str(commit).lower() in _NO_WAIT:
         draft.warn(at, f"with synchronous_commit {shown(commit)}, commits do not wait for these standbys")
