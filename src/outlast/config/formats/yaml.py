@@ -143,8 +143,9 @@ class _Builder:
     def _parents(self, key: ScalarEvent, path: Path) -> list[dict[str, object]]:
         """Return the mappings that a merge key names."""
         value = self._value(next(self._events), (*path, "<<"))
-        parents = value if isinstance(value, list) else [value]
-        if not all(isinstance(parent, dict) for parent in parents):
+        named = value if isinstance(value, list) else [value]
+        parents = [parent for parent in named if isinstance(parent, dict)]
+        if len(parents) < len(named):
             raise ReadError("<< merges a mapping or a list of mappings; write <<: *name", _line(key))
         return parents
 
