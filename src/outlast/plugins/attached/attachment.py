@@ -91,7 +91,7 @@ async def as_observed(found: AttachedSpec) -> AttachedSpec:
     seen = await cluster.look()
     await cluster.refresh_sync(seen)
     shown = {one.survey.system_id for one in seen if one.survey}
-    return replace(cluster.attached, system_id=shown.pop() if len(shown) == 1 else found.system_id)
+    return replace(cluster.attached, system_id=found.system_id or (shown.pop() if len(shown) == 1 else ""))
 
 
 async def attach(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluster:

@@ -87,10 +87,8 @@ async def discover_project(
         for node in found.nodes
         if (container := places.get((node.host, node.port)))  # replication may lead out of the project
     )
-    # A project that is created again has a new identifier, so its file pins none: attaching does.
     return replace(
         found,
-        system_id="",
         compose=project,
         nodes=nodes,
         connection={},
