@@ -10,7 +10,7 @@ from typing import Final
 from outlast.config.importers.base import At
 from outlast.plugins.postgres.importers import bitnami_values as bitnami
 from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, Chart, Values, keys_of
+from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
 from outlast.plugins.postgres.importers.kubernetes import flag, take_pods, whole_number
 from outlast.plugins.postgres.importers.walk import Walk
 
@@ -98,4 +98,4 @@ def _take_repmgr(walk: Walk) -> None:
     draft.default(("repmgr", "conninfo"), "connect_timeout=5", CHART_DEFAULT)
 
 
-CHART: Final = Chart("helm-postgresql-ha", 32, _matches, _take)
+CHART: Final = ChartImporter("helm-postgresql-ha", 32, _matches, _take)

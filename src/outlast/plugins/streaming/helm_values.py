@@ -10,7 +10,7 @@ from typing import Final
 from outlast.config.importers.base import At, shown
 from outlast.plugins.postgres.importers import bitnami_values as bitnami
 from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, Chart, Values, keys_of
+from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
 from outlast.plugins.postgres.importers.kubernetes import flag, take_pods, warn_of_replica, whole_number
 from outlast.plugins.postgres.importers.walk import Walk, switch
 
@@ -92,4 +92,4 @@ def _take_sync(walk: Walk, *, is_replicated: bool) -> None:
     bitnami.take_replicas(walk, "primary", at, count or 0, commit="" if commit == "off" else commit)
 
 
-CHART: Final = Chart("helm-postgresql", 33, _matches, _take)
+CHART: Final = ChartImporter("helm-postgresql", 33, _matches, _take)

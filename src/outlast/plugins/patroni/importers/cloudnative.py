@@ -10,7 +10,7 @@ from typing import Final
 from outlast.config.importers.base import At, shown
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, Chart, Values, keys_of
+from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
 from outlast.plugins.postgres.importers.kubernetes import (
     flag,
     take_owner,
@@ -204,4 +204,4 @@ def _take_values(walk: Walk, name: str) -> None:
         take_pooler(walk, "pooler")
 
 
-CHART: Final = Chart("helm-cloudnative-pg", 31, _matches, _take_values)
+CHART: Final = ChartImporter("helm-cloudnative-pg", 31, _matches, _take_values)

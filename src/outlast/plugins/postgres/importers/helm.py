@@ -41,7 +41,7 @@ class Release:
 
 
 @dataclass(frozen=True, slots=True)
-class Chart:
+class ChartImporter:
     """Reads the values of one chart.
 
     Attributes:
