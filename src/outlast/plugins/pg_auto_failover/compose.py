@@ -79,7 +79,7 @@ def _settings_script(spec: ClusterSpec) -> str:
         commands.append(
             f"pg_autoctl set formation number-sync-standbys {settings.number_sync_standbys(spec)}"
         )
-    return lines(["# keeper.sh runs this once, after its node has registered.", "set -eu", *commands])
+    return lines(["# keeper.sh runs this once, after its node is initialised.", "set -eu", *commands])
 
 
 def _coverage(spec: ClusterSpec) -> Coverage:

@@ -24,10 +24,13 @@ if [ ! -e "$PGDATA/PG_VERSION" ]; then
 fi
 
 apply_settings() {
+    state="$HOME/.local/share/pg_autoctl$PGDATA/pg_autoctl"
     for _ in $(seq 300); do
         sleep 2
-        # The first command fails until the node has registered, and the monitor refuses changes during a transition.
-        if pg_autoctl get node candidate-priority >/dev/null 2>&1 && sh /etc/outlast/settings.sh; then
+        # Until the node is initialised, pg_autoctl overwrites its configuration, and a reload signals every process.
+        # The monitor refuses changes during a transition.
+        if [ -e "$state.state" ] && [ ! -e "$state.init" ] && pg_isready --quiet --host=127.0.0.1 \
+                && sh /etc/outlast/settings.sh; then
             touch ~/settings-applied
             return
         fi
