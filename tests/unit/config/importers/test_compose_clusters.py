@@ -165,6 +165,13 @@ def test_a_profile_decides_whether_a_server_is_a_node(tmp_path: Path) -> None:
     assert names(project(tmp_path, services, {".env": "COMPOSE_PROFILES=more"})) == ["one", "two", "three"]
 
 
+def test_files_that_are_given_together_are_one_project(tmp_path: Path) -> None:
+    (tmp_path / "a.yml").write_text(f"services:\n{PRIMARY}{STANDBY}")
+    (tmp_path / "b.yml").write_text("services: {one: {command: -c synchronous_standby_names=two}}")
+    spec = import_files([str(tmp_path / "a.yml"), str(tmp_path / "b.yml")], Machine()).spec
+    assert (len(spec.nodes), spec.sync) == (2, "strict")
+
+
 def test_an_ordinary_primary_and_standby_import_without_warnings(tmp_path: Path) -> None:
     found = project(tmp_path, STANDBY + PRIMARY)
     assert (found.spec.system, found.spec.primary().name, found.spec.sync) == ("streaming", "one", "off")

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import dotted
 from outlast.config.importers.base import Action, At, ImportNote, Source
+from outlast.config.importers.importer import ReadsTogether
 from outlast.config.importers.registry import importer_of
 from outlast.config.overrides import apply_overrides
 from outlast.config.validate import validate
@@ -102,7 +103,11 @@ def _read(sources: Sequence[Source], machine: Machine, format_: str | None, opti
     draft = Draft(machine, options=options)
     readers = [(importer_of(source, format_), source) for source in sources]
     for importer, source in sorted(readers, key=lambda entry: entry[0].rank):
-        importer.read(source, draft)
+        own = [other for reader, other in readers if reader is importer]
+        if not isinstance(importer, ReadsTogether):
+            importer.read(source, draft)
+        elif source is own[0]:
+            importer.read_together(own, draft)
     return draft
 
 
