@@ -21,6 +21,7 @@ from outlast.plugins.postgres.importers.facts import facts_of
 from outlast.plugins.postgres.importers.fitting import fit_to_machine
 from outlast.plugins.postgres.importers.machine import Machine
 from outlast.plugins.postgres.importers.options import normalised, setting_option, withdraw_overridden
+from outlast.plugins.postgres.importers.placeholders import check_templates, naming_templates
 from outlast.plugins.postgres.system import PostgresSystem
 from outlast.systems.registry import system
 
@@ -76,13 +77,15 @@ def import_files(
     options = options or ImportOptions()
     options = normalised(options if nodes is None else replace(options, nodes=nodes))
     sources = [Source.read(file) for file in dict.fromkeys(files)]
-    draft = _read_cluster(sources, machine, format_, options)
+    with naming_templates(sources):
+        draft = _read_cluster(sources, machine, format_, options)
     conflicts.check_manager(draft)
     conflicts.check_understood(draft, files)
     conflicts.check_nodes(draft)
     _add_program_defaults(draft)
     stated_sync = sync_guard.stated_sync(draft)
     withdraw_overridden(draft)
+    check_templates(draft, sources)
     conflicts.check_cluster(draft)
     fit_to_machine(draft)
     spec = _spec(draft, files)
