@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -16,8 +17,9 @@ from outlast.config import to_document
 from outlast.errors import AbortedError, ClusterError, ConfigError, HostError, UnavailableError
 from outlast.hosts.attached.lab import AttachedLab
 from outlast.plugins.attached.attachment import attach, read_file, write_file
-from outlast.plugins.attached.discovery import discover
+from outlast.plugins.attached.discovery import _reachable_api, discover
 from outlast.plugins.attached.guarded import attached_cluster
+from outlast.plugins.attached.managers import ListedMember
 from outlast.plugins.attached.safety_limits import check_alerts
 from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, AbortWhen, AttachedNode, AttachedSpec
 from outlast.plugins.attached.sync_mode import read_sync
@@ -229,3 +231,12 @@ async def test_only_the_alerts_that_are_named_abort_a_run() -> None:
         for alerts in ((), ("DiskFull",)):
             with pytest.raises(AbortedError, match="firing DiskFull"):
                 await check_alerts(AbortWhen(prometheus=url, alerts=alerts))
+
+
+def test_behind_forwarded_ports_only_the_forwarded_api_is_kept() -> None:
+    told = ListedMember("a", "10.0.0.1", 5432, True, "http://10.0.0.1:8008")
+    forwarded = ListedMember("b", "10.0.0.2", 5432, False, "http://127.0.0.1:18008")
+    here, there = SimpleNamespace(address="127.0.0.1"), SimpleNamespace(address="10.0.0.1")
+    assert _reachable_api(here, told, [told, forwarded]) == ""
+    assert _reachable_api(here, forwarded, [told, forwarded]) == forwarded.api
+    assert _reachable_api(there, told, [told, forwarded]) == told.api

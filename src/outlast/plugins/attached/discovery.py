@@ -15,6 +15,7 @@ import contextlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
+from urllib.parse import urlsplit
 
 import psycopg
 from psycopg.conninfo import make_conninfo
@@ -225,7 +226,16 @@ def _node(node: NodeView, listed: Sequence[ListedMember]) -> AttachedNode:
                 name=as_name(matches[0].name),
                 host=node.address,
                 port=node.port,
-                api=matches[0].api,
+                api=_reachable_api(node, matches[0], listed),
                 via=matches[0].via or "",
             )
     return AttachedNode(name=as_name(node.name), host=node.address, port=node.port)
+
+
+def _reachable_api(node: NodeView, member: ListedMember, listed: Sequence[ListedMember]) -> str:
+    """Return a member's API, unless both the server and the manager were reached through forwarded ports.
+
+    The addresses that the manager reports then belong to another network, and may be other machines here.
+    """
+    forwarded = [one.api for one in listed if one.api and is_local(urlsplit(one.api).hostname or "")]
+    return "" if forwarded and is_local(node.address) and member.api not in forwarded else member.api
