@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.hosts.base import PublishedPort
 from outlast.moved import moved_names
-from outlast.systems.base import RouteView
+from outlast.systems.base import OutageModel, RouteView
 
 
 class Route(Protocol):
@@ -31,6 +31,15 @@ class Route(Protocol):
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
         """Return the route to each role, () where the spec lacks what it leads through."""
+        ...
+
+
+@runtime_checkable
+class DelaysClients(Protocol):
+    """A route that may take a while to follow a new primary."""
+
+    def delay(self, spec: ClusterSpec) -> OutageModel | None:
+        """Return what its settings add to an outage, or None if the managers' own margin covers that."""
         ...
 
 

@@ -9,8 +9,8 @@ from outlast.config.cluster import ClusterSpec, ServiceSpec
 from outlast.config.traits import TRAITS
 from outlast.errors import UnavailableError
 from outlast.registry import Registry
-from outlast.routes.base import Route, services_of
-from outlast.systems.base import Cluster, HasRoutes, HasServers, Role, RouteView
+from outlast.routes.base import DelaysClients, Route, services_of
+from outlast.systems.base import Cluster, HasRoutes, HasServers, OutageModel, Role, RouteView
 from outlast.systems.safety import ConfinesLoad
 from outlast.systems.service import SERVICES
 
@@ -108,6 +108,15 @@ def check_route(cluster: Cluster, kind: str) -> None:
     if isinstance(cluster, HasServers) or kind != DEFAULT_ROUTE:
         for role in (Role.PRIMARY, Role.STANDBY):
             route(cluster, kind, role)
+
+
+def outage_model(cluster: Cluster, kind: str) -> OutageModel:
+    """Return the outage that the settings of the manager and of the clients' route allow together."""
+    model, taken = cluster.model, ROUTES.get(kind)
+    delay = taken.delay(cluster.spec) if isinstance(taken, DelaysClients) else None
+    if delay is None:
+        return model
+    return replace(model, outage_s=model.outage_s + delay.outage_s, reason=f"{model.reason} + {delay.reason}")
 
 
 def carries_prepared(kind: str) -> bool:

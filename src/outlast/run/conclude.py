@@ -46,6 +46,7 @@ from outlast.pace import scaled
 from outlast.report.findings import finding_document
 from outlast.report.postgresql_version import UPGRADED_FROM
 from outlast.report.run_report import RunReport, run_report
+from outlast.routes.registry import outage_model
 from outlast.run.cause_rules import diagnostician_for, explained_again, logged_lines
 from outlast.run.checks import Terms, make_checkers, measured_availability, not_installed
 from outlast.run.differences import differences
@@ -152,7 +153,7 @@ async def conclude(
         resources=record.resources,
         operator_actions=operator_actions(cluster, record.start_ns),
     )
-    model = cluster.model
+    model = outage_model(cluster, prepared.route)
     document = RunDocument(
         name=drill.name,
         system=cluster.spec.system,

@@ -20,7 +20,7 @@ from outlast.errors import ConfigError, UnavailableError, UnsuitableError
 from outlast.faults.fast_forward import unavailable_reason
 from outlast.faults.registry import fault
 from outlast.history.fast_forward import FAST_FORWARD
-from outlast.routes.registry import own_route
+from outlast.routes.registry import outage_model, own_route
 from outlast.run.checks import Terms, make_checkers, missing_checker_extra, validate_checks
 from outlast.run.final_read import check_restorable
 from outlast.run.permanent_faults import check_permanent
@@ -148,7 +148,7 @@ def prepared_again(prepared: PreparedDrill, cluster: Cluster) -> PreparedDrill:
 
 def cluster_checkers(drill: DrillSpec, planned: int, cluster: Cluster) -> tuple[Checker, ...]:
     """Return the checkers of a drill on a cluster. planned: injections in its plan."""
-    model = cluster.model
+    model = outage_model(cluster, drill.route or own_route(cluster))
     terms = Terms(drill, model.outage_s, planned, priorities(cluster.spec.nodes), model.relink_s)
     return make_checkers(terms)
 

@@ -23,14 +23,14 @@ from outlast.hosts import certificates
 from outlast.hosts.base import Host, Program, PublishedPort
 from outlast.pace import scaled
 from outlast.plugins.postgres.routes.connection import view
-from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec
+from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
 from outlast.plugins.postgres.routes.health import CheckedNode, HealthConfig
 from outlast.plugins.postgres.servers.answering import answers_query
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.routes.base import services_of
 from outlast.systems import http
-from outlast.systems.base import Cluster, HasHealthChecks, HealthCheck, Role, RouteView
+from outlast.systems.base import Cluster, HasHealthChecks, HealthCheck, OutageModel, Role, RouteView
 from outlast.systems.credentials import PASSFILE
 from outlast.systems.on_demand import on_demand
 from outlast.systems.programs import missing, program, self_description
@@ -43,6 +43,8 @@ STATS_PORT: Final = 7000
 PROCESS: Final = "haproxy"
 HEALTH_PROCESS: Final = "health"
 START_TIMEOUT_S: Final = 15.0
+COVERED_DELAY_S: Final = 1.0
+"""The margin in each manager's outage model allows a proxy this long to notice a new primary."""
 ANSWER_TIMEOUT_S: Final = 10.0
 LOOK_TIMEOUT_S: Final = 1.0
 
@@ -60,6 +62,13 @@ class HaproxyRoute:
     kind = "haproxy"
     services: tuple[str, ...] = ("haproxy",)
     prepared = True
+
+    def delay(self, spec: ClusterSpec) -> OutageModel | None:
+        """Return how long its health checks may take to find a new primary."""
+        delay_s = rise_s(HAPROXY_SECTION.of(spec))
+        if delay_s <= COVERED_DELAY_S:
+            return None
+        return OutageModel(delay_s, f"{delay_s:g} s for HAProxy's checks")
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
         """Return the route over the write port and the one over the read port."""

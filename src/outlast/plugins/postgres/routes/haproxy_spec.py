@@ -16,6 +16,7 @@ from outlast.config.fields import STRICT, Switch, whole
 from outlast.config.sections import ClusterSection
 
 _TIME = re.compile(r"[0-9]{1,9}(us|ms|s|m|h|d)?")
+_UNIT_S: Final = {"us": 1e-6, "ms": 1e-3, "": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
 _CHECK = re.compile(r"/[A-Za-z0-9_./?&=%-]{0,199}")
 
 
@@ -72,6 +73,16 @@ class HaproxySpec:
     read_check: CheckPath = Field(
         default="", description="what Patroni is asked for the read port; empty: /replica"
     )
+
+
+def _seconds(time: str) -> float:
+    digits = time.rstrip("usmhd")
+    return int(digits) * _UNIT_S[time[len(digits) :]]
+
+
+def rise_s(own: HaproxySpec) -> float:
+    """Return how long HAProxy may take to mark a new primary as up."""
+    return _seconds(own.downinter) + (own.rise - 1) * _seconds(own.fastinter)
 
 
 HAPROXY_SECTION: Final = ClusterSection(

@@ -21,13 +21,13 @@ from outlast.hosts import certificates
 from outlast.hosts.base import Program, PublishedPort
 from outlast.pace import scaled
 from outlast.plugins.postgres.routes.connection import view
-from outlast.plugins.postgres.routes.haproxy import READ_PORT, WRITE_PORT
+from outlast.plugins.postgres.routes.haproxy import READ_PORT, WRITE_PORT, HaproxyRoute
 from outlast.plugins.postgres.section import PGBOUNCER_SECTION
 from outlast.plugins.postgres.servers.answering import answers_query
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.plugins.postgres.servers.settings import text
 from outlast.routes.base import services_of
-from outlast.systems.base import Cluster, Role, RouteView
+from outlast.systems.base import Cluster, OutageModel, Role, RouteView
 from outlast.systems.on_demand import on_demand
 from outlast.systems.programs import missing, program
 from outlast.systems.service import Service
@@ -57,6 +57,10 @@ class PgbouncerRoute:
     kind = "pgbouncer"
     services: tuple[str, ...] = ("haproxy", "pgbouncer")
     prepared = False
+
+    def delay(self, spec: ClusterSpec) -> OutageModel | None:
+        """Return the delay of the HAProxy behind it."""
+        return HaproxyRoute().delay(spec)
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
         """Return the route to each role; both lead over one port."""

@@ -1,0 +1,28 @@
+"""The outage that a run allows counts the time that its route needs to find the new primary."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec
+from outlast.routes.registry import outage_model
+from outlast.systems.base import OutageModel
+
+MANAGER = OutageModel(26.0, "ttl and so on")
+
+
+def cluster(**settings):
+    spec = HAPROXY_SECTION.replace(ClusterSpec(system="patroni"), HaproxySpec(**settings))
+    return SimpleNamespace(model=MANAGER, spec=spec)
+
+
+@pytest.mark.parametrize("route", ["haproxy", "pgbouncer"])
+def test_slow_health_checks_extend_the_allowed_outage(route):
+    model = outage_model(cluster(downinter="3s", fastinter="1500", rise=3), route)
+    assert (model.outage_s, model.reason) == (32.0, "ttl and so on + 6 s for HAProxy's checks")
+
+
+def test_quick_checks_and_a_direct_route_add_nothing():
+    assert outage_model(cluster(), "haproxy") == MANAGER
+    assert outage_model(cluster(downinter="3s"), "libpq") == MANAGER
