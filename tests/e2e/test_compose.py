@@ -88,7 +88,7 @@ def test_up_finds_the_cluster_of_a_project_and_down_removes_only_what_it_added(
 
 def test_pg_auto_failover_gets_the_settings_that_its_create_command_has_no_option_for(tmp_path: Path) -> None:
     need_base_image()
-    settings = ["sync=on", "pg_auto_failover={network_partition_timeout: 7}"]
+    settings = ["sync=on", "ports={}", "pg_auto_failover={network_partition_timeout: 7}"]
     sets = [word for setting in settings for word in ("--set", setting)]
     assert outlast("export", "compose", "pg_auto_failover", *sets, "-o", str(tmp_path)).code == 0
     spec = load_cluster("pg_auto_failover", settings)
