@@ -112,7 +112,8 @@ def check_route(cluster: Cluster, kind: str) -> None:
 
 def outage_model(cluster: Cluster, kind: str) -> OutageModel:
     """Return the outage that the settings of the manager and of the clients' route allow together."""
-    model, taken = cluster.model, ROUTES.get(kind)
+    model = cluster.model
+    taken: object = ROUTES.get(kind)
     delay = taken.delay(cluster.spec) if isinstance(taken, DelaysClients) else None
     if delay is None:
         return model
