@@ -1,4 +1,4 @@
-"""Recognises the placeholders of Jinja, Go (Helm) and ERB in a file that was not rendered."""
+"""Recognises the placeholders of Jinja, Go (Helm), ERB, Terraform and sed scripts in a file that was not rendered."""
 
 from __future__ import annotations
 
@@ -10,7 +10,11 @@ from outlast.errors import ConfigError
 
 _PLACEHOLDER: Final = re.compile(
     r"\{\{[-+]? *+[\w.$(\"'/\[][^{}\n]{0,300}\}\}|\{%[-+]? *+[a-z]{2}.{0,300}?%\}|<%(?:=|-? ).{1,300}?%>"
+    r"|%\{~? *+(?:if|else|endif|for|endfor)\b[^{}\n]{0,300}\}"
 )
+MARKED_NAME: Final = re.compile(r"(?<![\w%@])(%{1,3}|@{1,3})[A-Za-z_][\w.]{2,60}\1(?![\w%@])")
+"""``%NAME%`` or ``@NAME@``. A password or a LIKE pattern may look the same, so it is not enough to refuse a value."""
+
 _RENDER: Final = (
     "use the rendered file (from the server, or from helm template), or write the value in its place"
 )
@@ -23,10 +27,10 @@ def placeholder_in(value: object) -> str | None:
 
 
 def placeholder_on_line(text: str, line: int, *, quoted: bool = True) -> str | None:
-    """Return the first placeholder on a 1-based line, outside its comment. quoted: whether one in quotes counts."""
+    """Return the first placeholder on a 1-based line that does not parse. quoted: whether one in quotes counts."""
     lines = text.split("\n")
     code = without_comment(lines[line - 1]) if 1 <= line <= len(lines) else ""
-    found = _PLACEHOLDER.search(code)
+    found = _PLACEHOLDER.search(code) or MARKED_NAME.search(code)
     if found is None or quoted:
         return found[0] if found else None
     is_quoted = any(quote.start() < found.start() < quote.end() for quote in QUOTED.finditer(code))
@@ -45,4 +49,6 @@ def unfilled(placeholder: str, *, file: str, line: int | None, key: str | None =
     """Return the error for a placeholder. It shows a plain variable only, because a default may be a password."""
     is_plain = re.fullmatch(r"[{<%=+ -]+[\w.$ ]{1,60}[}>% -]+", placeholder)
     shown = placeholder if is_plain else f"{placeholder[:2]} … {placeholder[-2:]}"
+    if marked := MARKED_NAME.fullmatch(placeholder):
+        shown = f"{marked[1]}…{marked[1]}"
     return ConfigError(f"{shown} is an unfilled template", file=file, line=line, key=key, hint=_RENDER)

@@ -12,6 +12,8 @@ from outlast.registry import Registry
 IMPORTERS: Final[Registry[Importer]] = Registry("importers", Importer)
 """The readers that plugins offer, by name."""
 
+_WORKLOAD: Final = re.compile(r"""^[ \t-]*kind:[ \t]*["']?(StatefulSet|Deployment|DaemonSet|Pod)\b""", re.M)
+
 
 def by_rank() -> list[Importer]:
     """Return the importers in the order in which they are tried."""
@@ -28,9 +30,16 @@ def importer_of(source: Source, format_: str | None) -> Importer:
             raise At(source.file, None, "").error(
                 "is a cluster file already", hint="outlast validate, outlast up"
             )
+        if workload := _WORKLOAD.search(source.text):
+            raise At(source.file, source.text.count("\n", 0, workload.start()) + 1, "").error(
+                f"is a plain Kubernetes {workload[1]}, which cannot be imported: only operators' manifests "
+                "and Helm values can",
+                hint="copy the manager's configuration out of a running pod (kubectl exec POD -- cat FILE) "
+                "and import that, with --nodes for the number of replicas",
+            )
         raise At(source.file, None, "").error(
-            f"is none of {', '.join(known.name for known in by_rank())} as far as can be seen",
-            hint="--format says which it is",
+            "is not a kind of file that Outlast recognises",
+            hint=f"name its kind with --format: {', '.join(known.name for known in by_rank())}",
         )
     return importer
 

@@ -133,7 +133,7 @@ class PgpoolImporter:
         if not _value(lines, "failover_command"):
             draft.warn(
                 At(at.file, None, "failover_command"),
-                "without it Pgpool-II promotes no standby, but the lab's does; "
+                "failover_command is not set, so your Pgpool-II promotes no standby, but the lab's does; "
                 "if another manager promotes, name it with --system",
             )
 

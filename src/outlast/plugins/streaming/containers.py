@@ -11,7 +11,8 @@ from typing import Final, NamedTuple
 
 from outlast.config.importers.base import At
 from outlast.plugins.compose.importer.container import Container
-from outlast.plugins.compose.importer.readers import ContainerCluster, ContainerRole
+from outlast.plugins.compose.importer.purpose import SERVER, purpose_of
+from outlast.plugins.compose.importer.readers import CONTAINER_READERS, ContainerCluster, ContainerRole
 from outlast.plugins.compose.importer.server_settings import take_server_settings
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
@@ -27,11 +28,19 @@ _LOGICAL: Final = re.compile(r"(?i)create\s+subscription|pglogical")
 
 
 class _Link(NamedTuple):
-    """Evidence that a server is a standby. upstream: None if it is not known. is_guess: only its name shows it."""
+    """Evidence that a server is a standby.
+
+    Attributes:
+        upstream: The server that it follows, or None if that is not known.
+        at: Where the evidence is.
+        is_guess: Whether only its name shows it.
+        proxy: The container through which it reaches that server.
+    """
 
     upstream: Container | None
     at: At
     is_guess: bool = False
+    proxy: Container | None = None
 
 
 class StreamingContainers:
@@ -68,15 +77,25 @@ class StreamingContainers:
                     link.at,
                     f"{container.name} is taken for a standby by its name alone; no file shows how it replicates",
                 )
+            elif link.proxy:
+                draft.assume(
+                    Fact.ROLES, f"the only server behind {link.proxy.name} that follows none", link.at
+                )
+                draft.warn(
+                    link.at,
+                    f"the standbys replicate through {link.proxy.name}; in the lab they connect directly",
+                )
+            elif link.upstream and link.upstream not in links:
+                draft.assume(Fact.ROLES, f"no file shows the primary behind {link.upstream.name}", link.at)
             else:
                 draft.read(Fact.ROLES, link.at)
-            if link.upstream not in (primary, None):
+            if link.upstream in links and link.upstream is not primary:
                 draft.warn(
                     link.at, f"{container.name} follows another standby; in the lab it follows the primary"
                 )
             if delay := container.find(r"recovery_min_apply_delay"):
                 draft.warn(delay.at, f"{container.name} is a delayed standby; in the lab it is not delayed")
-        if len(links) == 1 and (link := links[primary]):
+        if (link := links[primary]) and link.upstream not in links:
             draft.warn(
                 link.at,
                 f"{primary.name} is a standby of a server outside this project; in the lab it is the primary",
@@ -92,7 +111,29 @@ class StreamingContainers:
 
 
 def _link(container: Container, project: Sequence[Container]) -> _Link | None:
-    """Return the evidence that a container is a physical standby, or None."""
+    """Return the evidence that a container is a physical standby, or None. A proxy is followed to its primary."""
+    link = _direct_link(container, project)
+    if link is None or (proxy := link.upstream) is None or _is_server(proxy):
+        return link
+    texts = [file.source.text for file in proxy.files if file.source]
+    texts += [*proxy.env.values(), *(part.text for part in proxy.command)]
+    heads = [other for other in project if _is_server(other) and _direct_link(other, project) is None]
+    heads = [head for head in heads if head.is_named_in(" ".join(texts))] or heads
+    return link._replace(upstream=heads[0], proxy=proxy) if len(heads) == 1 else link
+
+
+def _is_server(container: Container) -> bool:
+    return purpose_of(container, None, [reader.starts for reader in CONTAINER_READERS.values()]) == SERVER
+
+
+def _possible_hosts(copy: re.Match[str]) -> str:
+    """Return every value that a script gives to the variable from which a copy takes its host."""
+    names = re.findall(r"""(?:-h\s*|host[= ])["']?\$\{?(\w+)""", copy[0])
+    values = [value for name in names for value in re.findall(rf"""\b{name}=["']?([\w.-]+)""", copy.string)]
+    return " ".join(f"host={value}" for value in values)
+
+
+def _direct_link(container: Container, project: Sequence[Container]) -> _Link | None:
     others = [other for other in project if other is not container]
     modes = [value for key, value in container.env.items() if _MODE.fullmatch(key)]
     if any(_PRIMARY_NAME.fullmatch(mode) for mode in modes):
@@ -111,6 +152,7 @@ def _link(container: Container, project: Sequence[Container]) -> _Link | None:
     stated = [(found.match[0], found.at) for found in copies]
     stated += [(host, host.at) for host in hosts]
     stated += [(host, host.at) for host in [container.variable("PGHOST")] if host and copies]
+    stated += [(_possible_hosts(found.match), found.at) for found in copies]
     for file in container.files:
         if (
             ".conf" in file.name

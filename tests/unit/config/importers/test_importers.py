@@ -184,7 +184,7 @@ def test_a_damaged_file_is_taken_or_refused_in_one_error(
             "services:\n  a: {image: redis}\n",
             "compose",
             1,
-            "no container can be told to be a PostgreSQL server",
+            "no container looks like a PostgreSQL server",
         ),
         ("kind: postgresql\nspec: {numberOfInstances: 99}\n", "operator", 2, "numberOfInstances"),
         ("postgresql_parameters:\n  - max\n", "autobase", 2, "must be {option"),
@@ -203,5 +203,6 @@ def test_bad_input_is_one_error_that_names_the_place(
 def test_a_file_of_no_known_kind_is_refused_with_the_kinds(tmp_path: Path) -> None:
     file = tmp_path / "nginx.conf"
     file.write_text("worker_processes 1;\n")
-    with pytest.raises(ConfigError, match="patroni, compose"):
+    with pytest.raises(ConfigError, match="not a kind of file") as caught:
         imported(file)
+    assert "patroni, compose" in str(caught.value.hint)

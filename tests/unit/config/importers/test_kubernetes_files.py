@@ -215,9 +215,9 @@ def test_values_are_found_inside_a_parent_chart_and_a_release(text: str) -> None
     [
         (
             "architecture: replication\nauth: {rootPassword: x}\nprimary: {}\nsecondary: {replicaCount: 2}",
-            "is none of",
+            "not a kind of file",
         ),
-        ("replica:\n  replicaCount: 2\ningress:\n  hosts: [shop]", "is none of"),
+        ("replica:\n  replicaCount: 2\ningress:\n  hosts: [shop]", "not a kind of file"),
         (CNPG + "  postgresql: {synchronous: {method: all, number: 1}}", "must be any or first"),
         (CNPG + "  postgresql: {synchronous: {method: any}}", "has no number"),
         (CNPG.replace("3", "0"), "from 1 to 32"),

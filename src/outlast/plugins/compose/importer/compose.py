@@ -18,6 +18,7 @@ from outlast.plugins.compose.importer.purpose import JOB, OTHER, SERVER
 from outlast.plugins.compose.importer.readers import CONTAINER_READERS, MANAGED, ContainerCluster
 from outlast.plugins.compose.importer.selection import Classified, classify, select_cluster
 from outlast.plugins.compose.importer.services import SERVICES, take_node_ports, take_service
+from outlast.plugins.compose.importer.sync_mentions import warn_of_sync_mentions
 from outlast.plugins.compose.importer.variables import Text
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, is_address, words_of
 from outlast.plugins.postgres.importers.evidence import Precedence
@@ -66,6 +67,8 @@ class ComposeImporter:
             draft.without_servers = project.at
         _take_others(cluster, draft)
         _warn_of_siblings(members, cluster, draft)
+        beside = [container for containers in cluster.others.values() for container in containers]
+        warn_of_sync_mentions([*cluster.nodes, *beside], draft)
         if isinstance(name := project.model.get("name"), Text) and cluster_name(name):
             draft.take(name.at, ("name",), cluster_name(name), precedence=Precedence.WEAK)
         _note_rest(members, draft)
@@ -75,7 +78,7 @@ def _note_files(project: LoadedProject, draft: Draft) -> None:
     if project.override:
         draft.warn(
             At(project.override, None, ""),
-            "merged in, as docker compose does with the override file beside the main one",
+            "this file is merged in, as docker compose does with the override file beside the main one",
         )
     if project.missing:
         path = project.missing[0]

@@ -1,6 +1,6 @@
 """What the images of PostgreSQL and its poolers make of tags and variables, whichever manager runs them.
 
-Source: documentation of the images postgres, bitnami/postgresql, bitnami/pgpool and edoburu/pgbouncer.
+Source: documentation of the images postgres, bitnami/postgresql, bitnami/pgpool, pgpool/pgpool and edoburu/pgbouncer.
 """
 
 from __future__ import annotations
@@ -43,6 +43,12 @@ _PGPOOL: Final[Mapping[str, str]] = {
         ),
         "failover_on_backend_error",
     )
+}
+_HEALTH_CHECKS: Final = {  # Pgpool-II's default, and that of Bitnami's image
+    "health_check_period": ("0", "30"),
+    "health_check_timeout": ("20", "10"),
+    "health_check_max_retries": ("0", "5"),
+    "health_check_retry_delay": ("1", "5"),
 }
 _PGBOUNCER: Final = (
     *("pool_mode", "default_pool_size", "min_pool_size", "reserve_pool_size", "reserve_pool_timeout"),
@@ -87,14 +93,26 @@ def take_image_version(draft: Draft, container: Container) -> None:
         take_version(draft, number, at)
 
 
+def take_pgpool_defaults(draft: Draft, container: Container) -> None:
+    """Give the health checks the defaults of the image that a Pgpool-II's variables point to."""
+    for name, (own, bitnami) in _HEALTH_CHECKS.items():
+        if "PGPOOL_BACKEND_NODES" in container.env:
+            draft.default(("pgpool", name), bitnami, "the default of Bitnami's image")
+        elif any(key.startswith("PGPOOL_PARAMS_") for key in container.env):
+            draft.default(("pgpool", name), own, "Pgpool-II's default")
+
+
 def take_service_variable(draft: Draft, kind: str, at: At, key: str, value: str) -> bool:
     """Take a variable of a Pgpool-II's or a PgBouncer's container; return whether it is a setting of theirs."""
     if kind == "pgpool":
-        name = _PGPOOL.get(key, "")
+        name = key.removeprefix("PGPOOL_PARAMS_").lower()
+        name = name if key.startswith("PGPOOL_PARAMS_") and name in _PGPOOL.values() else _PGPOOL.get(key, "")
     else:
         name = key.removeprefix("PGBOUNCER_").lower() if kind == "pgbouncer" else ""
         name = name if name in _PGBOUNCER else ""
     if not name or not value:
         return False
-    draft.take(at, (kind, name), {"yes": "on", "no": "off"}.get(value.lower(), value))
+    draft.take(
+        at, (kind, name), {"yes": "on", "on": "on", "no": "off", "off": "off"}.get(value.lower(), value)
+    )
     return True

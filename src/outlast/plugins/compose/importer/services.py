@@ -8,11 +8,13 @@ from typing import Final
 from outlast.config.importers.base import At, shown
 from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import ConfigError
-from outlast.plugins.compose.importer.compose_environment import take_service_variable
+from outlast.plugins.compose.importer.compose_environment import take_pgpool_defaults, take_service_variable
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.long_form import as_list
 from outlast.plugins.compose.importer.readers import ContainerCluster
-from outlast.plugins.postgres.importers.draft import Draft
+from outlast.plugins.postgres.importers.draft import Draft, host_and_port
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed_nodes
 
 PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
 SERVICES: Final = (*PROXIES, "exporter", "prometheus", "alertmanager", "grafana")
@@ -42,8 +44,8 @@ def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
 
 def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
     source = container.configuration(IMPORTERS[kind].fits) if kind in IMPORTERS else None
+    before = list(draft.nodes)
     if source is not None:
-        before = list(draft.nodes)
         try:
             IMPORTERS[kind].read(source, draft)
         except ConfigError as error:  # often a template, which the container fills in when it starts
@@ -51,18 +53,25 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
                 At(source.file, error.line, error.key or ""),
                 f"{error.reason}, so the lab's {kind} may lack settings of this file",
             )
-        for node in draft.nodes[len(before) :] if before else ():
+    elif kind == "pgpool":
+        _take_pgpool_backends(draft, container)
+        take_pgpool_defaults(draft, container)
+        if not container.variable("PGPOOL_PARAMS_FAILOVER_COMMAND"):
+            draft.warn(
+                container.at,
+                f"no file gives {container.name} a failover command, but the lab's promotes a standby; "
+                "if another manager promotes, name it with --system",
+            )
+    added = draft.nodes[len(before) :]
+    if before:
+        for node in added:
             draft.warn(
                 node.at,
                 f"{kind} names the server {node.name}, which is not a node of this project; it is left out",
             )
-        if before:
-            del draft.nodes[len(before) :]
-    elif kind == "pgpool":
-        draft.warn(
-            container.at,
-            f"no file gives {container.name} a failover command, but the lab's promotes a standby",
-        )
+        del draft.nodes[len(before) :]
+    elif added:
+        draft.unknown(Fact.SYNC, "set on the servers, which are outside this project", added[0].at)
     taken = [
         take_service_variable(draft, kind, value.at, key, str(value)) for key, value in container.env.items()
     ]
@@ -75,6 +84,23 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
             container.at,
             f"the configuration of {container.name} cannot be seen, so the lab's differs; import that file too",
         )
+
+
+def _take_pgpool_backends(draft: Draft, container: Container) -> None:
+    """Take the backends in the variables of Bitnami's image or of Pgpool-II's own as nodes."""
+    servers = []
+    for key, value in container.env.items():
+        addresses = []
+        if key == "PGPOOL_BACKEND_NODES":  # ID:HOST[:PORT[:WEIGHT…]]
+            addresses = [":".join(entry.split(":")[1:3]) for entry in re.split("[,;]", value)]
+        elif match := re.fullmatch(r"PGPOOL_PARAMS_BACKEND_HOSTNAME(\d+)", key):
+            addresses = [f"{value}:{container.variable(f'PGPOOL_PARAMS_BACKEND_PORT{match[1]}') or ''}"]
+        for address in addresses:
+            host, port = host_and_port(address.strip("'\" ").removesuffix(":"))
+            if host:
+                servers.append(ListedServer(value.at, "", host, port or 5432))
+    for server, node in listed_nodes(draft, [servers]).items():
+        draft.accept(server.at, f"the node {node.name}")
 
 
 def take_node_ports(draft: Draft, cluster: ContainerCluster) -> None:

@@ -11,6 +11,7 @@ from dataclasses import replace
 from textwrap import dedent
 from typing import Final
 
+from outlast.config.formats.templates import MARKED_NAME
 from outlast.config.importers.base import At, Source
 from outlast.errors import ConfigError
 from outlast.plugins.compose.importer.container import Container
@@ -50,6 +51,7 @@ _TAGS: Final = (
 )
 _UNFILLED: Final = re.compile(
     r"\$\{[^}\n]*\}|\$\([^)\n]*\)|\$(?!user\b|libdir\b)\w+|\{\{[^}\n]*\}\}|\b__[A-Z]\w*__|`[^`\n]*`"
+    rf"|{MARKED_NAME.pattern}"
 )
 _DECISIVE: Final = re.compile(
     r"synchronous|ttl|loop_wait|retry_timeout|nofailover|nosync|failsafe|maximum_lag|^\s*$"
@@ -171,7 +173,7 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
                 at = At(source.file, number + 1, line.partition(":")[0].strip())
                 draft.warn(
                     at,
-                    f"{unfilled[0][:40]} is filled in at run time, so this line is left out; state it with --set",
+                    f"{unfilled[0][:40]} is filled in at run time, so {at.key[:40]} is left out; state it with --set",
                 )
                 if "synchronous" in line or not line[: unfilled.start()].strip():
                     draft.unknown(Fact.SYNC, "filled in at run time", at)
@@ -202,7 +204,7 @@ def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None
             draft.leave_out(value.at, "Patroni does not read this variable")
             draft.warn(
                 value.at,
-                "Patroni does not read this variable, so it is not applied; if your image does, state it with --set",
+                f"Patroni does not read {key}, so it is not applied; if your image does, state it with --set",
             )
         elif (tag := re.sub("^PATRONI_TAGS?_", "", key).lower()) in _TAGS and value and tag not in node.tags:
             draft.warn(
@@ -253,5 +255,24 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
                 f"{host}{f'-{copy}' if copy else ''}:2379": member.at for copy in range(member.copies)
             }
             draft.accept(member.at, "a member of etcd")
+    if not members and len(draft.dcs) <= 1:
+        _take_colocated_store(draft, cluster)
     if kind not in (None, "etcd") and not stated:
         draft.warn(members[0].at, f"etcd replaces {kind}, so {kind} itself is not tested")
+
+
+def _take_colocated_store(draft: Draft, cluster: ContainerCluster) -> None:
+    """Take a member of etcd for each node whose container also runs one."""
+    started = {
+        f"{node.name}-etcd:2379": found.at
+        for container, nodes in cluster.nodes.items()
+        if (found := container.find(runs("etcd")))
+        for node in nodes
+    }
+    if started:
+        draft.dcs = started
+        draft.warn(
+            next(iter(started.values())),
+            "the database containers also run etcd; in the lab its members are separate, "
+            "so they outlive a failed node",
+        )

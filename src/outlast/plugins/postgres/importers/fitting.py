@@ -124,6 +124,9 @@ def _fit_programs(draft: Draft) -> None:
 def _drop_refused(draft: Draft, section: tuple[str, ...], reasons: Mapping[str, str]) -> None:
     if reasons:
         _, at = draft.settings[*section, next(iter(reasons))]
-        draft.warn(at, f"left out, because this machine's {section[0]} refuses them: {', '.join(reasons)}")
+        draft.warn(
+            at,
+            f"this machine's {section[0]} refuses these settings, so they are left out: {', '.join(reasons)}",
+        )
     for name, reason in reasons.items():
         draft.retract((*section, name), reason)

@@ -221,7 +221,9 @@ def _add_primary(draft: Draft, backend: Section, servers: Sequence[ListedServer]
         return
     draft.node("", "", None, backend.at).role = "primary"
     draft.assume(Fact.NODES, "the listed standbys and a primary", backend.at)
-    draft.warn(backend.at, "its name suggests that it lists only standbys, so a primary is added")
+    draft.warn(
+        backend.at, "the name of this backend suggests that it lists only standbys, so a primary is added"
+    )
 
 
 def _listed(backend: Section, server: Server) -> ListedServer:
@@ -264,7 +266,10 @@ def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> 
         if backend.role != WRITE:
             return
         if not is_checked:
-            draft.warn(at, "its servers are not checked, but the lab's HAProxy follows the primary")
+            draft.warn(
+                at,
+                "the servers that take writes have no health check, but the lab's HAProxy follows the primary",
+            )
         elif backend.path is None or (backend.asks_patroni and backend.endpoint not in READ_PATHS):
             draft.warn(
                 at,

@@ -31,7 +31,7 @@ def lay_out(draft: DraftState, files: Sequence[str], nodes: int | None) -> Docum
     """Return the cluster as a document in which each value keeps its place in the user's files."""
     if draft.without_servers is not None and not draft.nodes:
         raise draft.without_servers.error(
-            "no container can be told to be a PostgreSQL server, by its image, build, command or name",
+            "no container looks like a PostgreSQL server, by its image, build, command or name",
             hint="name the configurations of the servers too: patroni.yml, haproxy.cfg, pgpool.conf",
         )
     if nodes is not None:

@@ -49,7 +49,7 @@ class PostgresqlImporter:
         """Take the settings, and the manager and nodes that they imply if no other file names any."""
         lines = _server_lines(draft, _with_siblings(source))
         if not lines:
-            draft.warn(At(source.file, None, ""), "sets nothing")
+            draft.warn(At(source.file, None, ""), "this file sets no parameter")
             return
         _claim(draft, source, lines)
         if all(node.at.key.lower() in _OWN_NODE for node in draft.nodes):

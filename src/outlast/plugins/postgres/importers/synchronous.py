@@ -84,6 +84,9 @@ def take_standby_names(draft: Draft, at: At, value: JsonValue, commit: JsonValue
     take_sync(draft, at, "quorum" if wanted.quorum else "strict", count=wanted.count, strict=True)
     primaries = {node.name for node in draft.nodes if node.role == "primary"}
     if "*" not in wanted.names and len(set(wanted.names) - primaries) < len(draft.nodes) - 1:
-        draft.warn(at, "it lists only some standbys, but in the lab any standby can be synchronous")
+        draft.warn(
+            at,
+            "synchronous_standby_names lists only some standbys, but in the lab any standby can be synchronous",
+        )
     if str(commit).lower() in _NO_WAIT:
         draft.warn(at, f"with synchronous_commit {shown(commit)}, commits do not wait for these standbys")
