@@ -130,7 +130,7 @@ def test_the_version_is_read_from_the_tag_alone(text: str, version: str | None) 
         (CNPG, "CloudNativePG does not use Patroni"),
         (CNPG + "  replica: {primary: other}", "replica of another cluster"),
         ("auth: {postgresPassword: x}", "has one server"),
-        (CNPG + "  failoverDelay: 60", "no such delay"),
+        (CNPG + "  failoverDelay: 60", "no failoverDelay"),
         (ZALANDO + "  standby: {standby_host: other}", "replica of another cluster"),
         (ZALANDO + "  env: [{name: SPILO_CONFIGURATION, value: x}]", "SPILO_CONFIGURATION was not read"),
         (CRUNCHY + "  standby: {enabled: true}", "replica of another cluster"),
@@ -154,7 +154,7 @@ def test_crunchy_s_own_keys_override_the_dynamic_configuration() -> None:
     )
     assert timing(found.spec) == PatroniTiming(30, 5, 10)
     assert found.spec.postgresql.parameters["work_mem"] == "8MB"
-    assert "replaces it with leaderLeaseDurationSeconds" in warnings(found)
+    assert "replaces this setting with leaderLeaseDurationSeconds" in warnings(found)
 
 
 def test_zalando_s_operator_takes_zero_as_unset() -> None:

@@ -174,7 +174,8 @@ def _warn_of_unset(containers: Sequence[Container], draft: Draft) -> None:
     if unset := [value for value in values if isinstance(value, Text) and value.unset]:
         names = dict.fromkeys(name for value in unset for name in value.unset)
         draft.warn(
-            unset[0].at, f"missing from the environment and from .env, so read as empty: {', '.join(names)}"
+            unset[0].at,
+            f"variables that neither the environment nor .env sets are read as empty: {', '.join(names)}",
         )
 
 

@@ -51,7 +51,7 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
         except ConfigError as error:  # often a template, which the container fills in when it starts
             draft.warn(
                 At(source.file, error.line, error.key or ""),
-                f"{error.reason}, so the lab's {kind} may lack settings of this file",
+                f"the lab's {kind} may lack settings of this file, which was not read to its end: {error.reason}",
             )
     elif kind == "pgpool":
         _take_pgpool_backends(draft, container)

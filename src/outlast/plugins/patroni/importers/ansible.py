@@ -234,7 +234,7 @@ class Settings:
         """Note every variable that was not used."""
         for name, variable in self.variables.items():
             if name == VAULT:
-                self.draft.warn(variable.at, "is encrypted, so its variables are not read")
+                self.draft.warn(variable.at, "this file is encrypted, so its variables are not read")
             elif name not in self._used and _DECISIVE.search(name):
                 self.draft.leave_out(variable.at, why)
                 self.draft.warn(

@@ -64,7 +64,8 @@ def take_cluster(walk: Walk, name: str) -> None:
     _take_initdb(walk, "spec", "bootstrap", "initdb")
     if whole_number(walk, "spec", "failoverDelay"):
         draft.warn(
-            walk.at("spec", "failoverDelay"), "the lab has no such delay; --set patroni.ttl=N comes closest"
+            walk.at("spec", "failoverDelay"),
+            "the lab has no failoverDelay; --set patroni.ttl=N comes closest",
         )
     if _is_replica(walk, name):
         warn_of_replica(draft, walk.at("spec", "replica"))
@@ -140,7 +141,8 @@ def _take_synchronous(walk: Walk, *path: str) -> None:
     for key in ("standbyNamesPre", "standbyNamesPost", "maxStandbyNamesFromCluster"):
         if walk.get(*path, key) not in (None, []):
             walk.draft.warn(
-                walk.at(*path, key), "in the lab any node can be synchronous, and no outside server"
+                walk.at(*path, key),
+                f"{key} is left out: in the lab any node can be synchronous, and no outside server can",
             )
 
 

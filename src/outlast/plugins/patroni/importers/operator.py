@@ -189,7 +189,8 @@ def _as_crunchy_runs_it(resource: Resource, draft: Draft) -> Document:
         own, given = whole_number(walk, "spec", "patroni", own_key), walk.get(*_DYNAMIC, key)
         if given is not None and given != (own or default):
             draft.warn(
-                walk.at(*_DYNAMIC, key), f"the operator replaces it with {own_key}, which is {own or default}"
+                walk.at(*_DYNAMIC, key),
+                f"the operator replaces this setting with {own_key}, which is {own or default}",
             )
         if own or given is not None:
             place = document.place(("spec", "patroni", own_key) if own else (*_DYNAMIC, key))

@@ -38,7 +38,7 @@ def store(walk: Walk, node: DraftNode | None = None) -> None:
         draft.change(walk.at(kind), "the lab's Patroni uses version 3 of etcd's API: etcd3")
     elif kind != "etcd3":
         warn_replaced_store(draft, walk.at(kind), kind)
-    if kind.startswith("etcd") and ("proxy" in keys or "srv" in settings):
+    if kind.startswith("etcd") and ("proxy" in keys or settings.get("srv")):
         draft.warn(
             walk.at(kind), "the file does not list the members of etcd; state their number with --set dcs=N"
         )
