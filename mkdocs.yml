@@ -43,6 +43,7 @@ nav:
       - suites.md
       - operator.md
       - attach.md
+      - kubernetes.md
       - soak.md
       - campaigns.md
       - fast-forward.md
