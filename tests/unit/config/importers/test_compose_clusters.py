@@ -352,3 +352,12 @@ def test_a_service_of_any_shape_is_imported_or_refused_by_its_file(
     except ConfigError as error:
         outcome = Path(str(error.file)).name
     assert outcome in ("two", "pg-node-3", "c.yml")
+
+
+def test_a_mounted_configuration_that_cannot_be_read_makes_sync_unknown(tmp_path: Path) -> None:
+    primary = (
+        "  one: {image: postgres, command: postgres -c config_file=/pg.conf, volumes: [./pg.conf:/pg.conf]}\n"
+    )
+    found = project(tmp_path, primary + STANDBY, {"pg.conf": "# too large\n" * 100_000})
+    assert found.fact("sync").evidence.basis == "unknown"
+    assert "pg.conf, which is missing or unreadable" in warnings(found)

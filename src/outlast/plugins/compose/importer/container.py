@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 
 from outlast.config.importers.base import At, Source, is_secret, shown
 from outlast.plugins.compose.importer.compose_files import LoadedProject
-from outlast.plugins.compose.importer.container_files import (
+from outlast.plugins.compose.importer.container_files import CONFIGURATION, (
     CONFIGURATION,
     ContainerFile,
     copied_files,
@@ -284,7 +284,7 @@ class Container:
         found = [
             Text(os.path.basename(file.origin or file.target), file.origin.at)
             for file in self.files
-            if not file.is_inline and not os.path.isfile(file.origin)
+            if not file.is_inline and (not os.path.isfile(file.origin) or _is_unreadable(file))
         ]
         found += [
             Text(os.path.basename(entry["path"]), entry["path"].at)
@@ -318,3 +318,8 @@ def _is_run(file: ContainerFile, scripts: list[Source]) -> bool:
     ):
         return False
     return any(re.search(rf"(?<![\w.-]){re.escape(file.name)}(?![\w.-])", script.text) for script in scripts)
+
+
+def _is_unreadable(file: ContainerFile) -> bool:
+    """Return whether a configuration file is too large or not text. An SQL file of that kind is a dump."""
+    return file.source is None and bool(CONFIGURATION.search(file.name)) and ".sql" not in file.name

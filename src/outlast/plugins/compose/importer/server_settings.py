@@ -106,7 +106,7 @@ def report_unseen(container: Container, draft: Draft, *facts: Fact) -> bool:
     """Make facts unknown if a container's image or missing files may decide them. Return whether they may."""
     is_stock = any(map(STOCK_IMAGE.fullmatch, container.repositories))
     if container.missing:
-        where, at = f"{shown(container.missing[0])}, which is missing", container.missing[0].at
+        where, at = f"{shown(container.missing[0])}, which is missing or unreadable", container.missing[0].at
     elif not is_stock and (container.stage is None or re.search("postgres|pg", container.base_image)):
         where, at = (
             f"the image {shown(container.base_image)}, which cannot be seen".replace("  ", " "),
