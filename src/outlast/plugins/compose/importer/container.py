@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 
 from outlast.config.importers.base import At, Source, is_secret, shown
 from outlast.plugins.compose.importer.compose_files import LoadedProject
-from outlast.plugins.compose.importer.container_files import CONFIGURATION, (
+from outlast.plugins.compose.importer.container_files import (
     CONFIGURATION,
     ContainerFile,
     copied_files,
