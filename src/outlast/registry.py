@@ -58,6 +58,7 @@ class Plugin:
     importers: Listing = field(default_factory=dict)
     containers: Listing = field(default_factory=dict)
     attachments: Listing = field(default_factory=dict)
+    platforms: Listing = field(default_factory=dict)
     presets: Listing = field(default_factory=dict)
     drills: Listing = field(default_factory=dict)
     drill_formats: Listing = field(default_factory=dict)

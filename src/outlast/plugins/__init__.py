@@ -16,6 +16,7 @@ BUILT_IN: Final = (
     "monitoring",
     "compose",
     "attached",
+    "kubernetes",
 )
 """Their names, in the order in which their parts are listed."""
 

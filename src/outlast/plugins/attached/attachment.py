@@ -17,7 +17,6 @@ from pydantic import ValidationError
 from outlast.clusters.lookup import is_attached, lab_folder, write_spec
 from outlast.config.document import read_document
 from outlast.config.serialise import to_document
-from outlast.config.validate import validate
 from outlast.config.writing import yaml_text
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.files import write_atomic
@@ -26,7 +25,7 @@ from outlast.plugins.attached.guarded import AttachedCluster, ManagedCluster, at
 from outlast.plugins.attached.identity import WrongTargetError
 from outlast.plugins.attached.machines import HERE
 from outlast.plugins.attached.session import SCHEMA_NOTE, remove_schema, reserved
-from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, LOAD_NAME, AttachedSpec
+from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, LOAD_NAME, AttachedSpec, validated
 from outlast.plugins.postgres.servers.sighting import ServerSighting, servers_of
 
 LOG: Final = logging.getLogger(__name__)
@@ -36,7 +35,7 @@ _FORCE: Final = "try again later, or forget the cluster anyway with --force"
 
 def read_file(path: Path) -> AttachedSpec:
     """Return what a person's file says of a cluster. Raises ConfigError naming file, key and line."""
-    attached = validate(AttachedSpec, read_document(path))
+    attached = validated(read_document(path))
     return amended(attached, **attached.tls.relative_to(path.parent).keys_given())
 
 

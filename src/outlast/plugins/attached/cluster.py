@@ -31,6 +31,7 @@ from outlast.systems.base import ClusterView, OutageModel, RouteView
 from outlast.systems.credentials import Credentials
 
 if TYPE_CHECKING:
+    from outlast.faults.base import Fault
     from outlast.plugins.attached.machines import Machines
 
 SYNC_STANDBYS_MAX: Final = 64
@@ -68,6 +69,14 @@ class AttachedServers(ProbedServers):
         from outlast.plugins.attached.machines import Machines  # here: looking needs none
 
         return Machines(self.attached, self.lab.folder, self)
+
+    def reached(self) -> AttachedSpec:
+        """Return ``attached`` with the addresses and connection parameters by which this process reaches it."""
+        return self.attached
+
+    def own_fault(self, kind: Fault) -> Fault | None:
+        """Return what injects a fault by the means of the cluster's platform, if it has such means."""
+        return None
 
     def params(self, node: AttachedNode) -> dict[str, str]:
         """Return libpq's parameters for a server, without a password."""

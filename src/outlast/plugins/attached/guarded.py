@@ -17,6 +17,7 @@ from outlast.errors import ClusterError
 from outlast.hosts.base import Host, Lab
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.managers import MOVE_TIMEOUT_S, PrimaryManager
+from outlast.plugins.attached.platforms import PLATFORMS
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedSpec
 from outlast.systems.base import ClusterView
 from outlast.systems.wait import wait_for
@@ -156,6 +157,10 @@ class ManagedCluster(AttachedCluster):
 
 def attached_cluster(lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> AttachedCluster:
     """Return the cluster that was attached, with what its manager can do."""
+    if attached.platform:
+        cluster = PLATFORMS[attached.platform].cluster(lab, spec, attached)
+        assert isinstance(cluster, AttachedCluster)
+        return cluster
     if attached.attachment is None:
         return AttachedCluster(lab, spec, attached)
     return ManagedCluster(lab, spec, attached, attached.attachment.manager(attached.access))

@@ -9,13 +9,13 @@ import contextlib
 import ipaddress
 import re
 from collections.abc import Mapping, Sequence
-from typing import Annotated, Final, Literal
+from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import BeforeValidator, Field, PlainValidator, model_validator
 from pydantic.dataclasses import dataclass
 
 from outlast.config.cluster import ClusterSpec, NodeSpec, Sync
-from outlast.config.document import did_you_mean, kind_of, read_document
+from outlast.config.document import Document, did_you_mean, kind_of, read_document
 from outlast.config.fields import (
     STRICT,
     Address,
@@ -30,7 +30,7 @@ from outlast.config.fields import (
     problem,
     whole,
 )
-from outlast.config.validate import validate
+from outlast.config.validate import settings_of, validate
 from outlast.errors import ConfigError, UnavailableError
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.api_tls import ApiTls
@@ -41,6 +41,7 @@ from outlast.plugins.attached.managers import (
     ManagerAccess,
     SwitchoverAttachment,
 )
+from outlast.plugins.attached.platforms import PLATFORMS
 
 ATTACHED: Final = "attached"
 """The system and the runtime of an attached cluster."""
@@ -246,6 +247,9 @@ class AttachedSpec:
     Raises pydantic.ValidationError.
     """
 
+    platform: ClassVar[str] = ""
+    """The name of the ``Platform`` whose subclass this is."""
+
     name: Name
     manager: Manager = NO_MANAGER
     monitor: Line = ""
@@ -302,9 +306,14 @@ class AttachedSpec:
         if self.tls and not self.access.apis:
             raise problem("is for a manager's API, and no node has an api", next(iter(self.tls.keys_given())))
         for name in self.faults:
-            if name not in (*OFFERED_FAULTS, *self.hooks):
-                hint = f"offered: {', '.join(OFFERED_FAULTS)}; any other needs a hook"
+            if name not in (*self.offered_faults, *self.hooks):
+                hint = f"offered: {', '.join(self.offered_faults)}; any other needs a hook"
                 raise problem(f"there is no fault {name} for attached clusters", "allow", hint=hint)
+
+    @property
+    def offered_faults(self) -> tuple[str, ...]:
+        """The faults that need no hook."""
+        return OFFERED_FAULTS
 
     @property
     def faults(self) -> tuple[str, ...]:
@@ -370,7 +379,14 @@ class AttachedSpec:
 
 def attached(lab: Lab) -> AttachedSpec:
     """Return what the user has written about an attached cluster. Raises ConfigError."""
-    return validate(AttachedSpec, read_document(lab.folder / ATTACHED_NAME))
+    return validated(read_document(lab.folder / ATTACHED_NAME))
+
+
+def validated(document: Document) -> AttachedSpec:
+    """Return the cluster that a file describes, with its platform's section if it has one. Raises ConfigError."""
+    unknown = [key for key in document.data if key not in settings_of(AttachedSpec)]
+    platform = next((PLATFORMS[key] for key in unknown if key in PLATFORMS), None)
+    return validate(platform.spec_type if platform else AttachedSpec, document)
 
 
 def as_name(text: str) -> str:

@@ -13,7 +13,6 @@ from outlast.plugins.attached.faults.hooks import ContainerPowerOff, HookFault, 
 from outlast.plugins.attached.faults.network import CarriedCut
 from outlast.plugins.attached.faults.processes import CarriedSignal
 from outlast.plugins.attached.faults.steps import SteppedFault
-from outlast.plugins.attached.spec import OFFERED_FAULTS
 from outlast.systems.base import Cluster
 
 
@@ -26,14 +25,17 @@ class GuardedFault(Fault):
         self.params, self.on, self.lasts = kind.params, kind.on, kind.lasts
         self.scope, self._kind = kind.scope, kind
         self._cluster = cluster
-        self._inner = _made_there(kind, cluster)
-        self._breaks = isinstance(self._inner, SteppedFault)
+        own = None if kind.name in cluster.attached.hooks else cluster.own_fault(kind)
+        self._inner = own or _made_there(kind, cluster)
+        self._breaks = own is not None or isinstance(self._inner, SteppedFault)
         self.probe_s = 0.5 if isinstance(self._inner, CarriedSignal) else 2.0
+        if own is not None:
+            self.probe_s = own.probe_s
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Return why it is not offered, not allowed or not possible here."""
         attached = self._cluster.attached
-        if self.name not in ("switchover", *OFFERED_FAULTS, *attached.hooks):
+        if self.name not in ("switchover", *attached.offered_faults, *attached.hooks):
             return "it is not offered on attached clusters without a hook"
         if refusal := attached.refusal(self.name if self.name == "switchover" else f"faults={self.name}"):
             return f"it is not allowed ({refusal.hint})"
@@ -89,7 +91,9 @@ class GuardedFault(Fault):
     async def _verify(self, targets: Sequence[str]) -> None:
         """Verify the targets, and their machines if the fault uses them. One that is broken was verified before."""
         machines = self._cluster.machines
-        uses_machines = self._breaks and self.name not in self._cluster.attached.hooks
+        uses_machines = (
+            isinstance(self._inner, SteppedFault) and self.name not in self._cluster.attached.hooks
+        )
         nodes = [node.name for node in self._cluster.attached.nodes]
         await self._cluster.verify(
             [node for node in nodes if node in targets and node not in machines.broken],

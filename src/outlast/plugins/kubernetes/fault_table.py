@@ -1,0 +1,13 @@
+"""The faults that can be injected into a cluster in Kubernetes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+FAULTS: Final[Mapping[str, str]] = {}
+"""By name, ``module:Class`` of a ``Fault`` that is called with the registry's fault and the ``KubernetesCluster``.
+
+``GuardedFault`` wraps each with the permission, the quorum guard and the identity check. They are named and not
+imported, because reading a cluster's file needs only the names.
+"""

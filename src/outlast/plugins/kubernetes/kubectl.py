@@ -1,0 +1,217 @@
+"""The user's kubectl, always with one context and namespace, and with a bound on every call."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import re
+import signal
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any, Final
+
+from outlast.errors import UnavailableError
+from outlast.pace import scaled
+
+TIMEOUT_S: Final = 15.0
+MESSAGE_CHARS_MAX: Final = 400
+
+
+class KubectlFailure(StrEnum):
+    """Why a call failed."""
+
+    NO_KUBECTL = "no kubectl"
+    NO_CONTEXT = "no context"
+    UNAUTHORIZED = "unauthorized"
+    POD_SECURITY = "pod security"
+    QUOTA = "quota"
+    FORBIDDEN = "forbidden"
+    NOT_FOUND = "not found"
+    CONFLICT = "conflict"
+    THROTTLED = "throttled"
+    UNREACHABLE = "unreachable"
+    OTHER = "other"
+
+
+_SIGNS: Final = (
+    (KubectlFailure.NO_CONTEXT, r"context .*does not exist|context was not found|current-context is not set"),
+    (
+        KubectlFailure.UNAUTHORIZED,
+        r"\(Unauthorized\)|must be logged in|provide credentials|getting credentials",
+    ),
+    (KubectlFailure.POD_SECURITY, r"violates PodSecurity"),
+    (KubectlFailure.QUOTA, r"(exceeded|failed) quota"),
+    (KubectlFailure.FORBIDDEN, r"\(Forbidden\)| is forbidden"),
+    (KubectlFailure.NOT_FOUND, r"\(NotFound\)|doesn't have a resource type"),
+    (KubectlFailure.CONFLICT, r"\(Conflict\)|\(AlreadyExists\)"),
+    (KubectlFailure.THROTTLED, r"\(TooManyRequests\)"),
+    (
+        KubectlFailure.UNREACHABLE,
+        r"connection to the server|Unable to connect|dial tcp|\(ServiceUnavailable\)|\(Timeout\)",
+    ),
+)
+_ADVICE: Final = {
+    KubectlFailure.NO_CONTEXT: (
+        "the kubeconfig has no such context",
+        "see kubectl config get-contexts, and check KUBECONFIG",
+    ),
+    KubectlFailure.UNAUTHORIZED: (
+        "Kubernetes does not accept your credentials",
+        "they may have expired: log in again, and check with kubectl auth whoami",
+    ),
+    KubectlFailure.POD_SECURITY: ("the namespace's Pod Security level refuses this", None),
+    KubectlFailure.QUOTA: ("the namespace's quota refuses this", "see kubectl describe resourcequota"),
+    KubectlFailure.FORBIDDEN: (
+        "Kubernetes denies this",
+        "see what you may do with kubectl auth can-i --list",
+    ),
+    KubectlFailure.UNREACHABLE: (
+        "the API server does not answer",
+        "check the connection with kubectl version",
+    ),
+}
+
+
+class KubectlError(UnavailableError):
+    """A call of kubectl failed. detail: what kubectl printed."""
+
+    def __init__(
+        self, failure: KubectlFailure, message: str, *, detail: str = "", hint: str | None = None
+    ) -> None:
+        super().__init__(message, hint=hint)
+        self.failure, self.detail = failure, detail
+
+
+@dataclass(frozen=True, slots=True)
+class Kubectl:
+    """Calls kubectl. Every coroutine raises KubectlError. An empty context or namespace is the kubeconfig's own."""
+
+    context: str
+    namespace: str
+
+    def argv(self, *arguments: str) -> list[str]:
+        """Return the command line of a call."""
+        where = {"context": self.context, "namespace": self.namespace}
+        return ["kubectl", *(f"--{key}={value}" for key, value in where.items() if value), *arguments]
+
+    def exec_argv(self, pod: str, container: str = "") -> list[str]:
+        """Return the prefix that runs a command in a pod, with this process's input."""
+        return self.argv("exec", "-i", pod, *(["-c", container] if container else []), "--")
+
+    async def start(self, *arguments: str) -> asyncio.subprocess.Process:
+        """Start a call with three pipes, in a session of its own so that Ctrl-C leaves it to the clean-up."""
+        pipe = asyncio.subprocess.PIPE
+        try:
+            return await asyncio.create_subprocess_exec(
+                *self.argv(*arguments),
+                stdin=pipe,
+                stdout=pipe,
+                stderr=pipe,
+                start_new_session=True,
+                limit=1 << 24,
+            )
+        except OSError as error:
+            raise KubectlError(
+                KubectlFailure.NO_KUBECTL,
+                f"cannot run kubectl: {error.strerror}",
+                hint="install it, and put it on PATH",
+            ) from error
+
+    async def run(self, *arguments: str, stdin: bytes = b"", timeout_s: float = TIMEOUT_S) -> str:
+        """Return the output of a call. timeout_s: extended on a busy machine."""
+        process = await self.start(*arguments)
+        try:
+            output, errors = await asyncio.wait_for(process.communicate(stdin), scaled(timeout_s))
+        except TimeoutError:
+            late = f"Unable to connect: no answer within {scaled(timeout_s):.0f} s"
+            raise self.error(arguments, late) from None
+        finally:
+            await stop(process)
+        if process.returncode:
+            raise self.error(arguments, errors.decode(errors="replace"))
+        return output.decode(errors="replace")
+
+    async def get(self, kind: str, name: str) -> dict[str, Any]:
+        """Return an object."""
+        return await self._object("get", kind, name, "--output=json")
+
+    async def find(self, kind: str, name: str) -> dict[str, Any] | None:
+        """Return an object, or None if it or its kind does not exist."""
+        try:
+            return await self.get(kind, name)
+        except KubectlError as error:
+            if error.failure is KubectlFailure.NOT_FOUND:
+                return None
+            raise
+
+    async def items(self, kind: str, selector: str = "", *options: str) -> list[dict[str, Any]]:
+        """Return the objects of a kind that match a label selector."""
+        return list(
+            (await self._object("get", kind, f"--selector={selector}", *options, "--output=json"))["items"]
+        )
+
+    async def create(self, document: Mapping[str, Any], *options: str) -> dict[str, Any]:
+        """Create an object and return it."""
+        arguments = ("create", "--filename=-", "--validate=false", *options, "--output=json")
+        return await self._object(*arguments, stdin=json.dumps(document).encode())
+
+    async def patch(
+        self, kind: str, name: str, patch: object, *, how: str = "merge", subresource: str = ""
+    ) -> dict[str, Any]:
+        """Patch an object and return it. how: merge, json or strategic."""
+        options = [f"--type={how}", f"--patch={json.dumps(patch)}", "--output=json"]
+        return await self._object(
+            "patch", kind, name, *options, *([f"--subresource={subresource}"] if subresource else [])
+        )
+
+    async def delete(self, kind: str, name: str, *options: str) -> None:
+        """Begin to delete an object, if it exists."""
+        await self.run("delete", kind, name, "--ignore-not-found", "--wait=false", *options)
+
+    async def raw(self, verb: str, path: str, body: object = None) -> dict[str, Any]:
+        """Send a request to a path of the API. verb: get, create (POST), replace (PUT) or delete."""
+        if body is None:
+            return await self._object(verb, f"--raw={path}")
+        return await self._object(verb, f"--raw={path}", "--filename=-", stdin=json.dumps(body).encode())
+
+    async def server(self) -> str:
+        """Return the URL of the context's API server, without contacting it."""
+        return (
+            await self.run("config", "view", "--minify", "--output=jsonpath={.clusters[0].cluster.server}")
+        ).strip()
+
+    def path(self, *parts: str) -> str:
+        """Return the path of the core API for something in the namespace, as in ``path("pods", name)``."""
+        return "/".join(("/api/v1/namespaces", self.namespace, *parts))
+
+    def error(self, arguments: Sequence[str], printed: str) -> KubectlError:
+        """Return the error for a call that printed this."""
+        failure = next(
+            (failure for failure, sign in _SIGNS if re.search(sign, printed)), KubectlFailure.OTHER
+        )
+        # client-go logs each retry before kubectl prints the one line that matters.
+        lines = [line for line in printed.splitlines() if not re.match(r"[EWI]\d{4} |Warning: ", line)]
+        detail = " ".join((" ".join(lines) or printed).split())[:MESSAGE_CHARS_MAX]
+        call = " ".join([word for word in arguments if not word.startswith("-")][:3])
+        summary, hint = _ADVICE.get(failure, (f"kubectl {call} failed", None))
+        where = f" (context {self.context})" if self.context else ""
+        return KubectlError(failure, f"{summary}{where}: {detail}", detail=detail, hint=hint)
+
+    async def _object(self, *arguments: str, stdin: bytes = b"") -> dict[str, Any]:
+        output = await self.run(*arguments, stdin=stdin)
+        try:
+            return dict(json.loads(output))
+        except (ValueError, TypeError):  # the output is not shown: it may be part of a Secret
+            raise self.error(arguments, "its output is not a JSON object") from None
+
+
+async def stop(process: asyncio.subprocess.Process) -> None:
+    """End a call that is still running, together with its credential plugin."""
+    if process.returncode is None:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(process.communicate(), 1)

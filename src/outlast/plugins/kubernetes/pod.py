@@ -1,0 +1,75 @@
+"""A pod, as far as Outlast looks at it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+
+@dataclass(frozen=True, slots=True)
+class Pod:
+    """One state of a pod.
+
+    Attributes:
+        uid: Tells it from an earlier or later pod of the same name.
+        address: Its IP address; "" before it has one, and once it has ended, when another pod may get it.
+        node: The Kubernetes node; "" until it is scheduled.
+        role: The value of the cluster's role label, or "".
+        terminating: Whether its deletion has begun.
+        document: All that the API server returned.
+    """
+
+    name: str
+    uid: str
+    address: str
+    node: str
+    phase: str
+    ready: bool
+    role: str
+    terminating: bool
+    document: Mapping[str, Any] = field(repr=False, compare=False)
+
+    @classmethod
+    def of(cls, document: Mapping[str, Any], role_label: str = "") -> Pod:
+        """Return the pod that a document of the API server describes."""
+        metadata, status = document["metadata"], document.get("status") or {}
+        phase = status.get("phase", "Pending")
+        conditions = {one["type"]: one["status"] for one in status.get("conditions") or ()}
+        has_network = (
+            phase not in ("Succeeded", "Failed") and conditions.get("PodReadyToStartContainers") != "False"
+        )
+        return cls(
+            name=metadata["name"],
+            uid=metadata.get("uid", ""),
+            address=status.get("podIP", "") if has_network else "",
+            node=document.get("spec", {}).get("nodeName", ""),
+            phase=phase,
+            ready=conditions.get("Ready") == "True",
+            role=(metadata.get("labels") or {}).get(role_label, ""),
+            terminating="deletionTimestamp" in metadata,
+            document=document,
+        )
+
+    @property
+    def labels(self) -> Mapping[str, str]:
+        """Its labels."""
+        return self.document["metadata"].get("labels") or {}
+
+    def container(self, name: str) -> Mapping[str, Any]:
+        """Return the spec of a container, or of the first if none has that name."""
+        containers: list[Mapping[str, Any]] = self.document["spec"]["containers"]
+        return next((one for one in containers if one["name"] == name), containers[0])
+
+    @property
+    def waiting_reason(self) -> str:
+        """Why it is not running, in Kubernetes' words; "" if it gives no reason."""
+        status = self.document.get("status") or {}
+        states = [state for one in status.get("containerStatuses") or () for state in one["state"].values()]
+        unscheduled = [
+            one
+            for one in status.get("conditions") or ()
+            if one["type"] == "PodScheduled" and one["status"] == "False"
+        ]
+        told = next((one for one in (status, *unscheduled, *states) if one.get("reason")), {})
+        return ": ".join(filter(None, (told.get("reason"), told.get("message"))))

@@ -1,0 +1,86 @@
+"""The ``kubernetes`` section of an attached cluster's file. It names the Secret, and never holds its content."""
+
+from __future__ import annotations
+
+import re
+from typing import Annotated, ClassVar, Final, Literal
+
+from pydantic import PlainValidator
+from pydantic.dataclasses import dataclass
+
+from outlast.config.document import kind_of
+from outlast.config.fields import STRICT, Line, Port, problem
+from outlast.plugins.attached.spec import AttachedSpec
+from outlast.plugins.kubernetes.fault_table import FAULTS
+
+Operator = Literal["cloudnative-pg", "zalando", "crunchy", "none"]
+
+_OBJECT_NAME: Final = re.compile(r"([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?)?")
+
+
+def _object_name(value: object) -> str:
+    if not isinstance(value, str) or not _OBJECT_NAME.fullmatch(value):
+        raise ValueError(f"must be a Kubernetes name (a-z, 0-9, - and .), got {kind_of(value)}")
+    return value
+
+
+def _image(value: object) -> str:
+    if not isinstance(value, str) or not re.fullmatch(r"(\w[\w.:/@+-]*)?", value):
+        raise ValueError(f"must be an image, as in registry.example.com/python:3, got {kind_of(value)}")
+    return value
+
+
+ObjectName = Annotated[str, PlainValidator(_object_name)]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
+class KubernetesSection:
+    """Where a cluster runs in Kubernetes. An empty value means that there is no such thing.
+
+    Attributes:
+        context: The kubeconfig's context. Every call of kubectl names it.
+        server: The URL of the API server that the context led to at attach. Another is refused.
+        resource: The name of the operator's custom resource.
+        selector: The label selector of the database pods.
+        container: The container of PostgreSQL; by default a pod's first.
+        role_label: The label that holds a pod's role.
+        service: The Service that leads to the primary.
+        secret: The Secret that holds the password of ``user`` under ``password_key``.
+        relay_image: An image with Python 3.9 or newer; by default the cluster's own if that has it.
+    """
+
+    context: Line
+    server: Line = ""
+    namespace: ObjectName
+    operator: Operator = "none"
+    resource: ObjectName = ""
+    selector: Line
+    container: ObjectName = ""
+    role_label: Line = ""
+    service: ObjectName = ""
+    service_port: Port = 5432
+    secret: ObjectName = ""
+    password_key: Line = "password"
+    relay_image: Annotated[str, PlainValidator(_image)] = ""
+
+    def __post_init__(self) -> None:
+        for key in ("context", "namespace", "selector"):
+            if not getattr(self, key).strip():
+                raise problem("must not be empty", key)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
+class KubernetesSpec(AttachedSpec):
+    """An attached cluster whose nodes are pods.
+
+    A node's ``host`` is the name of its pod. Its ``port``, and the port of its ``api`` (``http://POD:8008``), are those
+    inside the pod. Outlast looks up the pod's address for each connection.
+    """
+
+    platform: ClassVar[str] = "kubernetes"
+    kubernetes: KubernetesSection
+
+    @property
+    def offered_faults(self) -> tuple[str, ...]:
+        """The faults that need no hook."""
+        return ("backend_terminate", *FAULTS)
