@@ -1,0 +1,143 @@
+"""Has Outlast's changes to Kubernetes undone if Outlast dies, even by SIGKILL to its process group.
+
+Register the command that undoes a change before making the change, and dismiss it once the change is undone:
+
+    undo = janitor.register("delete the pod relay", ["kubectl", ..., "delete", "pod", "relay", "--ignore-not-found"])
+    ...
+    undo.dismiss()
+
+The commands go through a pipe to a detached process (``janitor_process.py``), which runs those that are left when the
+pipe closes. It exists only while a command is registered. If this machine dies too, ``leftovers.py`` finds the changes.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import json
+import os
+import subprocess
+import sys
+import threading
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.errors import HostError
+from outlast.hosts.state import state_folder
+from outlast.pace import scaled
+
+LOG_NAME: Final = "janitor.log"
+"""In the state directory: what janitors have undone, and what they could not."""
+COMMAND_TIMEOUT_S: Final = 30.0
+START_TIMEOUT_S: Final = 10.0
+
+_PROGRAM: Final = Path(__file__).with_name("janitor_process.py")
+
+
+class _Journal:
+    """The registered commands, and the pipe to the janitor that holds a copy of them."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._keys = itertools.count()
+        self._commands: dict[int, dict[str, Any]] = {}
+        self._pipe: int | None = None
+
+    def add(self, command: dict[str, Any]) -> int:
+        with self._lock:
+            key = next(self._keys)
+            try:
+                if not self._send(key, command):
+                    self._pipe = _start()
+                    for entry in {**self._commands, key: command}.items():
+                        if not self._send(*entry):
+                            raise OSError("it ended at once")
+            except (OSError, subprocess.SubprocessError) as error:
+                raise HostError(
+                    f"cannot start the process that cleans up if Outlast dies: {error}"
+                ) from error
+            self._commands[key] = command
+            return key
+
+    def remove(self, key: int) -> None:
+        with self._lock:
+            if self._commands.pop(key, None) is not None:
+                self._send(key, None)
+            if not self._commands:
+                self._close()
+
+    def disown(self) -> None:
+        """Let go in a forked child, whose copy of the pipe would hide the parent's death."""
+        self._lock, self._commands = threading.Lock(), {}
+        self._close()
+
+    def _send(self, key: int, command: dict[str, Any] | None) -> bool:
+        """Return False if there is no janitor, or if it was killed."""
+        if self._pipe is not None:
+            with contextlib.suppress(BrokenPipeError), open(self._pipe, "w", closefd=False) as pipe:
+                print(json.dumps([key, command]), file=pipe, flush=True)
+                return True
+        self._close()
+        return False
+
+    def _close(self) -> None:
+        if self._pipe is not None:
+            os.close(self._pipe)
+            self._pipe = None
+
+
+_JOURNAL: Final = _Journal()
+os.register_at_fork(after_in_child=_JOURNAL.disown)
+
+
+@dataclass(frozen=True, slots=True)
+class Undo:
+    """A registered command."""
+
+    key: int
+
+    def dismiss(self) -> None:
+        """Withdraw the command, because the change is undone or was never made. Safe to call again."""
+        _JOURNAL.remove(self.key)
+
+
+def register(what: str, argv: Sequence[str], *, done_if: str = "", timeout_s: float = 0.0) -> Undo:
+    """Have a command run if this process ends before it dismisses the command.
+
+    Commands run newest first, in this process's environment and directory. One that fails is retried for ten minutes.
+    Each must be safe to repeat, to run when the change was never made, and to run beside a later Outlast.
+
+    Args:
+        what: What the command does, for the log: "uncordon node-2".
+        argv: The command, with the pinned context and namespace. It must hold no secret.
+        done_if: A regular expression. A failure whose output matches it means that nothing is left to undo.
+        timeout_s: Of one attempt; by default 30 s.
+
+    Raises:
+        HostError: The janitor cannot be started, so the change must not be made.
+    """
+    timeout_s = timeout_s or scaled(COMMAND_TIMEOUT_S)
+    return Undo(_JOURNAL.add({"what": what, "argv": list(argv), "done_if": done_if, "timeout_s": timeout_s}))
+
+
+def _start() -> int:
+    """Start a janitor, and return the pipe to it once it has left our session and our tree of processes."""
+    reading, writing = os.pipe()
+    try:
+        subprocess.run(
+            [sys.executable, "-I", "-S", str(_PROGRAM), str(state_folder() / LOG_NAME)],
+            stdin=reading,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+            timeout=scaled(START_TIMEOUT_S),
+            check=True,
+        )
+    except BaseException:
+        os.close(writing)
+        raise
+    finally:
+        os.close(reading)
+    return writing
