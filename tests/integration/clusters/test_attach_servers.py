@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
+import psycopg
 import pytest
 from plain_servers import PlainServers, plain_servers
 from program import outlast, outlast_in_process
 
 from outlast.plugins.attached.attachment import read_file
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, look
+from outlast.plugins.postgres.servers.timeline_marks import TIMELINE_TABLE, with_marked_timeline
+from outlast.plugins.postgres.servers.views import ServerView
 
 WAL = "^pg_(current_wal|last_wal|last_xact|walfile|wal_lsn_diff|control_|is_wal_replay|stat_get_wal_receiver)"
 FILE = Path("shop.yaml")
@@ -115,6 +118,39 @@ def test_a_load_runs_without_wal_functions_in_the_mode_of_that_moment(
     if workload == "append":
         verdicts = {check["name"]: check["verdict"] for check in done.json["checks"]}
         assert (done.json["acked_lost"], verdicts["split_brain"]) == (0, "unknown")
+
+
+@pytest.mark.parametrize("attribute", ["NOCREATEROLE", "CREATEROLE"])
+def test_a_load_runs_without_pg_monitor_and_names_the_grant(servers: PlainServers, attribute: str) -> None:
+    user = attribute.lower() + "_user"
+    servers.sql(f"CREATE ROLE {user} LOGIN {attribute}", f"GRANT CREATE ON DATABASE postgres TO {user}")
+    servers.settle()
+    attach(servers.dsn(user=user), "--allow", "load")
+    done = outlast("load", "append", "--duration", "2s", "--rate", "20/s", "--json")
+    verdicts = {check["name"]: check["verdict"] for check in done.json["checks"]}
+    assert (done.json["acked_lost"], done.json["replicas_equal"], verdicts["split_brain"]) == (
+        0,
+        True,
+        "pass",
+    )
+    assert f"GRANT pg_monitor TO {user}" in done.err
+    assert servers.sql("SELECT nspname FROM pg_namespace WHERE nspname = 'outlast_load'") == []
+
+
+async def test_a_standby_shows_the_timeline_that_its_primary_has_marked(servers: PlainServers) -> None:
+    async def shown(node: str, timeline: int) -> int:
+        async with await psycopg.AsyncConnection.connect(
+            servers.dsn(node, user="postgres"), autocommit=True
+        ) as one:
+            return (await with_marked_timeline(one, ServerView(node == "db2", timeline, 1))).timeline
+
+    assert (await shown("db1", 3), await shown("db2", 1)) == (3, 1), "there is no table outside a load"
+    servers.sql(f"CREATE TABLE {TIMELINE_TABLE} (timeline int)")
+    assert [await shown("db1", 3), await shown("db1", 3)] == [3, 3]
+    servers.settle()
+    assert await shown("db2", 1) == 3
+    assert servers.sql(f"TABLE {TIMELINE_TABLE}") == [(3,)]
+    servers.sql(f"DROP TABLE {TIMELINE_TABLE}")
 
 
 def test_a_lag_limit_that_cannot_be_watched_is_refused(servers: PlainServers) -> None:

@@ -7,6 +7,7 @@ the same name without that comment is somebody else's. Nothing is dropped with C
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Collection
 from typing import Any, Final
 
@@ -14,7 +15,10 @@ from psycopg import sql
 
 from outlast.errors import UnavailableError
 from outlast.plugins.attached.spec import LOAD_NAME
+from outlast.plugins.postgres.servers.timeline_marks import SEES_REPLICATION, TIMELINE_TABLE
 from outlast.plugins.postgres.servers.views import Connection
+
+LOG: Final = logging.getLogger(__name__)
 
 MARK: Final = "Created by Outlast for a test load; outlast detach removes it."
 
@@ -22,8 +26,8 @@ _EXISTING: Final = f"""
 SELECT 'schema', obj_description(oid, 'pg_namespace') FROM pg_namespace WHERE nspname = '{LOAD_NAME}'
 UNION ALL SELECT 'role', shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname = '{LOAD_NAME}'
 """
-_RIGHTS: Final = """
-SELECT quote_ident(rolname), quote_ident(current_database()), pg_has_role('pg_monitor', 'USAGE'),
+_RIGHTS: Final = f"""
+SELECT quote_ident(rolname), quote_ident(current_database()), {SEES_REPLICATION},
        has_database_privilege(current_database(), 'CREATE'), rolsuper OR rolcreaterole
 FROM pg_roles WHERE rolname = current_user
 """
@@ -41,11 +45,16 @@ async def create(primary: Connection, members: Collection[str]) -> bool:
     Raises UnavailableError for a missing privilege or a name that is taken, and psycopg.Error.
     """
     ((user, database, monitors, creates, creates_roles),) = await _rows(primary, _RIGHTS)
-    for has, privilege in ((monitors, "pg_monitor"), (creates, f"CREATE ON DATABASE {database}")):
-        if not has:
-            raise UnavailableError(
-                f"a load needs {privilege}, which {user} lacks", hint=f"GRANT {privilege} TO {user}"
-            )
+    if not creates:
+        privilege = f"CREATE ON DATABASE {database}"
+        raise UnavailableError(
+            f"a load needs {privilege}, which {user} lacks", hint=f"GRANT {privilege} TO {user}"
+        )
+    if not monitors:
+        LOG.warning(
+            "warning: %s lacks pg_monitor, so replication lag is not measured\nhint: GRANT pg_monitor TO %s",
+            *(user, user),
+        )
     for kind, comment in await _rows(primary, _EXISTING):
         if comment != MARK:
             raise UnavailableError(
@@ -62,6 +71,9 @@ async def create(primary: Connection, members: Collection[str]) -> bool:
         owner = LOAD_NAME if creates_roles else "CURRENT_USER"
         await primary.execute(f"CREATE SCHEMA {LOAD_NAME} AUTHORIZATION {owner}")
         await primary.execute(f"COMMENT ON SCHEMA {LOAD_NAME} IS '{MARK}'")
+        if not monitors:
+            await primary.execute(f"CREATE TABLE {LOAD_NAME}.{TIMELINE_TABLE} (timeline int NOT NULL)")
+            await primary.execute(f"ALTER TABLE {LOAD_NAME}.{TIMELINE_TABLE} OWNER TO {owner}")
     return bool(creates_roles)
 
 

@@ -22,6 +22,7 @@ from outlast.plugins.postgres.servers.refused import (
     allowed_rows,
     known_refused,
 )
+from outlast.plugins.postgres.servers.timeline_marks import sees_replication, with_marked_timeline
 from outlast.plugins.postgres.servers.views import Connection, fetch_within, within
 from outlast.systems.base import ClusterView, HasServers, NodeView, Role
 from outlast.systems.probes import ObservationSink
@@ -99,11 +100,14 @@ async def _sample(node: str, connection: Connection, sink: ObservationSink, comm
     except psycopg.errors.InsufficientPrivilege:
         commit = ""  # only superusers see the files: PostgreSQL's default is assumed
     synced = await _text(connection, views.FSYNC) != "off"
+    is_shown = await within(connection, sees_replication(connection), SAMPLE_TIMEOUT_S)
     lags_ns = 0
     while True:
         asked_ns = now_ns()
         seen = await within(connection, views.server_view(connection), SAMPLE_TIMEOUT_S)
         sink.note_latency(seconds_between(asked_ns, now_ns()))
+        if not is_shown:
+            seen = await within(connection, with_marked_timeline(connection, seen), SAMPLE_TIMEOUT_S)
         role, waits = "standby", ""
         if not seen.in_recovery:
             names = await within(connection, _text(connection, views.STANDBY_NAMES), SAMPLE_TIMEOUT_S)
@@ -114,7 +118,7 @@ async def _sample(node: str, connection: Connection, sink: ObservationSink, comm
                 now_ns(), node, "node", role, seen.timeline, seen.lsn, state, waits, synced=synced
             )
         )
-        if now_ns() >= lags_ns:
+        if is_shown and now_ns() >= lags_ns:  # a hidden lag must not be recorded as none
             lags_ns = now_ns() + LAGS_EVERY_NS
             for standby in await within(connection, views.standby_views(connection), SAMPLE_TIMEOUT_S):
                 sink.note_lag(standby.name, standby.state, standby.replay_lag_s or 0.0, standby.lag_bytes)
@@ -174,6 +178,8 @@ async def _position(cluster: HasServers, node: str) -> tuple[int, int] | None:
     """Return a server's timeline and how much WAL it holds; None if it refuses to show them."""
     connection = await cluster.connect(node, timeout_s=LOOK_TIMEOUT_S)
     try:
+        if not await within(connection, sees_replication(connection), LOOK_TIMEOUT_S):
+            return None
         ((timeline, lsn),) = await within(
             connection, allowed_rows(connection, views.RECEIVED), LOOK_TIMEOUT_S
         )

@@ -17,6 +17,7 @@ from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.store import RECORDINGS
 from outlast.pace import scaled
 from outlast.plugins.postgres.servers.refused import POSITIONS, TIMELINES, find_refused, missing_figures
+from outlast.plugins.postgres.servers.timeline_marks import sees_replication
 from outlast.plugins.postgres.soak import figures
 from outlast.plugins.postgres.soak.acked import Acked
 from outlast.plugins.postgres.soak.cost import Meter
@@ -338,6 +339,11 @@ async def _require_positions(cluster: Cluster, primary: str) -> None:
     assert isinstance(cluster, HasServers)
     async with await cluster.connect(primary, timeout_s=SETTLE_S) as connection:
         refused = await find_refused(connection) & {*POSITIONS, TIMELINES, "pg_current_wal_insert_lsn()"}
+        if not await sees_replication(connection):
+            raise UnavailableError(
+                "a soak watches replication, which needs pg_monitor",
+                hint=f"GRANT pg_monitor TO {connection.info.user}",
+            )
     if refused:
         raise UnavailableError(
             f"a soak needs WAL positions, and {primary} {missing_figures(refused)}",
