@@ -16,6 +16,7 @@ from outlast.checkers.availability.windows import fault_windows, outside
 from outlast.checkers.base import Evidence, Finding, Verdict
 from outlast.checkers.definition import Slowed, definition_of
 from outlast.checkers.overload_delay import OUTAGE_DELAY_S_MAX, Overload, unexplained
+from outlast.history.access import without_probes
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.lateness import Lateness
 from outlast.history.op import NEVER, UNSENT, Mask, Ops, Outcome
@@ -135,7 +136,7 @@ def unsent_share(history: History) -> float:
     """
     ops = history.ops
     due = outside(ops.invoke_ns, fault_windows(history)) & (ops.invoke_ns >= history.start_ns)
-    due &= _while_answered(ops) & ~_while_hung(ops)
+    due = without_probes(ops, due) & _while_answered(ops) & ~_while_hung(ops)
     count = int(due.sum())
     unsent = due & ops.error_is(UNSENT) & ops.outcome_is(Outcome.FAIL)
     return int(np.count_nonzero(unsent)) / count if count else 0.0

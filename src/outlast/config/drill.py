@@ -2,12 +2,23 @@
 
 from __future__ import annotations
 
+import dataclasses
 import math
 from collections.abc import Mapping
 from typing import Annotated, Literal
 
-from pydantic import BeforeValidator, Field, JsonValue, PlainSerializer, PlainValidator, ValidationInfo
+from pydantic import (
+    BeforeValidator,
+    Field,
+    JsonValue,
+    ModelWrapValidatorHandler,
+    PlainSerializer,
+    PlainValidator,
+    ValidationInfo,
+    model_validator,
+)
 from pydantic.dataclasses import dataclass
+from pydantic.json_schema import SkipJsonSchema
 
 from outlast.config.choices import OFFLINE
 from outlast.config.choices import RouteName as RouteName
@@ -76,6 +87,19 @@ class ClientsSpec:
     pinned: Switch = Field(
         default=False, description="also one client pinned to each node, whatever its role"
     )
+    states_pinned: Annotated[SkipJsonSchema[bool], Field(exclude=True)] = dataclasses.field(
+        default=False, init=False, compare=False, repr=False
+    )
+    """Whether ``pinned`` was given. If not, a cluster may pin sessions of its own accord."""
+
+    @model_validator(mode="wrap")
+    @classmethod
+    def _note_stated(cls, data: object, handler: ModelWrapValidatorHandler[ClientsSpec]) -> ClientsSpec:
+        clients = handler(data)
+        if clients is not data:
+            given = data if isinstance(data, dict) else getattr(data, "kwargs", None) or {}
+            object.__setattr__(clients, "states_pinned", "pinned" in given)
+        return clients
 
 
 def _clients(value: object) -> object:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import errno
 import os
@@ -32,6 +33,7 @@ from outlast.workloads.config import WORKER_ENV, WorkerConfig
 FIRST_ACK_TIMEOUT_S: Final = Workload.first_ack_timeout_s
 STOP_MARGIN_S: Final = 10.0
 POLL_S: Final = 0.02
+PROBES_TIMEOUT_S: Final = 3.0
 USAGE_TIMEOUT_S: Final = 5.0
 
 
@@ -96,6 +98,7 @@ class Load:
         for spec in sorted(workloads, key=lambda spec: not WORKLOADS[spec.name].is_kit):
             await self._start_workload(context, spec, level)
         await self._first_acks(host)
+        await self._probes_connected()
         return now_ns()
 
     async def stop(self) -> None:
@@ -238,9 +241,27 @@ class Load:
                     f"the load {late.config.name} had no write acknowledged in {scaled(timeout_s):g} s{words}"
                 )
 
+    async def _probes_connected(self) -> None:
+        """Wait briefly until a pinned client of each workload has an acknowledgement.
+
+        That is the one on the primary. Its session must be open before a fault, which may keep new connections out.
+        """
+        probes = {one.config.name: one.config.workload for one in self._workers if _is_probe(one.config)}
+        deadline = scaled_deadline_ns(PROBES_TIMEOUT_S)
+        while probes and now_ns() < deadline:
+            acked = {probes.get(counts.worker) for counts in live_counts(self._ops_folder) if counts.ok}
+            if acked >= set(probes.values()):
+                return
+            await asyncio.sleep(POLL_S)
+
+
+def is_probe_name(worker: str) -> bool:
+    """Return whether a worker's name is that of a client that is pinned to a node."""
+    return "-at-" in worker and worker.partition("-at-")[0] in WORKLOADS
+
 
 def _is_probe(config: WorkerConfig) -> bool:
-    return config.name.startswith(f"{config.workload}-at-")
+    return is_probe_name(config.name)
 
 
 def _usage(line: str) -> tuple[int, Usage]:

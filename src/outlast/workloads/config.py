@@ -52,6 +52,7 @@ class WorkerConfig:
         pinned: Whether the clients stay with the DSN's one address, whichever node leads.
         target: What is written to: a topic, a prefix of keys or a subscriber.
         nodes: The nodes' names by address, for the recording.
+        nodes_file: The path of a JSON file with more such names, which is rewritten as nodes are replaced, or "".
         refused: Functions that the servers refuse, which the clients' statements have to do without.
     """
 
@@ -87,11 +88,24 @@ class WorkerConfig:
     target: str = ""
     nodes: Mapping[str, str] = field(default_factory=dict)
     refused: Sequence[str] = field(default_factory=list)
+    nodes_file: str = ""
 
     @property
     def processes(self) -> int:
         """How many process numbers it takes, from first_process on."""
         return self.clients + 1
+
+    def node_name(self, served_by: str) -> str:
+        """Return the name of the node that answered with its name or address. It may read ``nodes_file``.
+
+        An address that the file lacks gives "": taken for a name, it would look like a second writer.
+        """
+        if not self.nodes_file or served_by in self.nodes.values():
+            return self.nodes.get(served_by, served_by)
+        try:
+            return str(json.loads(Path(self.nodes_file).read_text(encoding="utf-8")).get(served_by, ""))
+        except (OSError, ValueError):
+            return ""
 
     def password(self, user: str) -> str:
         """Return the password of one of the lab's users, from ``passfile``. Raises ConfigError if it has none."""

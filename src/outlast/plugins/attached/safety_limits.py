@@ -12,17 +12,20 @@ from urllib.parse import urlencode
 
 import psycopg
 
-from outlast.config import DrillSpec
+from outlast.config import DrillSpec, WorkloadSpec
 from outlast.errors import AbortedError, UnavailableError
 from outlast.history.reading import live_counts
 from outlast.pace import scaled
 from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.load_schema import SIZE_BYTES
 from outlast.plugins.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
+from outlast.plugins.postgres.clients.sql_load import pinned_rate_per_s
 from outlast.plugins.postgres.servers.views import fetch_within, standby_views, within
 from outlast.plugins.postgres.workloads.sql import NeedsSuperuser, Paced
+from outlast.run.load import is_probe_name
 from outlast.run.permanent_faults import needs_restrictions
 from outlast.systems import http
+from outlast.systems.base import Cluster
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import OwnProgram
 
@@ -31,8 +34,11 @@ LOOK_TIMEOUT_S: Final = 3.0
 MB: Final = 1024**2
 
 
-def limited(drill: DrillSpec, attached: AttachedSpec) -> DrillSpec:
-    """Return the drill with no workload faster than limits.rate. Raises UnavailableError for one that may not run."""
+def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = None) -> DrillSpec:
+    """Return the drill with no workload faster than limits.rate. Raises UnavailableError for one that may not run.
+
+    cluster: if given, the clients that are pinned to its nodes count towards the rate.
+    """
     attached.require("load")
     limits = attached.limits
     if limits.duration_s is not None and drill.duration_s > limits.duration_s:
@@ -52,14 +58,22 @@ def limited(drill: DrillSpec, attached: AttachedSpec) -> DrillSpec:
         if isinstance(workload, OwnProgram):
             raise UnavailableError(f"the workload {name} sets its own pace, so limits.rate cannot hold it")
         wanted = spec.rate_per_s or (workload.rate_per_s if isinstance(workload, Paced) else None)
-        if wanted is None or wanted > limits.rate_per_s:
-            workloads[name] = replace(spec, rate_per_s=limits.rate_per_s)
+        most = limits.rate_per_s if cluster is None else _rate_beside_pinned(spec, cluster, limits.rate_per_s)
+        if wanted is None or wanted > most:
+            workloads[name] = replace(spec, rate_per_s=most)
     if key := needs_restrictions(drill):
         raise UnavailableError(
             f"{drill.name} uses {key}, which is not offered on an attached cluster",
             hint="there every fault is undone before the run ends; run this drill in a lab",
         )
     return replace(drill, workload=workloads)
+
+
+def _rate_beside_pinned(spec: WorkloadSpec, cluster: Cluster, limit: float) -> float:
+    """Return the highest rate of a workload at which it and its pinned clients together stay within a limit."""
+    nodes, follow = len(cluster.spec.nodes), spec.clients.follow
+    each = pinned_rate_per_s(WORKLOADS[spec.name], cluster, replace(spec, rate_per_s=limit)) or 0.0
+    return max(limit - nodes * each, limit * follow / (follow + nodes)) if follow else limit / nodes
 
 
 async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
@@ -88,7 +102,9 @@ async def _watch(cluster: AttachedServers, recordings: Path) -> None:
         _check_tunnels(cluster)
         counts = live_counts(recordings) if recordings.exists() else ()
         _hold("limits.operations", sum(worker.ok for worker in counts), limits.operations)
-        _hold("abort_when.errors", sum(worker.fail + worker.info for worker in counts), abort_when.errors)
+        # Standbys refuse every write of the clients that are pinned to them.
+        application = [worker for worker in counts if not is_probe_name(worker.worker)] or counts
+        _hold("abort_when.errors", sum(one.fail + one.info for one in application), abort_when.errors)
         await check_alerts(abort_when)
         usage = await asyncio.gather(*(_usage(cluster, node.name) for node in cluster.spec.nodes))
         _hold("limits.disk_mb", max(size_mb for size_mb, _ in usage), limits.disk_mb)

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 import psycopg
+from psycopg.conninfo import make_conninfo
 
 from outlast.config import ClusterSpec, NodeSpec, WorkloadSpec
 from outlast.errors import ClusterError, UnavailableError
@@ -19,6 +20,7 @@ from outlast.plugins.postgres.workloads.sql import NeedsSuperuser, OnReadOnly, P
 from outlast.routes.registry import carries_prepared, check_route, route
 from outlast.systems.base import Cluster, HasServers, Role
 from outlast.systems.credentials import PASSFILE
+from outlast.systems.remote import SESSION_QUERY_TIMEOUT_S, SESSION_RATE_PER_S, PinsSessions
 from outlast.systems.safety import ConfinesLoad
 from outlast.workloads.base import LoadContext
 from outlast.workloads.config import WorkerConfig
@@ -111,11 +113,40 @@ async def sql_configs(
         configs = [
             share for config in configs for share in _spread(config, await cluster.client_dsns(config.dsn))
         ]
-    if spec.clients.pinned:
-        rate = None if spec.rate_per_s is None else spec.rate_per_s / max(1, spec.clients.follow)
-        for node in cluster.spec.nodes:
-            configs.append(replace(_pinned(cluster, base, node, "at"), clients=1, rate_per_s=rate))
+    configs += _sessions(workload, cluster, spec, base)
     return [with_timeouts(config, spec.timeouts) for config in configs]
+
+
+def pinned_rate_per_s(workload: object, cluster: Cluster, spec: WorkloadSpec) -> float | None:
+    """Return the rate of each client that is pinned to a node: 0 if there are none, None for a closed loop."""
+    share = None if spec.rate_per_s is None else spec.rate_per_s / max(1, spec.clients.follow)
+    if spec.clients.pinned:
+        return share
+    # A paced workload divides its rows among a fixed number of clients.
+    if spec.clients.states_pinned or not _pins_sessions(cluster) or isinstance(workload, Paced):
+        return 0
+    return min(share or SESSION_RATE_PER_S, SESSION_RATE_PER_S)
+
+
+def _pins_sessions(cluster: Cluster) -> bool:
+    return isinstance(cluster, PinsSessions) and cluster.pins_sessions
+
+
+def _sessions(
+    workload: SendsSql, cluster: Cluster, spec: WorkloadSpec, base: WorkerConfig
+) -> Iterator[WorkerConfig]:
+    """Yield a worker with one client for each node, if the drill or the cluster asks for that."""
+    rate = pinned_rate_per_s(workload, cluster, spec)
+    if rate == 0:
+        return
+    for node in cluster.spec.nodes:
+        config = replace(_pinned(cluster, base, node, "at"), clients=1, rate_per_s=rate)
+        if _pins_sessions(cluster):
+            config = replace(config, query_timeout_s=SESSION_QUERY_TIMEOUT_S)
+        if not spec.clients.pinned and not workload.statement:
+            # This workload also reads. Nobody asked for reads from standbys, which its checks would find stale.
+            config = replace(config, dsn=make_conninfo(config.dsn, target_session_attrs="read-write"))
+        yield config
 
 
 def _pinned(cluster: Cluster, base: WorkerConfig, node: NodeSpec, word: str) -> WorkerConfig:

@@ -260,7 +260,7 @@ class SqlWorker:
         node = identity[_TIMELINE_DIGITS:].decode(errors="replace")
         self._tags[served_by] = tag = self._recorder.tag(
             Outcome.LOCAL if committed_locally else Outcome.OK,
-            self._config.nodes.get(node, node),
+            self._config.node_name(node),
             int(identity[:_TIMELINE_DIGITS] or b"0", 16),
         )
         return tag

@@ -1,0 +1,34 @@
+"""A run's events and log lines in a few lines for a terminal."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.history.cluster_logs import ClusterLogs, LogEntry
+
+SHOWN_MAX: Final = 8
+"""Of events, and of log lines."""
+_CHARS_MAX: Final = 160
+_ROLE_CHANGE: Final = re.compile(
+    r"promot|demot|shutdown request|leader key|PANIC|CRITICAL|terminated by signal", re.IGNORECASE
+)
+
+
+def log_lines(logs: ClusterLogs | None) -> list[str]:
+    """Return the first events, warnings before others, and the first log lines about a change of role."""
+    if logs is None or not (logs.lines or logs.events):
+        return []
+    events = sorted(logs.events, key=lambda event: not event.source.startswith("Warning"))[:SHOWN_MAX]
+    lines = [line for line in logs.lines if _ROLE_CHANGE.search(line.text)][:SHOWN_MAX]
+    return [
+        f"  logs   {len(logs.lines)} lines of {len(logs.nodes)} nodes and {len(logs.events)} events; "
+        "see --json, the HTML report, or logs/ in the store",
+        *map(_brief, sorted([*events, *lines], key=lambda entry: entry.at_s)),
+    ]
+
+
+def _brief(entry: LogEntry) -> str:
+    text = entry.counted_text
+    text = text if len(text) <= _CHARS_MAX else f"{text[: _CHARS_MAX - 1]}…"
+    return f"         {entry.at_s:6.1f} s {entry.node} {entry.source}: {text}"

@@ -1,0 +1,66 @@
+"""Turns the logs and events that a cluster has collected into notes of a run, which its reports show."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from outlast.clock import now_ns, seconds_between
+from outlast.history.cluster_logs import CLUSTER_LOGS, LOG_RULES, ClusterLogs, LogEntry
+from outlast.history.history import JSON, FaultRecord, Said
+from outlast.run.node_logs import FOLDER
+from outlast.run.said import folded_lines
+from outlast.systems.base import Cluster
+from outlast.systems.remote import CollectsLogs
+
+LINES_MAX: Final = 300
+"""Of each node."""
+EVENTS_MAX: Final = 300
+EVENTS_FILE: Final = "events.log"
+
+
+async def collect_logs(
+    cluster: Cluster, folder: Path, start_ns: int, faults: Sequence[FaultRecord]
+) -> dict[str, JSON]:
+    """Return a run's notes on logs and events, and write the events to its folder. {} for a cluster without them."""
+    if not isinstance(cluster, CollectsLogs):
+        return {}
+    collected = await cluster.collect_logs(start_ns)
+    notes = list(collected.notes)
+
+    def bounded(found: Sequence[Said], most: int, what: str) -> list[LogEntry]:
+        if len(found) > most:
+            notes.append(f"{len(found) - most} of {len(found)} {what} are left out of this report")
+            found = _around_faults(found, most, faults)
+        return [
+            LogEntry(round(seconds_between(start_ns, one.at_ns), 3), one.node, one.log, one.text, one.times)
+            for one in found
+        ]
+
+    lines: list[LogEntry] = []
+    for node in cluster.spec.nodes:
+        found = await asyncio.to_thread(folded_lines, cluster, node.name, start_ns, now_ns(), faults)
+        lines += bounded(found, LINES_MAX, f"log lines of {node.name}")
+    events = bounded(collected.events, EVENTS_MAX, "events")
+    _store_events(events, folder / FOLDER)
+    logs = ClusterLogs(tuple(sorted(lines, key=lambda line: line.at_s)), tuple(events), tuple(notes))
+    return {CLUSTER_LOGS: logs.to_document()} | ({LOG_RULES: collected.system} if collected.system else {})
+
+
+def _around_faults(found: Sequence[Said], most: int, faults: Sequence[FaultRecord]) -> list[Said]:
+    """Return the lines nearest to the start or the healing of a fault, in time order. Without faults, the last."""
+    moments_ns = [at_ns for fault in faults for at_ns in (fault.started_ns, fault.healing_ns) if at_ns]
+    moments_ns = moments_ns or [found[-1].at_ns]
+    nearest = sorted(found, key=lambda one: min(abs(one.at_ns - at_ns) for at_ns in moments_ns))
+    return sorted(nearest[:most], key=lambda one: one.at_ns)
+
+
+def _store_events(events: Sequence[LogEntry], place: Path) -> None:
+    if events:
+        text = "".join(f"{one.at_s:.1f} s {one.node} {one.source}: {one.counted_text}\n" for one in events)
+        with contextlib.suppress(OSError):  # the run's document has them too
+            place.mkdir(exist_ok=True, mode=0o700)
+            (place / EVENTS_FILE).write_text(text, encoding="utf-8")
