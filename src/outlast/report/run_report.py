@@ -16,6 +16,7 @@ from outlast.checkers.fast_forward import flattered_limit
 from outlast.checkers.too_busy import figures as lateness_figures
 from outlast.checkers.too_busy import unsent_share
 from outlast.history.access import writes
+from outlast.history.cluster_logs import ClusterLogs, stored_logs
 from outlast.history.differences import SettingDifference, stored_differences
 from outlast.history.documents import Documented, document_of
 from outlast.history.fast_forward import is_fast_forwarded
@@ -176,6 +177,7 @@ class RunReport:
     fast_forward: bool = False
     """Whether the detection of a powered-off node was skipped, so that outage and availability are too good."""
     load_end: LoadEnd | None = None
+    logs: ClusterLogs | None = None
 
     @property
     def acked(self) -> int:
@@ -207,7 +209,7 @@ class RunReport:
             "drill title system profile sync verdict *postgresql seed replay store started duration_s "
             "load_s load_end ops acked acked_writes acked_lost outage_s outage model availability "
             "two_writers_s replicas_equal rejoin_s fast_forward plan faults operator two_primaries "
-            "transitions differences refused lateness checks",
+            "transitions differences logs refused lateness checks",
         )
         return document | document_of(self, "*expectation" if self.soak is None else "soak *expectation")
 
@@ -263,6 +265,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         else lateness_figures(history.lateness, history.faults, unsent_share(history)),
         transitions=transitions(history),
         differences=stored_differences(notes),
+        logs=stored_logs(notes),
         picture=picture(history),
         postgresql=PostgresqlVersion.of(document.versions, document.cluster),
         load_s=round((history.end_ns - history.start_ns) / NS_PER_S, 3) if history.end_ns else None,

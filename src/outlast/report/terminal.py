@@ -14,6 +14,7 @@ from rich.text import Text
 
 from outlast.checkers.base import Verdict
 from outlast.history.history import JSON
+from outlast.report.cluster_logs import log_lines
 from outlast.report.differences import difference_lines
 from outlast.report.findings import NOT_JUDGED, CheckResult
 from outlast.report.literal import literal_text
@@ -71,7 +72,7 @@ def print_run(console: Console, run: RunReport) -> None:
         console.print(literal_text(f"  {line}"))
     for check in run.checks:
         _print_check(console, check)
-    for line in difference_lines(run.differences or ()):
+    for line in (*log_lines(run.logs), *difference_lines(run.differences or ())):
         console.print(literal_text(line, "dim"))
     console.print(literal_text(f"  store  {run.store}"))
     console.print(literal_text(f"  repeat {run.replay}"))
@@ -113,10 +114,11 @@ def print_brief(console: Console, member: MemberReport) -> None:
 
 
 def _remarks(run: RunReport) -> list[str]:
-    """Return what the verdict alone would hide: Outlast's own help, and second primaries."""
+    """Return what the verdict alone would hide: Outlast's own help, second primaries, and missing logs."""
     lines = [f"operator  at {one.at_s:.1f} s, {one.summary}" for one in run.operator.actions]
     if run.operator.off:
         lines.append(f"operator  turned off: {', '.join(run.operator.off)}")
+    lines += [f"note   {note}" for note in (run.logs.notes if run.logs else ())]
     return lines + [f"note   {period.summary}" for period in run.two_primaries]
 
 

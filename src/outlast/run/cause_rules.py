@@ -17,6 +17,7 @@ from outlast.checkers.causes.rules import CauseFile, CauseRule
 from outlast.clock import now_ns
 from outlast.config.document import read_document
 from outlast.errors import ConfigError
+from outlast.history.cluster_logs import LOG_RULES
 from outlast.history.history import JSON, FaultRecord, History, Said
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
@@ -40,14 +41,24 @@ def rules_of(system: str) -> tuple[CauseRule, ...]:
 def diagnostician_for(document: RunDocument) -> Diagnostician:
     """Return what names the causes of a run's findings."""
     settings = dict(_flattened(document.cluster)) | {"route": str(document.notes.get("route") or "")}
-    return Diagnostician(rules_of(document.system), settings, dict(_kinds(document.cluster)))
+    return Diagnostician(
+        _rules_for(document.system, document.notes), settings, dict(_kinds(document.cluster))
+    )
 
 
 def logged_lines(
-    cluster: Cluster, start_ns: int, faults: Sequence[FaultRecord], waits: Sequence[Said] = ()
+    cluster: Cluster,
+    start_ns: int,
+    faults: Sequence[FaultRecord],
+    waits: Sequence[Said] = (),
+    notes: Mapping[str, JSON] | None = None,
 ) -> tuple[Said, ...]:
-    """Return the lines that a run's history keeps, from start_ns until now: the recovery is part of the run."""
-    lines = what_was_said(cluster, start_ns, now_ns(), rules=rules_of(cluster.spec.system), faults=faults)
+    """Return the lines that a run's history keeps, from start_ns until now: the recovery is part of the run.
+
+    notes: those of the run, which may name another system's log rules.
+    """
+    rules = _rules_for(cluster.spec.system, notes or {})
+    lines = what_was_said(cluster, start_ns, now_ns(), rules=rules, faults=faults)
     return tuple(sorted([*lines, *waits], key=lambda line: line.at_ns))
 
 
@@ -67,6 +78,10 @@ def explained_again(
     )
     cause = diagnostician_for(document).explained(finding, history).cause
     return {**stored, "cause": cause.to_document() if cause else None}
+
+
+def _rules_for(system: str, notes: Mapping[str, JSON]) -> tuple[CauseRule, ...]:
+    return rules_of(str(notes.get(LOG_RULES) or system))
 
 
 def _kinds(cluster: Mapping[str, JSON]) -> Iterator[tuple[str, str]]:

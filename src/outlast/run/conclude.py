@@ -49,6 +49,7 @@ from outlast.report.run_report import RunReport, run_report
 from outlast.routes.registry import outage_model
 from outlast.run.cause_rules import diagnostician_for, explained_again, logged_lines
 from outlast.run.checks import Terms, make_checkers, measured_availability, not_installed
+from outlast.run.collected_logs import collect_logs
 from outlast.run.differences import differences
 from outlast.run.final_read import final_reader, read_restored
 from outlast.run.node_logs import store_logs
@@ -135,8 +136,9 @@ async def conclude(
     say("reading everything back")
     final, trouble = await _read(cluster, drill, record, start.folder)
     restored = await read_restored(cluster, drill, record.faults, say)
+    logs = await collect_logs(cluster, start.folder, record.start_ns, record.faults)
     await asyncio.to_thread(store_logs, cluster, start.folder)
-    said = await asyncio.to_thread(logged_lines, cluster, record.start_ns, record.faults, record.waits)
+    said = await asyncio.to_thread(logged_lines, cluster, record.start_ns, record.faults, record.waits, logs)
     say("judging the history")
     history = History(
         replace(await asyncio.to_thread(read_ops, start.folder / RECORDINGS), probes=record.probes),
@@ -178,6 +180,7 @@ async def conclude(
             DIFFERENCES: [
                 one.to_document() for one in await asyncio.to_thread(differences, cluster, prepared)
             ],
+            **logs,
         },
     )
     findings = [Finding("recovery", Verdict.FAIL, trouble)] if trouble else []

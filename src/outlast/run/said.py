@@ -103,7 +103,7 @@ def what_was_said(
         faults: Repeats of a line are not folded across the start or the healing of a fault.
     """
     wall_ns = time.time_ns() - now_ns()
-    breaks_ns = sorted(filter(None, (at_ns for f in faults for at_ns in (f.started_ns, f.healing_ns))))
+    breaks_ns = _breaks_ns(faults)
     wanted: dict[str, dict[re.Pattern[str], None]] = defaultdict(dict)
     for pattern in (pattern for rule in rules for pattern in rule.patterns):
         wanted[pattern.log][pattern.match] = None
@@ -124,6 +124,23 @@ def what_was_said(
             others += [line for line in lines if line not in decisive]
     kept = sorted(others, key=lambda line: line.at_ns)[:SAID_MAX]
     return tuple(sorted([*decisive, *kept], key=lambda line: line.at_ns))
+
+
+def folded_lines(
+    cluster: Cluster, member: str, start_ns: int, end_ns: int, faults: Sequence[FaultRecord] = ()
+) -> list[Said]:
+    """Return all lines of one member's logs between two monotonic moments, in time order, with repeats folded."""
+    wall_ns = time.time_ns() - now_ns()
+    groups = LineGroups(_breaks_ns(faults))
+    for name, path in log_files(cluster, member).items():
+        for at_ns, text, _is_timed in _lines(path, start_ns + wall_ns, end_ns + wall_ns):
+            log = _POSTGRESQL if _OF_POSTGRESQL.match(text) else name
+            groups.add(Said(at_ns - wall_ns, member, log, text))
+    return sorted(groups.lines(), key=lambda line: line.at_ns)
+
+
+def _breaks_ns(faults: Sequence[FaultRecord]) -> list[int]:
+    return sorted(filter(None, (at_ns for f in faults for at_ns in (f.started_ns, f.healing_ns))))
 
 
 def _lines(path: Path, start_ns: int, end_ns: int) -> Iterator[tuple[int, str, bool]]:

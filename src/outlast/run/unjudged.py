@@ -27,6 +27,7 @@ from outlast.report.findings import CheckResult, finding_document
 from outlast.report.postgresql_version import RAN, PostgresqlVersion
 from outlast.report.suite_report import CodeCheckReport
 from outlast.run.cause_rules import diagnostician_for, logged_lines
+from outlast.run.collected_logs import collect_logs
 from outlast.run.node_logs import store_logs
 from outlast.run.operator import operator_actions
 from outlast.run.request import RunRequest
@@ -127,8 +128,10 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
     )
     said: tuple[Said, ...] = ()
     if what.cluster is not None:
+        logs = await collect_logs(what.cluster, folder, what.start_ns or what.began_ns, what.faults)
+        document = replace(document, notes={**document.notes, **logs})
         await asyncio.to_thread(store_logs, what.cluster, folder)
-        said = await asyncio.to_thread(logged_lines, what.cluster, what.start_ns, what.faults)
+        said = await asyncio.to_thread(logged_lines, what.cluster, what.start_ns, what.faults, (), logs)
     history = History(
         await asyncio.to_thread(recorded_ops, folder / RECORDINGS),
         what.faults,

@@ -195,7 +195,7 @@ rules:
     cause: The standbys had to wait for the leader key of {node} to expire; {outcome}.
     when:
       - {log: patroni, node: other, at: second-half, match: *promoted}
-      - &gone {log: fault, node: subject, match: '^(host_|net_|process_|power_loss|cpu_starve)'}
+      - &gone {log: fault, node: subject, match: '^(host_|net_|process_|power_loss|cpu_starve|pod_|node_drain)'}
     unless:
       - {log: patroni, node: subject, match: 'Leader key released|removed leader (key|lock)|Demoting self \((graceful|immediate)\)'}
       - {log: patroni, node: other, match: 'INFO: DCS is not accessible'}

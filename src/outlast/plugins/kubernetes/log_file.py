@@ -1,0 +1,82 @@
+"""The copy of one node's pod logs on this machine: bounded in size, and in the work that it takes."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterable
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from outlast.plugins.kubernetes.events import time_ns
+from outlast.plugins.kubernetes.log_text import clean, message_of
+from outlast.run.node_logs import end_of
+from outlast.units import NS_PER_S
+
+FILE_BYTES_MAX: Final = 8 << 20
+"""A larger file is cut to its end."""
+LINES_PER_S_MAX: Final = 100
+"""Of ordinary lines, and as many again of severe ones. They share an event loop with the relay."""
+REMEMBERED_MAX: Final = 2000
+
+_SEVERE: Final = re.compile(rb"WARNING|FATAL|PANIC|CRITICAL|INFO: ")
+_READ_ONLY: Final = b" in a read-only transaction"
+
+
+class PodLogFile:
+    """Takes the output of ``kubectl logs --timestamps``, from any number of pods of one name.
+
+    Args:
+        path: The file. Each line begins with its time by this machine's clock.
+        ahead_ns: How far the cluster's clock is ahead of this machine's.
+        secrets: What to hide.
+    """
+
+    def __init__(self, path: Path, ahead_ns: int, secrets: Iterable[str]) -> None:
+        self.path = path
+        self.dropped = 0
+        """How many lines came too fast, or could not be written."""
+        self._ahead_ns, self._secrets = ahead_ns, tuple(secrets)
+        self._seen: dict[int, None] = {}
+        self._second, self._counts = b"", [0, 0]
+        self._refusals, self._after_refusal = 0, False
+        path.write_bytes(b"")
+
+    def add(self, lines: Iterable[bytes]) -> None:
+        """Append lines. One that a resumed stream repeats is written once."""
+        kept = []
+        for line in filter(self._is_wanted, lines):
+            stamp, _, text = line.decode(errors="replace").partition(" ")
+            with contextlib.suppress(ValueError):  # the kubelet's own messages have no time
+                at = datetime.fromtimestamp((time_ns(stamp) - self._ahead_ns) / NS_PER_S, UTC)
+                if text := clean(message_of(text), self._secrets):
+                    kept.append(f"{at:%Y-%m-%dT%H:%M:%S.%f}Z {text}\n")
+        try:
+            with self.path.open("ab") as file:
+                file.write("".join(kept).encode(errors="replace"))
+                is_full = file.tell() > FILE_BYTES_MAX
+            if is_full:
+                self.path.write_bytes(end_of(self.path))
+        except OSError:
+            self.dropped += len(kept)
+
+    def _is_wanted(self, line: bytes) -> bool:
+        if hash(line) in self._seen:
+            return False
+        self._seen[hash(line)] = None
+        if len(self._seen) > REMEMBERED_MAX:
+            del self._seen[next(iter(self._seen))]
+        # A standby logs every write of the session that Outlast pins to it. The first stands for all.
+        is_refusal = _READ_ONLY in line
+        is_repeat = is_refusal or (self._after_refusal and b"STATEMENT:  " in line)
+        self._refusals += is_refusal
+        self._after_refusal = is_refusal
+        if is_repeat and self._refusals > 1:
+            return False
+        if (second := line[: len("2000-01-01T00:00:00")]) != self._second:
+            self._second, self._counts = second, [0, 0]
+        kind = _SEVERE.search(line) is not None
+        self._counts[kind] += 1
+        self.dropped += self._counts[kind] > LINES_PER_S_MAX
+        return self._counts[kind] <= LINES_PER_S_MAX

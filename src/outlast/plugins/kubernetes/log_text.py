@@ -1,0 +1,53 @@
+"""Makes a pod's log line fit to store: one plain line, without its own time and without secrets."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable
+from typing import Final
+
+from outlast.config.importers.base import without_secrets
+from outlast.report.literal import literal
+
+CHARS_MAX: Final = 1000
+HIDDEN: Final = "…"
+_SHORT_SECRET_CHARS: Final = 12
+_OWN_TIME: Final = re.compile(
+    r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z| (?:[A-Z]{2,5}|[+-]\d+)(?= \[))?:? +"
+)
+_COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
+_CREDENTIAL: Final = re.compile(
+    r"""(\bpassword\s+(?=(?:e|u&)?'|\$\w*\$)|\bauthorization["']?\s*[:=]\s*).*"""
+    r"""|((?:password|passwd|secret|token)["']\s*:\s*)(?:"(?:\\.|[^"\\])*"?|'(?:\\.|[^'\\])*'?|[^\s,}]+)"""
+    r"""|(\bbearer\s+)[\w.~+/=-]{16,}""",
+    re.IGNORECASE,
+)
+"""SQL's PASSWORD clause and an HTTP header, to the end of the line; a value in JSON or in a dict; a token."""
+
+
+def clean(text: str, secrets: Iterable[str] = ()) -> str:
+    """Return a text as one bounded line, with the given secrets and whatever looks like one hidden."""
+    for secret in sorted(filter(None, secrets), key=len, reverse=True):
+        if len(secret) < _SHORT_SECRET_CHARS:  # it may be part of an ordinary word
+            text = re.sub(rf"(?<![^\W_]){re.escape(secret)}(?![^\W_])", HIDDEN, text)
+        else:
+            text = text.replace(secret, HIDDEN)
+    text = _COLOUR.sub("", text[: 2 * CHARS_MAX]).replace("\n", " ").strip()
+    text = _CREDENTIAL.sub(lambda match: (match[1] or match[2] or match[3]) + HIDDEN, text)
+    return literal(without_secrets(text))[:CHARS_MAX]
+
+
+def message_of(line: str) -> str:
+    """Return what a log line says. A JSON record of CloudNativePG is written as PostgreSQL or Patroni would."""
+    if not line.startswith("{"):
+        own_time = _OWN_TIME.match(line)
+        return line[own_time.end() :] if own_time else line
+    try:
+        entry = json.loads(line)
+        if record := entry.get("record"):
+            return f"[{record['process_id']}] {record['error_severity']}:  {record['message']}"
+        level = entry.get("level") or entry["levelname"]
+        return f"{level.upper()}: {entry.get('msg') or entry['message']} {entry.get('error', '')}".strip()
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        return line

@@ -1,0 +1,136 @@
+"""Follows the logs of a cluster's pods while a command runs, because a pod's log is deleted with the pod."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Final
+
+from outlast.plugins.kubernetes.kubectl import Failure, Kubectl, KubectlError, stop
+from outlast.plugins.kubernetes.log_file import PodLogFile
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.units import NS_PER_S
+
+RETRY_S: Final = 3.0
+CHUNK_BYTES: Final = 1 << 16
+"""Also the length at which a line is cut."""
+
+
+@dataclass(frozen=True, slots=True)
+class ContainerRun:
+    """One start of a pod's container. is_previous: the container has been restarted since."""
+
+    id: str
+    pod: str
+    container: str
+    is_previous: bool = False
+
+
+class PodLogs:
+    """Runs one ``kubectl logs --follow`` for each start of each database container.
+
+    Args:
+        kubectl: Of the cluster's namespace.
+        container: The container of PostgreSQL, or "" for a pod's first.
+        files: Where each node's lines go.
+        ahead_ns: How far the cluster's clock is ahead of this machine's.
+    """
+
+    def __init__(
+        self, kubectl: Kubectl, container: str, files: Mapping[str, PodLogFile], ahead_ns: int
+    ) -> None:
+        self.files = files
+        self._kubectl, self._container = kubectl, container
+        began = datetime.fromtimestamp((time.time_ns() + ahead_ns) / NS_PER_S - 1, UTC)
+        self._since = f"{began:%Y-%m-%dT%H:%M:%S}Z"
+        self._current: dict[str, str] = {}
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._problems: dict[str, str] = {}
+        self._denied = ""
+
+    def update(self, pods: Mapping[str, Pod]) -> None:
+        """Follow the containers that have started since the last call. pods: those that exist now, by node."""
+        for node, file in self.files.items():
+            is_first = node not in self._current
+            self._current[node] = ""
+            for run in self._runs(pods[node]) if node in pods else ():
+                if not run.is_previous:
+                    self._current[node] = run.id
+                if run.id not in self._tasks and not self._denied:
+                    is_old = is_first and run.is_previous
+                    work = asyncio.sleep(0) if is_old else self._follow(node, run, file)
+                    self._tasks[run.id] = asyncio.create_task(work)
+
+    def notes(self) -> list[str]:
+        """Return what is missing from the logs, and why."""
+        if self._denied:
+            return [f"there are no pod logs, because you may not get pods/log: {self._denied}"]
+        notes = [f"the log of {node} may be incomplete: {why}" for node, why in self._problems.items()]
+        dropped = {node: file.dropped for node, file in self.files.items() if file.dropped}
+        return notes + [
+            f"{count} lines of {node} came too fast to be kept" for node, count in dropped.items()
+        ]
+
+    async def close(self) -> None:
+        """Stop following."""
+        for task in self._tasks.values():
+            task.cancel()
+        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+
+    def _runs(self, pod: Pod) -> Iterator[ContainerRun]:
+        name = pod.container(self._container)["name"]
+        for status in (pod.document.get("status") or {}).get("containerStatuses") or ():
+            if status["name"] != name:
+                continue
+            previous = ((status.get("lastState") or {}).get("terminated") or {}).get("containerID")
+            # While a container waits to be restarted, its last run is still the current one.
+            if previous and previous != status.get("containerID"):
+                yield ContainerRun(previous, pod.name, name, is_previous=True)
+            if status.get("containerID"):
+                yield ContainerRun(status["containerID"], pod.name, name)
+
+    async def _follow(self, node: str, run: ContainerRun, file: PodLogFile) -> None:
+        """Copy a container's log, and resume it if the stream breaks while the container is the node's current one."""
+        since = self._since
+        while True:
+            try:
+                last, printed = await self._stream(run, since, file)
+            except KubectlError as error:
+                last, printed = "", error.message
+            since = last or since
+            problem = self._kubectl.error(("logs",), printed) if printed else None
+            if problem is not None and problem.failure is Failure.FORBIDDEN:
+                self._denied = problem.detail
+                return
+            if problem is not None:
+                self._problems[node] = problem.detail
+            await asyncio.sleep(RETRY_S)
+            if self._current[node] != run.id:
+                return
+            self._problems.pop(node, None)
+
+    async def _stream(self, run: ContainerRun, since: str, file: PodLogFile) -> tuple[str, str]:
+        """Copy a log until kubectl ends. Return the time of its last line, and kubectl's error; each may be ""."""
+        how = "--previous" if run.is_previous else "--follow"
+        process = await self._kubectl.start(
+            "logs", run.pod, f"--container={run.container}", "--timestamps", f"--since-time={since}", how
+        )
+        assert process.stdout is not None and process.stderr is not None
+        last, pending = "", b""
+        try:
+            while chunk := await process.stdout.read(CHUNK_BYTES):
+                *lines, pending = (pending + chunk).split(b"\n")
+                pending = pending[:CHUNK_BYTES]
+                file.add(lines)
+                with contextlib.suppress(IndexError, ValueError):
+                    last = datetime.fromisoformat(lines[-1].partition(b" ")[0].decode()).isoformat()
+                await asyncio.sleep(0)  # a full buffer would otherwise keep the relay waiting
+            file.add([pending])
+            printed = (await process.stderr.read()).decode(errors="replace")
+            return last, printed if await process.wait() else ""
+        finally:
+            await stop(process)

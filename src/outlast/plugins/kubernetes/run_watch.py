@@ -1,0 +1,141 @@
+"""What a run needs to know about pods that come and go: whose an address is, their logs, and their Events."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import time
+from collections.abc import AsyncIterator, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import psycopg
+
+from outlast.clock import now_ns
+from outlast.errors import OutlastError
+from outlast.files import write_atomic
+from outlast.pace import scaled
+from outlast.plugins.kubernetes.events import events_since
+from outlast.plugins.kubernetes.kubectl import Failure, KubectlError
+from outlast.plugins.kubernetes.log_file import PodLogFile
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.pod_logs import PodLogs
+from outlast.plugins.postgres.servers.views import fetch_within
+from outlast.systems.remote import CollectedLogs
+from outlast.units import NS_PER_S
+
+if TYPE_CHECKING:
+    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+
+EVERY_S: Final = 0.2
+CLOCK_TIMEOUT_S: Final = 2.0
+EVENTS_TIMEOUT_S: Final = 8.0
+PATRONI: Final = "patroni"
+
+
+class RunWatch:
+    """Watches a cluster's pods for as long as one command has reserved it.
+
+    Args:
+        cluster: Whose pods to watch.
+        ahead_ns: How far the cluster's clock is ahead of this machine's.
+        secrets: What to hide in logs and Events.
+    """
+
+    def __init__(self, cluster: KubernetesCluster, ahead_ns: int, secrets: Sequence[str]) -> None:
+        self._cluster, self._ahead_ns, self._secrets = cluster, ahead_ns, secrets
+        folder = cluster.lab.folder / "pods"
+        folder.mkdir(mode=0o700, exist_ok=True)
+        self.addresses_file = folder / "addresses.json"
+        """The node that last had each address, as a server reports its own: see ``WorkerConfig.nodes_file``."""
+        self._addresses: dict[str, str] = {}
+        self._owners: dict[str, str] = {}
+        nodes = cluster.attached.nodes
+        files = {node.name: PodLogFile(folder / f"{node.name}.log", ahead_ns, secrets) for node in nodes}
+        self._logs = PodLogs(cluster.kubectl, cluster.section.container, files, ahead_ns)
+        runs_patroni = cluster.attached.manager == PATRONI or cluster.section.operator in (
+            "zalando",
+            "crunchy",
+        )
+        self._system = PATRONI if runs_patroni else ""
+
+    @classmethod
+    @contextlib.asynccontextmanager
+    async def running(cls, cluster: KubernetesCluster, secrets: Sequence[str]) -> AsyncIterator[RunWatch]:
+        """Watch for the length of a with block."""
+        watch = cls(cluster, await _clock_ahead_ns(cluster), secrets)
+        watch._update(await cluster.pods())
+        task = asyncio.create_task(watch._follow())
+        try:
+            yield watch
+        finally:
+            task.cancel()
+            await asyncio.wait([task])
+            await watch._logs.close()
+
+    def log_files(self, node: str) -> Mapping[str, Path]:
+        """Return the copy of a node's log."""
+        return {self._system or "pod": self._logs.files[node].path}
+
+    async def collect(self, since_ns: int) -> CollectedLogs:
+        """Return the Events since a monotonic time, and notes on what the logs and Events lack."""
+        cluster, notes = self._cluster, self._logs.notes()
+        try:
+            listed = await cluster.kubectl.run("get", "events", "--output=json", timeout_s=EVENTS_TIMEOUT_S)
+            ahead_ns = self._ahead_ns + time.time_ns() - now_ns()
+            found = events_since(
+                json.loads(listed)["items"], self._names(), since_ns, ahead_ns, self._secrets
+            )
+            events = sorted(found, key=lambda event: event.at_ns)
+        except KubectlError as error:
+            why = (
+                "you may not list events" if error.failure is Failure.FORBIDDEN else "they could not be read"
+            )
+            events, notes = (
+                [],
+                [*notes, f"there are no Events, because {why}: {error.detail or error.message}"],
+            )
+        except (ValueError, LookupError, TypeError) as error:
+            events, notes = [], [*notes, f"there are no Events, because they could not be read: {error!r}"]
+        return CollectedLogs(tuple(events), tuple(notes), self._system)
+
+    def _names(self) -> dict[str, str]:
+        """Return what to call the objects whose Events are kept: the pods, and what leads to them or manages them."""
+        section = self._cluster.section
+        others = {"Service": section.service, "Endpoints": section.service} | dict.fromkeys(
+            ("Cluster", "postgresql", "PostgresCluster"), section.resource
+        )
+        names = {f"{kind}/{name}": f"{kind.lower()}/{name}" for kind, name in others.items() if name}
+        return names | self._owners | {f"Pod/{node.host}": node.name for node in self._cluster.attached.nodes}
+
+    async def _follow(self) -> None:
+        while True:
+            await asyncio.sleep(EVERY_S)
+            with contextlib.suppress(OutlastError, OSError):  # a run reports a lost API server by itself
+                self._update(await self._cluster.pods())
+
+    def _update(self, pods: Mapping[str, Pod]) -> None:
+        self._logs.update(pods)
+        for owner in (
+            one for pod in pods.values() for one in pod.document["metadata"].get("ownerReferences", ())
+        ):
+            self._owners[f"{owner['kind']}/{owner['name']}"] = f"{owner['kind'].lower()}/{owner['name']}"
+        # An address stays after its pod is gone: a pod that was deleted by force may still commit.
+        attached = self._cluster.attached
+        now = {f"{pod.address}/{attached.node(node).port}": node for node, pod in pods.items() if pod.address}
+        if not now.items() <= self._addresses.items():
+            write_atomic(self.addresses_file, json.dumps(self._addresses | now))
+            self._addresses |= now
+
+
+async def _clock_ahead_ns(cluster: KubernetesCluster) -> int:
+    """Return how far the clock of the first server that answers is ahead of this machine's; 0 if none answers."""
+    for node in cluster.attached.nodes:
+        with contextlib.suppress(psycopg.Error, OSError):
+            async with await cluster.connect(node.name, timeout_s=scaled(CLOCK_TIMEOUT_S)) as connection:
+                before_ns = time.time_ns()
+                query = "SELECT extract(epoch FROM clock_timestamp())::float8"
+                ((theirs_s,),) = await fetch_within(connection, query, scaled(CLOCK_TIMEOUT_S))
+                return int(theirs_s * NS_PER_S) - (before_ns + time.time_ns()) // 2
+    return 0
