@@ -45,13 +45,13 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return tmp_path_factory.mktemp("machine")
 
 
-@pytest.mark.parametrize("how", ["closed", "terminated", "silent"])
+@pytest.mark.parametrize("how", ["closed", "terminated", "killed", "silent"])
 async def test_it_undoes_a_fault_when_it_loses_the_tool(folder: Path, how: str) -> None:
     agent, pid = await broken(folder, silence_s=scaled(3) if how == "silent" else 3600)
     if how == "closed":
         await agent.close()
-    elif how == "terminated":
-        os.kill(pid, signal.SIGTERM)
+    elif how in ("terminated", "killed"):
+        os.kill(pid, signal.SIGTERM if how == "terminated" else signal.SIGKILL)
     else:
         assert agent._heart is not None
         agent._heart.cancel()
@@ -69,6 +69,7 @@ async def test_the_next_agent_undoes_what_a_dead_one_left_and_nothing_else(folde
     second = await start(folder)
     with pytest.raises(HostError, match="another Outlast"):
         await second.ask("recover")
+    first._process.kill()
     os.kill(pid, signal.SIGKILL)
     await first.close()
     assert await second.ask("recover") == 1

@@ -152,6 +152,12 @@ class Fault(MayBeUnavailable[Cluster], ABC):
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
         """Raise ConfigError when the parameters do not fit these hosts. The cluster may not be started yet."""
 
+    async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
+        """Do before a drill's load what would delay the injection, without disturbing the cluster.
+
+        on: the step's target, such as ``primary``. ``act`` must work without this call. Raises UnavailableError.
+        """
+
     @abstractmethod
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random

@@ -24,6 +24,7 @@ HOOK_EGRESS: Final = 1  # of a device, in FAMILY_NETDEV
 
 _SUBSYSTEM: Final = 10
 _NEWTABLE, _DELTABLE, _NEWCHAIN, _NEWRULE, _DELRULE, _NEWSET, _NEWSETELEM = 0, 2, 3, 6, 8, 9, 12
+_TABLE_OWNER: Final = 2
 _REGISTER: Final = 1
 _VERDICT_REGISTER: Final = 0
 _LIST_ELEMENT: Final = 1
@@ -49,9 +50,13 @@ Expression = bytes
 # containers
 
 
-def new_table(family: int, table: str) -> NetlinkMessage:
-    """Return the message that makes a table, if it is not there."""
-    return NetlinkMessage(_SUBSYSTEM, _NEWTABLE, family, text(1, table), NLM_F_CREATE)
+def new_table(family: int, table: str, *, owned: bool = False) -> NetlinkMessage:
+    """Return the message that makes a table, if it is not there.
+
+    owned: the kernel removes it when the socket that made it is closed. That needs Linux 5.12.
+    """
+    body = text(1, table) + (number(2, _TABLE_OWNER) if owned else b"")
+    return NetlinkMessage(_SUBSYSTEM, _NEWTABLE, family, body, NLM_F_CREATE)
 
 
 def delete_table(family: int, table: str) -> NetlinkMessage:

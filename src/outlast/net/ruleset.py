@@ -31,6 +31,8 @@ from outlast.net.netlink import NetlinkMessage
 
 TABLE: Final = "outlast"
 HTB_MAJOR: Final = 1
+ANY_SERVER: Final = "*"
+"""In place of an address: every other machine that listens on one of a rule's ports."""
 _TRANSPORTS_WITH_PORTS: Final = (b"\x06", b"\x11")
 _CHAIN: Final = "packets"
 _RECEIVED: Final = "received"
@@ -181,14 +183,21 @@ def cable_table(*, plugged: bool) -> list[NetlinkMessage]:
     return table.messages()
 
 
-def cut_table(name: str, rules: Sequence[Rule], address: str) -> list[NetlinkMessage]:
-    """Return the batch by which one machine, whose peers we leave alone, drops what it sends and receives."""
-    table = _Table(nft.FAMILY_IPV4, name)
+def cut_table(name: str, rules: Sequence[Rule], address: str, *, owned: bool = False) -> list[NetlinkMessage]:
+    """Return the batch by which one machine, whose peers we leave alone, drops what it sends and receives.
+
+    A peer may be ``ANY_SERVER``. owned: see ``nft.new_table``.
+    """
+    table = _Table(nft.FAMILY_IPV4, name, owned=owned)
     for chain, hook, end in ((_SENT, nft.HOOK_POSTROUTING, 0), (_RECEIVED, nft.HOOK_PREROUTING, 1)):
         table.chain(chain, hook, _BEFORE_ROUTING)
         for rule in rules:
-            for matched in table.match(rule, [pair for pair in pairs(rule) if pair[end] == address]):
+            own = [pair for pair in pairs(rule) if pair[end] == address]
+            for matched in table.match(rule, [pair for pair in own if ANY_SERVER not in pair]):
                 table.add(chain, [*matched, *nft.drop()])
+            if any(ANY_SERVER in pair for pair in own):
+                for matched in table.match_servers(rule, comes=chain == _RECEIVED):
+                    table.add(chain, [*matched, *nft.drop()])
     return table.messages()
 
 
@@ -279,6 +288,7 @@ class _Table:
     family: int
     name: str = TABLE
     by_mac: bool = False
+    owned: bool = False
     _chains: list[NetlinkMessage] = field(default_factory=list)
     _sets: list[NetlinkMessage] = field(default_factory=list)
     _known: dict[tuple[bytes, ...], tuple[str, int]] = field(default_factory=dict)
@@ -320,12 +330,20 @@ class _Table:
             for which in (from_one, only_to_one):
                 yield [*self.link(some), *transport, *which, *kind]
 
+    def match_servers(self, rule: Rule, *, comes: bool) -> Iterator[list[nft.Expression]]:
+        """Yield matches for a rule's packets that come from, or else go to, its ports on any other machine."""
+        transport = nft.transport_in(*self._set(_TRANSPORTS_WITH_PORTS))
+        ports = self._set([struct.pack(">H", port) for port in sorted(set(rule.ports))])
+        for kind in _kinds(rule.packets):
+            yield [*nft.crosses_cable(comes=comes), *transport, *nft.port_in(*ports, source=comes), *kind]
+
     def messages(self) -> list[NetlinkMessage]:
         """Return the batch: away with the old table, and the new one if it has any rule."""
         away = [nft.new_table(self.family, self.name), nft.delete_table(self.family, self.name)]
         if not self._rules:
             return away
-        return [*away, nft.new_table(self.family, self.name), *self._chains, *self._sets, *self._rules]
+        made = nft.new_table(self.family, self.name, owned=self.owned)
+        return [*away, made, *self._chains, *self._sets, *self._rules]
 
     def _set(self, elements: Sequence[bytes]) -> tuple[str, int]:
         """Return name and number of the set of these elements, made once."""

@@ -36,6 +36,7 @@ from outlast.run.recovery_watch import RecoveryWatch
 from outlast.run.request import RunRequest
 from outlast.run.resource_watch import ResourceWatch
 from outlast.systems.base import Cluster, OperatedByHand
+from outlast.systems.safety import adapted
 from outlast.units import NS_PER_S
 
 
@@ -125,6 +126,7 @@ class _DrillDriver(RunDriver):
         self._acts: list[JSON] = []  # of the operator, where a system has no manager
         self._resources = ResourceWatch(subject.cluster)
         self._processes = ProcessWatch(subject.cluster)
+        self._injector = injector
         self._nemesis = self._nemesis_for(manual, injector)
         self._recovery: RecoveryWatch | None = None
         self._end_ns = 0
@@ -142,6 +144,9 @@ class _DrillDriver(RunDriver):
 
     async def start_load(self) -> int:
         drill, subject = self._drill, self._subject
+        for step in subject.prepared.plan:
+            kind = adapted(self._injector(step.fault), subject.cluster)
+            await kind.set_up(subject.cluster, step.on, step.params)
         self._say("starting the load")
         start_ns = await subject.load.start(drill.workloads(), drill.level, subject.prepared.route)
         self._end_ns = start_ns + int(drill.duration_s * NS_PER_S)

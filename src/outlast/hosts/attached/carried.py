@@ -3,10 +3,11 @@
 It arrives over stdin, is never written to disk, and speaks JSON lines over stdin and stdout. It knows no faults: the
 tool sends steps to take together with the steps that undo them. The agent journals the undo steps first, and takes them
 when it is told to, when stdin closes, on SIGTERM, or when the tool has been silent for too long: the dead man's switch.
-If the agent itself is killed, the next one finds its journal.
+If the agent itself is killed, its parent process takes them; if both are, the next agent finds the journal.
 
     {"signal": "SIGSTOP", "to": PROCESSES}
     {"nft": HEX}                                                 one netlink batch, see net/ruleset.py
+    {"nft": HEX, "owned": HEX}                                   the same, but tables that end with the agent come first
     {"run": ARGV, "timeout_s": 30, "unless": PROCESSES}          skipped while those processes run
 
 PROCESSES is a data directory for the PostgreSQL server that works in it, a program's name, or ``PROGRAM of DIRECTORY``
@@ -17,6 +18,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import functools
 import json
 import os
 import re
@@ -206,12 +208,20 @@ def _signal(name: str, which: str) -> None:
         time.sleep(POLL_S)
 
 
+@functools.cache
+def _netlink() -> socket.socket:
+    """Return the socket to the packet filter. It stays open, since the kernel removes the tables that it owns."""
+    return socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
+
+
 def _nft(batch: bytes) -> None:
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER) as kernel:
-        kernel.settimeout(WAIT_S)
-        kernel.send(batch)
-        # The first answer is an error, or the acknowledgement of the last message.
-        code = -struct.unpack_from("=i", kernel.recv(65536), 16)[0]
+    kernel = _netlink()
+    kernel.settimeout(WAIT_S)
+    while select.select([kernel], [], [], 0)[0]:
+        kernel.recv(65536)  # further errors of an earlier batch
+    kernel.send(batch)
+    # The first answer is an error, or the acknowledgement of the last message.
+    code = -struct.unpack_from("=i", kernel.recv(65536), 16)[0]
     if code:
         raise OSError(f"nftables: {os.strerror(code)}")
 
@@ -220,6 +230,10 @@ def _take(step: Step) -> None:
     if "signal" in step:
         _signal(step["signal"], step["to"])
     elif "nft" in step:
+        if "owned" in step:
+            with contextlib.suppress(OSError):  # Linux before 5.12 has no such tables
+                _nft(bytes.fromhex(step["owned"]))
+                return
         _nft(bytes.fromhex(step["nft"]))
     elif not (step.get("unless") and processes(step["unless"])):
         code, output = run(step["run"], step["timeout_s"])
@@ -341,10 +355,10 @@ def serve(silence_s: float, folders: list[str]) -> None:
 
 
 if __name__ == "__main__":
-    if (
-        os.fork()
-    ):  # a transport may kill what it started when it loses the connection; the child survives that
-        os.wait()
+    # A transport may kill what it started when it loses the connection; the child survives that.
+    if os.fork():
+        if os.WIFSIGNALED(os.wait()[1]):
+            UndoJournal(sys.argv[3:]).recover()
     else:
         os.setsid()
         serve(float(sys.argv[2]), sys.argv[3:])

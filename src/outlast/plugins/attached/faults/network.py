@@ -15,6 +15,7 @@ from outlast.errors import ConfigError, HostError
 from outlast.faults.base import Effect, Injection
 from outlast.faults.network.link_fault import around, far_ends, ports_of
 from outlast.faults.network.net_partition import Hosts, partition
+from outlast.hosts.attached.transport import CarriedAgent
 from outlast.net.base import CUT, Packets, Rule
 from outlast.net.ruleset import cut_table, pairs
 from outlast.pace import scaled
@@ -47,7 +48,7 @@ class CarriedCut(SteppedFault):
         places |= {member: (member.split(":")[0], int(member.split(":")[1])) for member in self.attached.dcs}
         own, action = places[target][0], MachineAction(target)
         rules, links = [], []
-        for rule in self._rules(injection):
+        for rule in cut_rules(self.cluster, injection, self.attached.dcs):
             if rule.ports and self.name == "net_partition":  # the usual ports stand for those of this cluster
                 rule = replace(
                     rule, ports=tuple(places[name][1] for name in (*rule.sources, *rule.destinations))
@@ -91,41 +92,49 @@ class CarriedCut(SteppedFault):
             words.append(f"{action.machine} no longer gets an answer from {', '.join(action.before)}")
         return Effect(True, "; ".join(words))
 
-    def _rules(self, injection: Injection) -> list[Rule]:
-        params, targets = injection.params, injection.targets
-        if self.name == "net_blackhole":
-            peers = far_ends(self.cluster, str(params["peers"]))
-            peers += self.attached.dcs if params["peers"] in ("all", "dcs") else ()
-            return around(
-                targets, peers, str(params["direction"]), CUT, ports_of(params["ports"]), Packets.DATA
-            )
-        if params["peers"] != "all":
-            raise ConfigError("on an attached cluster a partition takes no peers", hint="net_blackhole does")
-        if params["clients"] != "none" or params["kind"] in ("halves", "majority-ring"):
-            raise ConfigError(
-                "on an attached cluster a partition cuts off its targets only, and never the clients"
-            )
-        hosts = Hosts(tuple(self.cluster.lab.hosts), self.attached.dcs, (), ())
-        return partition(hosts, targets, str(params["kind"]), "none", random.Random(0))
-
-    async def _reached(self, action: MachineAction, timeout_s: float) -> dict[str, Any]:
-        """Return those peers of the action that answer its machine."""
-        agent, peers = await self.machines.agent(action.machine), action.before
-        results = await asyncio.gather(
-            *(agent.ask("knock", timeout_s=timeout_s, **way) for way in peers.values())
-        )
-        return {
-            peer: way
-            for (peer, way), result in zip(peers.items(), results, strict=True)
-            if result == ("answered" if way["asks"] else "accepted")
-        }
-
     async def _check_addresses(self, addresses: set[str]) -> None:
         """Raise HostError when the nodes replicate over another network than the one that would be cut."""
-        if (primary := await self.cluster.primary()) is None:
-            return
-        streaming = {address for (address,) in await rows(self.cluster, primary, _STANDBYS) if address}
+        streaming = await streaming_addresses(self.cluster)
         if streaming and not streaming & addresses:
             raise HostError(
                 f"standbys stream from {', '.join(sorted(streaming))}: give each node its `address` there"
             )
+
+    async def _reached(self, action: MachineAction, timeout_s: float) -> dict[str, Any]:
+        return await answering(await self.machines.agent(action.machine), action.before, timeout_s)
+
+
+def cut_rules(cluster: Cluster, injection: Injection, dcs: tuple[str, ...]) -> list[Rule]:
+    """Return the rules of a partition or black hole, between names. Raises ConfigError for one that is not offered."""
+    params, targets = injection.params, injection.targets
+    if injection.fault == "net_blackhole":
+        peers = far_ends(cluster, str(params["peers"]))
+        peers += dcs if params["peers"] in ("all", "dcs") else ()
+        return around(targets, peers, str(params["direction"]), CUT, ports_of(params["ports"]), Packets.DATA)
+    if params["peers"] != "all":
+        raise ConfigError("on an attached cluster a partition takes no peers", hint="net_blackhole does")
+    if params["clients"] != "none" or params["kind"] in ("halves", "majority-ring"):
+        raise ConfigError(
+            "on an attached cluster a partition cuts off its targets only, and never the clients"
+        )
+    hosts = Hosts(tuple(cluster.lab.hosts), dcs, (), ())
+    return partition(hosts, targets, str(params["kind"]), "none", random.Random(0))
+
+
+async def answering(agent: CarriedAgent, peers: dict[str, Any], timeout_s: float) -> dict[str, Any]:
+    """Return those peers that answer an agent. peers: the arguments of ``carried.knock`` by name."""
+    results = await asyncio.gather(
+        *(agent.ask("knock", timeout_s=timeout_s, **way) for way in peers.values())
+    )
+    return {
+        peer: way
+        for (peer, way), result in zip(peers.items(), results, strict=True)
+        if result == ("answered" if way["asks"] else "accepted")
+    }
+
+
+async def streaming_addresses(cluster: Cluster) -> set[str]:
+    """Return the addresses from which the primary sees its standbys connect; none without a primary."""
+    if (primary := await cluster.primary()) is None:
+        return set()
+    return {address for (address,) in await rows(cluster, primary, _STANDBYS) if address}
