@@ -1,7 +1,7 @@
 """The janitor: waits for Outlast to end, then runs the undo commands that are still registered. See ``janitor.py``.
 
-It runs as a script with the standard library only, so it starts in milliseconds. Each line on stdin is ``[KEY, COMMAND]``
-to register a command or ``[KEY, null]`` to dismiss it.
+It runs as a script with the standard library only, so it starts in milliseconds. Each line on stdin is
+``[KEY, COMMAND]`` to register a command or ``[KEY, null]`` to dismiss it.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ GIVE_UP_S: Final = 600.0
 RETRY_S: Final = 1.0
 RETRY_MAX_S: Final = 30.0
 IN_FLIGHT_S: Final = 3.0
-"""A kubectl that Outlast started just before it died may still make its change. So all commands run again after this."""
+"""A kubectl that Outlast started just before it died may still make its change, so the commands run again later."""
 
 Command = dict[str, Any]
 

@@ -1,0 +1,146 @@
+"""Cordons a Kubernetes node so that any Outlast can undo that, and none undoes a cordon of somebody else.
+
+One patch makes the node unschedulable and marks it; one patch, conditional on that mark, takes both away. While the
+cordon is held its heartbeat changes, by which another machine tells it from one that a dead Outlast left.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import secrets
+from collections.abc import Mapping
+from typing import Any, Final
+
+from outlast.clock import deadline_ns, now_ns
+from outlast.errors import HostError
+from outlast.plugins.kubernetes import janitor
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+
+LABEL: Final = "outlast-cordon"
+"""On a node that Outlast has cordoned. Its value is the namespace of the database."""
+MARK: Final = "outlast-cordon-id"
+HEARTBEAT: Final = "outlast-cordon-heartbeat"
+HEARTBEAT_S: Final = 5.0
+SILENCE_S: Final = 3 * HEARTBEAT_S
+ATTEMPTS: Final = 5
+FIELD_MANAGER: Final = "outlast"
+
+_HELD: Final[dict[str, tuple[janitor.Undo, asyncio.Task[None]]]] = {}
+"""By mark, the cordons of this process."""
+
+
+def new_mark() -> str:
+    """Return an identifier for one cordon."""
+    return secrets.token_hex(8)
+
+
+async def is_cordoned(kubectl: Kubectl, machine: str) -> bool:
+    """Return whether a node is unschedulable. Raises KubectlError."""
+    return bool((await kubectl.get("node", machine))["spec"].get("unschedulable"))
+
+
+async def check_allowed(kubectl: Kubectl, machine: str) -> None:
+    """Raise KubectlError unless the API server would accept a cordon. Changes nothing."""
+    await kubectl.run("patch", "node", machine, '--patch={"spec":{"unschedulable":true}}', "--dry-run=server")
+
+
+async def cordon(kubectl: Kubectl, machine: str, mark: str) -> None:
+    """Cordon a node, unless it is cordoned already. Raises KubectlError and HostError."""
+    undo = janitor.register(
+        f"uncordon {machine}",
+        kubectl.argv(*_patching(machine, _release(mark, uncordon=True), "json")),
+        done_if=r"\(NotFound\)|request is invalid|testing value",
+    )
+    _HELD[mark] = undo, asyncio.create_task(_beat(kubectl, machine, mark))
+    for attempts_left in reversed(range(ATTEMPTS)):
+        node = await kubectl.get("node", machine)
+        if node["spec"].get("unschedulable"):
+            return
+        metadata = {
+            "resourceVersion": node["metadata"]["resourceVersion"],  # nobody has cordoned it meanwhile
+            "labels": {LABEL: kubectl.namespace},
+            "annotations": {MARK: mark, HEARTBEAT: "0"},
+        }
+        try:
+            await kubectl.run(*_patching(machine, {"metadata": metadata, "spec": {"unschedulable": True}}, "merge"))
+            return
+        except KubectlError as error:
+            if error.failure is not KubectlFailure.CONFLICT or not attempts_left:
+                raise
+
+
+async def uncordon(kubectl: Kubectl, machine: str, mark: str) -> None:
+    """Undo the cordon with this mark, if the node still has it. Raises KubectlError; the janitor then tries again."""
+    if mark in _HELD:
+        _HELD[mark][1].cancel()
+    for node in await _marked(kubectl):
+        if node["metadata"]["name"] == machine and _annotation(node, MARK) == mark:
+            try:
+                await kubectl.run(*_patching(machine, _release(mark, uncordon=_is_by_outlast(node)), "json"))
+            except KubectlError:
+                if any(_annotation(one, MARK) == mark for one in await _marked(kubectl)):
+                    raise  # otherwise a janitor was faster
+    if mark in _HELD:
+        _HELD.pop(mark)[0].dismiss()
+
+
+async def uncordon_abandoned(kubectl: Kubectl) -> list[str]:
+    """Undo the cordons that a dead Outlast made for this namespace, and return their nodes.
+
+    Raises HostError if one is still in use, and KubectlError.
+    """
+    nodes = await _marked(kubectl)
+    beats = {_annotation(node, MARK): _annotation(node, HEARTBEAT) for node in nodes}
+    deadline = deadline_ns(SILENCE_S)
+    while nodes and now_ns() < deadline:
+        await asyncio.sleep(HEARTBEAT_S / 2)
+        nodes = await _marked(kubectl)
+        for node in nodes:
+            if beats.get(_annotation(node, MARK)) != _annotation(node, HEARTBEAT):
+                raise HostError(f"another Outlast is draining the node {node['metadata']['name']}")
+    for node in nodes:
+        await uncordon(kubectl, node["metadata"]["name"], _annotation(node, MARK))
+    return [node["metadata"]["name"] for node in nodes]
+
+
+async def _beat(kubectl: Kubectl, machine: str, mark: str) -> None:
+    while True:
+        await asyncio.sleep(HEARTBEAT_S)
+        beat = {"op": "add", "path": f"/metadata/annotations/{HEARTBEAT}", "value": str(now_ns())}
+        with contextlib.suppress(KubectlError):  # the node is not marked, or the next beat gets through
+            await kubectl.run(*_patching(machine, [_has(mark), beat], "json"))
+
+
+async def _marked(kubectl: Kubectl) -> list[dict[str, Any]]:
+    return await kubectl.items("nodes", f"{LABEL}={kubectl.namespace}", "--show-managed-fields")
+
+
+def _annotation(node: Mapping[str, Any], key: str) -> str:
+    return str(node["metadata"].get("annotations", {}).get(key, ""))
+
+
+def _is_by_outlast(node: Mapping[str, Any]) -> bool:
+    """Return False if somebody has lifted Outlast's cordon and then made their own."""
+    return not any(
+        entry["manager"] != FIELD_MANAGER and "f:unschedulable" in entry.get("fieldsV1", {}).get("f:spec", {})
+        for entry in node["metadata"].get("managedFields", ())
+    )
+
+
+def _has(mark: str) -> dict[str, Any]:
+    return {"op": "test", "path": f"/metadata/annotations/{MARK}", "value": mark}
+
+
+def _release(mark: str, *, uncordon: bool) -> list[dict[str, Any]]:
+    marks = (f"labels/{LABEL}", f"annotations/{MARK}", f"annotations/{HEARTBEAT}")
+    return [
+        _has(mark),
+        *({"op": "remove", "path": f"/metadata/{path}"} for path in marks),
+        *([{"op": "add", "path": "/spec/unschedulable", "value": False}] if uncordon else []),
+    ]
+
+
+def _patching(machine: str, patch: object, how: str) -> list[str]:
+    return ["patch", "node", machine, f"--type={how}", f"--patch={json.dumps(patch)}", f"--field-manager={FIELD_MANAGER}"]

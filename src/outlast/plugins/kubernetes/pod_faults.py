@@ -1,0 +1,253 @@
+"""The faults that Kubernetes' API makes by itself: a pod is deleted, a pod is evicted, a node is drained.
+
+Each is injected once the pod's server has stopped. The pod's controller replaces it, so only a cordon needs healing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from abc import abstractmethod
+from collections.abc import Awaitable, Iterable, Mapping, Sequence
+from dataclasses import asdict, replace
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from outlast.errors import ClusterError, HostError
+from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param, flag, number
+from outlast.faults.scope import Scope
+from outlast.faults.targets import resolve
+from outlast.history.history import JSON, Ending
+from outlast.plugins.kubernetes import cordon
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.pod_removal import BudgetError, Victim, delete, evict, removal_evidence
+from outlast.systems.base import Cluster
+from outlast.systems.wait import wait_for
+
+if TYPE_CHECKING:
+    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+
+GRACE_MAX_S: Final = 120.0
+"""The longest wait for a server to stop, however long its pod's grace period is."""
+KUBELET_S: Final = 15.0
+"""How long after the grace period a kubelet may take to kill a pod."""
+
+_WAIT: Final = "how long to ask again while a PodDisruptionBudget refuses"
+
+
+class PodFault(Fault):
+    """Removes pods of an attached cluster in Kubernetes. The injection's details hold them as ``pods``."""
+
+    mechanism = Mechanism.MANAGER
+    scope = Scope.NODES
+    lasts = False
+    probe_s = 2.0
+
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
+        """Needs pods."""
+        if hasattr(cluster, "kubectl"):
+            return None
+        return "it needs a cluster that runs in Kubernetes (outlast attach k8s://NAMESPACE/NAME)"
+
+    async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
+        """Refuse before the load starts what the API server would refuse later."""
+        rng = random.Random(0)
+        await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Note each pod's UID, and have the API server check the requests without carrying them out."""
+        pods = await _in_kubernetes(cluster).pods()
+        if absent := [target for target in targets if target not in pods]:
+            raise HostError(f"{', '.join(absent)} has no pod now")
+        victims = [Victim.of(node, pods[node]) for node in self._hit(targets, pods)]
+        if len(victims) == len(pods) and not any(map(_keeps_data, pods.values())):
+            raise HostError(f"{self.name} would destroy every copy of the data: no pod has a persistent volume")
+        details: dict[str, JSON] = {
+            "pods": [asdict(victim) for victim in victims],
+            "mechanisms": list(await self._rehearse(_in_kubernetes(cluster), victims, params)),
+        }
+        return Injection(self.name, tuple(victim.node for victim in victims), params, details)
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Remove the pods, and wait until their servers have stopped."""
+        await self._remove(_in_kubernetes(cluster), injection)
+
+        async def running() -> str:
+            effect = await PodFault.effective(self, cluster, injection)
+            return "" if effect.bit else effect.words
+
+        grace_s = min(GRACE_MAX_S, max(victim.grace_s for victim in _victims(injection)))
+        try:
+            await wait_for(running, grace_s + KUBELET_S, "the pod to stop")
+        except ClusterError as error:
+            raise HostError(error.message, hint="is its node's kubelet running?") from error
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Each pod's UID is gone, or the pod is Terminating and its server has stopped."""
+        seen = [await removal_evidence(_in_kubernetes(cluster), victim) for victim in _victims(injection)]
+        return Effect(all(stopped for stopped, _ in seen), "; ".join(evidence for _, evidence in seen))
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Do nothing: whether the pod comes back is what the run tests."""
+
+    def _hit(self, targets: Sequence[str], pods: Mapping[str, Pod]) -> Sequence[str]:
+        """Return the nodes whose pods are removed when it is aimed at the targets."""
+        return targets
+
+    @abstractmethod
+    async def _rehearse(
+        self, cluster: KubernetesCluster, victims: Sequence[Victim], params: Mapping[str, JSON]
+    ) -> list[str]:
+        """Send its requests as dry runs, and describe them."""
+
+    @abstractmethod
+    async def _remove(self, cluster: KubernetesCluster, injection: Injection) -> None:
+        """Send its requests."""
+
+
+class PodDelete(PodFault):
+    """As ``kubectl delete pod``."""
+
+    name = "pod_delete"
+    about = "a pod is deleted, and its controller replaces it (Kubernetes)"
+    params = (Param("force", False, "", "no grace period: the pod may be replaced while its server still runs"),)
+
+    async def _rehearse(
+        self, cluster: KubernetesCluster, victims: Sequence[Victim], params: Mapping[str, JSON]
+    ) -> list[str]:
+        force = flag(params, "force")
+        await _all(delete(cluster.kubectl, victim, force=force, dry_run=True) for victim in victims)
+        return [f"delete {victim} with a grace period of {0 if force else victim.grace_s} s" for victim in victims]
+
+    async def _remove(self, cluster: KubernetesCluster, injection: Injection) -> None:
+        force = flag(injection.params, "force")
+        await _all(delete(cluster.kubectl, victim, force=force) for victim in _victims(injection))
+
+
+class PodEvict(PodFault):
+    """As the autoscaler or a descheduler does."""
+
+    name = "pod_evict"
+    about = "a pod is evicted, if its PodDisruptionBudget allows that (Kubernetes)"
+    params = (Param("wait", 10, "s", _WAIT),)
+
+    def check_params(self, params: Mapping[str, JSON]) -> None:
+        """The wait is not negative."""
+        number(params, "wait")
+
+    async def _rehearse(
+        self, cluster: KubernetesCluster, victims: Sequence[Victim], params: Mapping[str, JSON]
+    ) -> list[str]:
+        steps = []
+        for victim in victims:
+            try:
+                await evict(cluster.kubectl, victim, 0, dry_run=True)
+                steps.append(f"evict {victim}")
+            except BudgetError as error:  # it may allow the eviction by the time that it is due
+                steps.append(f"evict {victim}; in a dry run {error.message}")
+        return steps
+
+    async def _remove(self, cluster: KubernetesCluster, injection: Injection) -> None:
+        wait_s = number(injection.params, "wait")
+        await _all(evict(cluster.kubectl, victim, wait_s) for victim in _victims(injection))
+
+
+class NodeDrain(PodEvict):
+    """As ``kubectl drain --pod-selector``: the pods of other applications stay on the node."""
+
+    name = "node_drain"
+    about = "a pod's node is cordoned, and this cluster's pods on it are evicted (Kubernetes)"
+    params = (Param("wait", 45, "s", _WAIT),)
+    lasts = True
+
+    async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
+        """Also move the relay now, while no client depends on it."""
+        rng = random.Random(0)
+        injection = await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
+        await _in_kubernetes(cluster).move_relay_from(_machines(_victims(injection)))
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Also choose the mark of each cordon."""
+        injection = await super().prepare(cluster, targets, params, rng)
+        marks: JSON = {machine: cordon.new_mark() for machine in _machines(_victims(injection))}
+        return replace(injection, details={**injection.details, "cordons": marks})
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """The nodes are unschedulable too."""
+        if end := await self.ended(cluster, injection):
+            return Effect(False, end.evidence)
+        effect = await super().effective(cluster, injection)
+        return replace(effect, words=f"{', '.join(_cordons(injection))} is cordoned; {effect.words}")
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """Something else has uncordoned a node."""
+        for machine in _cordons(injection):
+            if not await cordon.is_cordoned(_in_kubernetes(cluster).kubectl, machine):
+                return End(Ending.LEAKED, f"the node {machine} is not cordoned")
+        return None
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Uncordon the nodes that this injection has cordoned."""
+        kubectl = _in_kubernetes(cluster).kubectl
+        await _all(cordon.uncordon(kubectl, machine, mark) for machine, mark in _cordons(injection).items())
+
+    def _hit(self, targets: Sequence[str], pods: Mapping[str, Pod]) -> Sequence[str]:
+        machines = {pods[target].node for target in targets}
+        return list(dict.fromkeys((*targets, *(node for node, pod in pods.items() if pod.node in machines))))
+
+    async def _rehearse(
+        self, cluster: KubernetesCluster, victims: Sequence[Victim], params: Mapping[str, JSON]
+    ) -> list[str]:
+        steps = []
+        for machine in _machines(victims):
+            await cordon.check_allowed(cluster.kubectl, machine)
+            if await cordon.is_cordoned(cluster.kubectl, machine):
+                steps.append(f"leave the node {machine} cordoned, as it is already")
+            else:
+                steps.append(f"cordon the node {machine}, and uncordon it to heal")
+        return steps + await super()._rehearse(cluster, victims, params)
+
+    async def _remove(self, cluster: KubernetesCluster, injection: Injection) -> None:
+        await cluster.move_relay_from(list(_cordons(injection)))
+        await _all(cordon.cordon(cluster.kubectl, machine, mark) for machine, mark in _cordons(injection).items())
+        await super()._remove(cluster, injection)
+
+
+def as_registered(kind: Fault, _cluster: KubernetesCluster) -> Fault:
+    """Return the registry's fault itself, for ``fault_table``: these faults have no other implementation."""
+    return kind
+
+
+def _in_kubernetes(cluster: Cluster) -> KubernetesCluster:
+    return cast("KubernetesCluster", cluster)
+
+
+def _victims(injection: Injection) -> list[Victim]:
+    return [Victim(**victim) for victim in cast("Any", injection.details["pods"])]
+
+
+def _cordons(injection: Injection) -> Mapping[str, str]:
+    return cast("Mapping[str, str]", injection.details["cordons"])
+
+
+def _machines(victims: Iterable[Victim]) -> list[str]:
+    return sorted({victim.machine for victim in victims})
+
+
+def _keeps_data(pod: Pod) -> bool:
+    """Return whether a pod has a volume that outlives it."""
+    kinds = {"persistentVolumeClaim", "hostPath", "nfs"}
+    return any(kinds & volume.keys() for volume in pod.document["spec"].get("volumes") or ())
+
+
+async def _all(requests: Iterable[Awaitable[None]]) -> None:
+    """Await all requests, so that none is still on its way when the fault is healed; then raise the first error."""
+    for result in await asyncio.gather(*requests, return_exceptions=True):
+        if result is not None:
+            raise result
+
+
+FAULTS: Final[tuple[Fault, ...]] = (PodDelete(), PodEvict(), NodeDrain())

@@ -1,0 +1,150 @@
+"""Deletes or evicts one pod, named by its UID so that its replacement is never hit, and shows that it has stopped."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final
+
+from outlast.clock import deadline_ns, now_ns
+from outlast.errors import HostError
+from outlast.pace import scaled
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast.plugins.kubernetes.pod import Pod
+
+if TYPE_CHECKING:
+    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+
+EVICT_AGAIN_S: Final = 2.0
+CONNECT_TIMEOUT_S: Final = 2.0
+
+
+class BudgetError(HostError):
+    """A PodDisruptionBudget refused an eviction."""
+
+
+@dataclass(frozen=True, slots=True)
+class Victim:
+    """A pod to remove. node: Outlast's name for it. machine: its Kubernetes node. grace_s: its grace period."""
+
+    node: str
+    pod: str
+    uid: str
+    machine: str
+    grace_s: int
+
+    @classmethod
+    def of(cls, node: str, pod: Pod) -> Victim:
+        """Return the victim that a pod is. Raises HostError for one that is not running, or would not come back."""
+        if pod.terminating or pod.phase != "Running":
+            raise HostError(f"the pod {pod.name} is {'Terminating' if pod.terminating else pod.phase}")
+        owners = pod.document["metadata"].get("ownerReferences") or ()
+        controller = next((owner["kind"] for owner in owners if owner.get("controller")), "")
+        if controller in ("", "ReplicaSet", "ReplicationController", "DaemonSet", "Job"):
+            owner = f"belongs to a {controller}" if controller else "has no controller"
+            raise HostError(
+                f"the pod {pod.name} {owner}, so no pod of that name would replace it",
+                hint="Outlast removes only the pods of a StatefulSet or of an operator",
+            )
+        return cls(node, pod.name, pod.uid, pod.node, pod.document["spec"].get("terminationGracePeriodSeconds", 30))
+
+    def __str__(self) -> str:
+        return f"pod {self.pod} (UID {self.uid})"
+
+
+async def delete(kubectl: Kubectl, victim: Victim, *, force: bool, dry_run: bool = False) -> None:
+    """Begin to delete a pod. force: without a grace period. Raises HostError if it was replaced, and KubectlError."""
+    options = _options(victim, dry_run) | ({"gracePeriodSeconds": 0} if force else {})
+    await _request(kubectl, victim, "delete", kubectl.path("pods", victim.pod), options)
+
+
+async def evict(kubectl: Kubectl, victim: Victim, wait_s: float, *, dry_run: bool = False) -> None:
+    """Evict a pod, and ask again for wait_s while that is refused, as ``kubectl drain`` does.
+
+    Raises BudgetError after that, HostError if the pod was replaced, and KubectlError.
+    """
+    eviction = {
+        "apiVersion": "policy/v1",
+        "kind": "Eviction",
+        "metadata": {"name": victim.pod, "namespace": kubectl.namespace},
+        "deleteOptions": _options(victim, dry_run),
+    }
+    deadline = deadline_ns(wait_s)
+    while True:
+        try:
+            await _request(kubectl, victim, "create", kubectl.path("pods", victim.pod, "eviction"), eviction)
+            return
+        except KubectlError as error:
+            if error.failure is not KubectlFailure.THROTTLED or "disruption budget" not in error.detail:
+                raise
+        if now_ns() >= deadline:
+            raise BudgetError(
+                f"{await _budget_of(kubectl, victim)} refused the eviction of {victim.pod}"
+                + (f" for {wait_s:g} s" if wait_s else ""),
+                hint="aim it at one-standby, or use pod_delete, which no budget prevents",
+            )
+        await asyncio.sleep(EVICT_AGAIN_S)
+
+
+async def removal_evidence(cluster: KubernetesCluster, victim: Victim) -> tuple[bool, str]:
+    """Return whether a pod has stopped serving, and what shows that.
+
+    Terminating alone proves nothing: the server keeps working during a preStop hook, and if its kubelet is down.
+    """
+    pod = (await cluster.pods()).get(victim.node)
+    if pod is None:
+        return True, f"{victim} is gone"
+    if pod.uid != victim.uid:
+        return True, f"{victim} was replaced by UID {pod.uid}"
+    if not pod.terminating:
+        return False, f"{victim} is still {pod.phase}"
+    if await _refuses_connections(cluster, victim.node):
+        return True, f"{victim} is Terminating and refuses connections"
+    return False, f"{victim} is Terminating, but its server has not stopped"
+
+
+async def _refuses_connections(cluster: KubernetesCluster, node: str) -> bool:
+    import psycopg  # here: a listing of faults needs no driver
+
+    try:
+        await (await cluster.connect(node, timeout_s=scaled(CONNECT_TIMEOUT_S))).close()
+    except psycopg.OperationalError as error:
+        return not isinstance(error, psycopg.errors.ConnectionTimeout)  # which may be our own slowness
+    return False
+
+
+def _options(victim: Victim, dry_run: bool) -> dict[str, Any]:
+    options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": victim.uid}}
+    return options | ({"dryRun": ["All"]} if dry_run else {})
+
+
+async def _request(kubectl: Kubectl, victim: Victim, verb: str, path: str, body: Mapping[str, Any]) -> None:
+    try:
+        await kubectl.raw(verb, path, body)
+    except KubectlError as error:
+        if error.failure in (KubectlFailure.CONFLICT, KubectlFailure.NOT_FOUND):
+            raise HostError(f"something else removed the {victim} first; Outlast removed no pod") from error
+        raise
+
+
+async def _budget_of(kubectl: Kubectl, victim: Victim) -> str:
+    """Name the budget that selects a pod, if that can be found out; kubectl's error does not."""
+    with contextlib.suppress(KubectlError):
+        labels = Pod.of(await kubectl.get("pod", victim.pod)).labels
+        for budget in await kubectl.items("poddisruptionbudgets"):
+            selector = budget["spec"].get("selector")
+            if selector is not None and _selects(selector, labels):
+                return f"the PodDisruptionBudget {budget['metadata']['name']}"
+    return "a PodDisruptionBudget"
+
+
+def _selects(selector: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
+    def holds(key: str, operator: str, values: tuple[str, ...] = ()) -> bool:
+        found = labels.get(key) in values if operator in ("In", "NotIn") else key in labels
+        return found == (operator in ("In", "Exists"))
+
+    return selector.get("matchLabels", {}).items() <= labels.items() and all(
+        holds(**expression) for expression in selector.get("matchExpressions", ())
+    )
