@@ -42,6 +42,8 @@ ON_ANY_SYSTEM = {
     f"{MEMBERS} client": "net_blackhole net_corrupt net_delay net_duplicate net_jitter net_loss net_partition "
     "net_rate net_reset net_slow_close",
 }
+IN_KUBERNETES = {"node_drain", "pod_delete", "pod_evict"}
+"""Every lab refuses these."""
 
 THREE_NODES = {
     "primary": "primary",
@@ -108,7 +110,9 @@ def is_accepted(name: str, target: str, cluster: Cluster) -> bool:
 
 
 def test_the_tables_name_every_fault_and_system() -> None:
-    assert set(by_fault(ON_ANY_SYSTEM, ON_POSTGRESQL, ON_PATRONI)) == {kind.name for kind in faults()}
+    assert {*by_fault(ON_ANY_SYSTEM, ON_POSTGRESQL, ON_PATRONI), *IN_KUBERNETES} == {
+        kind.name for kind in faults()
+    }
     assert set(SYSTEMS) <= set(TARGETS)
 
 
@@ -140,6 +144,7 @@ def test_each_fault_is_accepted_on_exactly_the_targets_that_it_applies_to(preset
 def test_turning_a_feature_off_refuses_exactly_the_faults_that_need_it(setting: str, names: str) -> None:
     features = ["disks=on", "clocks=on", "tls=on", "backup=on", f"{setting}=off"]
     cluster = unstarted(load_cluster("patroni", features), "client-1")
-    assert {kind.name for kind in faults() if not is_accepted(kind.name, kind.on, cluster)} == set(
-        names.split()
-    )
+    assert {kind.name for kind in faults() if not is_accepted(kind.name, kind.on, cluster)} == {
+        *names.split(),
+        *IN_KUBERNETES,
+    }

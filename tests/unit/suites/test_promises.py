@@ -17,7 +17,11 @@ PROMISE = re.compile(
 )
 """What a drill says, in name, title or comment, when somebody else is to lead."""
 
-CONDITIONAL = {"disk-slow": "nobody takes over", "point-in-time": "no failover"}
+CONDITIONAL = {
+    "disk-slow": "nobody takes over",
+    "point-in-time": "no failover",
+    "node-drain": "the pod may move and stay primary",
+}
 """Drills that have such words and promise the contrary."""
 
 

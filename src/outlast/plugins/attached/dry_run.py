@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from outlast.errors import ConfigError
 from outlast.faults.registry import fault
 from outlast.faults.targets import resolve
+from outlast.history.history import means
 from outlast.plugins.attached.attachment import amended
 from outlast.plugins.attached.faults.steps import actions_of
 from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
@@ -40,7 +41,8 @@ async def dry_run(cluster: Cluster, plan: Sequence[PlannedInjection], seed: int)
         for place, step in enumerate(plan):
             kind, rng = adapted(fault(step.fault), cluster), step_rng(seed, place)
             injection = await kind.prepare(cluster, await resolve(step.on, cluster, rng), step.params, rng)
-            steps = [line for action in actions_of(injection) for line in action.lines()] or [kind.about]
+            steps = [line for action in actions_of(injection) for line in action.lines()]
+            steps = steps or [*means(injection.details)] or [kind.about]
             lines += [
                 f"at {step.at_s:g} s: {step.fault} on {', '.join(injection.targets)}",
                 *(f"  {line}" for line in steps),

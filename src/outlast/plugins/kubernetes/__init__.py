@@ -3,5 +3,8 @@
 from outlast.registry import Plugin
 
 PLUGIN = Plugin(
+    faults=dict.fromkeys(("node_drain", "pod_delete", "pod_evict"), ".pod_faults:FAULTS"),
+    drills="drills/*/*.yaml",
+    suites="suites/*.yaml",
     platforms={"kubernetes": ".platform:KubernetesPlatform"},
 )

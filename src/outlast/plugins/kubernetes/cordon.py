@@ -64,7 +64,9 @@ async def cordon(kubectl: Kubectl, machine: str, mark: str) -> None:
             "annotations": {MARK: mark, HEARTBEAT: "0"},
         }
         try:
-            await kubectl.run(*_patching(machine, {"metadata": metadata, "spec": {"unschedulable": True}}, "merge"))
+            await kubectl.run(
+                *_patching(machine, {"metadata": metadata, "spec": {"unschedulable": True}}, "merge")
+            )
             return
         except KubectlError as error:
             if error.failure is not KubectlFailure.CONFLICT or not attempts_left:
@@ -143,4 +145,11 @@ def _release(mark: str, *, uncordon: bool) -> list[dict[str, Any]]:
 
 
 def _patching(machine: str, patch: object, how: str) -> list[str]:
-    return ["patch", "node", machine, f"--type={how}", f"--patch={json.dumps(patch)}", f"--field-manager={FIELD_MANAGER}"]
+    return [
+        "patch",
+        "node",
+        machine,
+        f"--type={how}",
+        f"--patch={json.dumps(patch)}",
+        f"--field-manager={FIELD_MANAGER}",
+    ]

@@ -18,6 +18,7 @@ from outlast.faults.scope import Scope
 from outlast.faults.targets import resolve
 from outlast.history.history import JSON, Ending
 from outlast.plugins.kubernetes import cordon
+from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_removal import BudgetError, Victim, delete, evict, removal_evidence
 from outlast.systems.base import Cluster
@@ -51,7 +52,14 @@ class PodFault(Fault):
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
         """Refuse before the load starts what the API server would refuse later."""
         rng = random.Random(0)
-        await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
+        try:
+            injection = await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
+            await self._make_room(_in_kubernetes(cluster), injection)
+        except KubectlError as error:
+            if error.failure is KubectlFailure.FORBIDDEN:
+                raise
+            # A suite skips what is unavailable, and must not pass because a token has expired.
+            raise HostError(error.message, hint=error.hint) from error
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -62,7 +70,9 @@ class PodFault(Fault):
             raise HostError(f"{', '.join(absent)} has no pod now")
         victims = [Victim.of(node, pods[node]) for node in self._hit(targets, pods)]
         if len(victims) == len(pods) and not any(map(_keeps_data, pods.values())):
-            raise HostError(f"{self.name} would destroy every copy of the data: no pod has a persistent volume")
+            raise HostError(
+                f"{self.name} would destroy every copy of the data: no pod has a persistent volume"
+            )
         details: dict[str, JSON] = {
             "pods": [asdict(victim) for victim in victims],
             "mechanisms": list(await self._rehearse(_in_kubernetes(cluster), victims, params)),
@@ -71,6 +81,7 @@ class PodFault(Fault):
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Remove the pods, and wait until their servers have stopped."""
+        await self._make_room(_in_kubernetes(cluster), injection)
         await self._remove(_in_kubernetes(cluster), injection)
 
         async def running() -> str:
@@ -95,6 +106,9 @@ class PodFault(Fault):
         """Return the nodes whose pods are removed when it is aimed at the targets."""
         return targets
 
+    async def _make_room(self, cluster: KubernetesCluster, injection: Injection) -> None:
+        """Move the relay out of the way. A drill does that before its load, while no client depends on the relay."""
+
     @abstractmethod
     async def _rehearse(
         self, cluster: KubernetesCluster, victims: Sequence[Victim], params: Mapping[str, JSON]
@@ -111,14 +125,18 @@ class PodDelete(PodFault):
 
     name = "pod_delete"
     about = "a pod is deleted, and its controller replaces it (Kubernetes)"
-    params = (Param("force", False, "", "no grace period: the pod may be replaced while its server still runs"),)
+    params = (
+        Param("force", False, "", "no grace period: the pod may be replaced while its server still runs"),
+    )
 
     async def _rehearse(
         self, cluster: KubernetesCluster, victims: Sequence[Victim], params: Mapping[str, JSON]
     ) -> list[str]:
         force = flag(params, "force")
         await _all(delete(cluster.kubectl, victim, force=force, dry_run=True) for victim in victims)
-        return [f"delete {victim} with a grace period of {0 if force else victim.grace_s} s" for victim in victims]
+        return [
+            f"delete {victim} with a grace period of {0 if force else victim.grace_s} s" for victim in victims
+        ]
 
     async def _remove(self, cluster: KubernetesCluster, injection: Injection) -> None:
         force = flag(injection.params, "force")
@@ -160,12 +178,6 @@ class NodeDrain(PodEvict):
     about = "a pod's node is cordoned, and this cluster's pods on it are evicted (Kubernetes)"
     params = (Param("wait", 45, "s", _WAIT),)
     lasts = True
-
-    async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
-        """Also move the relay now, while no client depends on it."""
-        rng = random.Random(0)
-        injection = await self.prepare(cluster, await resolve(on, cluster, rng), params, rng)
-        await _in_kubernetes(cluster).move_relay_from(_machines(_victims(injection)))
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -210,9 +222,13 @@ class NodeDrain(PodEvict):
                 steps.append(f"cordon the node {machine}, and uncordon it to heal")
         return steps + await super()._rehearse(cluster, victims, params)
 
-    async def _remove(self, cluster: KubernetesCluster, injection: Injection) -> None:
+    async def _make_room(self, cluster: KubernetesCluster, injection: Injection) -> None:
         await cluster.move_relay_from(list(_cordons(injection)))
-        await _all(cordon.cordon(cluster.kubectl, machine, mark) for machine, mark in _cordons(injection).items())
+
+    async def _remove(self, cluster: KubernetesCluster, injection: Injection) -> None:
+        await _all(
+            cordon.cordon(cluster.kubectl, machine, mark) for machine, mark in _cordons(injection).items()
+        )
         await super()._remove(cluster, injection)
 
 

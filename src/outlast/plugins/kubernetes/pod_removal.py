@@ -48,7 +48,9 @@ class Victim:
                 f"the pod {pod.name} {owner}, so no pod of that name would replace it",
                 hint="Outlast removes only the pods of a StatefulSet or of an operator",
             )
-        return cls(node, pod.name, pod.uid, pod.node, pod.document["spec"].get("terminationGracePeriodSeconds", 30))
+        return cls(
+            node, pod.name, pod.uid, pod.node, pod.document["spec"].get("terminationGracePeriodSeconds", 30)
+        )
 
     def __str__(self) -> str:
         return f"pod {self.pod} (UID {self.uid})"
