@@ -49,6 +49,11 @@ class GuardedFault(Fault):
         """Ask the fault that does the work there."""
         self._inner.check_hosts(cluster, targets, params)
 
+    async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
+        """Set it up, if it is allowed."""
+        if self.unavailable_reason(cluster) is None:
+            await self._inner.set_up(cluster, on, params)
+
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:

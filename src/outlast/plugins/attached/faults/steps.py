@@ -44,8 +44,8 @@ class MachineAction:
     def lines(self) -> list[str]:
         """Return it for a person to read."""
         return [
-            *(f"{self.machine}: {_in_words(step)}" for step in self.steps),
-            *(f"{self.machine}, to undo: {_in_words(step)}" for step in self.undo),
+            *(f"{self.machine}: {in_words(step)}" for step in self.steps),
+            *(f"{self.machine}, to undo: {in_words(step)}" for step in self.undo),
         ]
 
 
@@ -71,7 +71,7 @@ class SteppedFault(Fault):
         """Decide on every step."""
         wanted = Injection(self.name, targets, params)
         actions = [await self.action(target, wanted) for target in targets]
-        means: list[JSON] = [_in_words(step) for action in actions for step in action.steps]
+        means: list[JSON] = [in_words(step) for action in actions for step in action.steps]
         details: dict[str, JSON] = {"actions": [asdict(action) for action in actions], "mechanisms": means}
         return Injection(self.name, targets, params, details)
 
@@ -104,7 +104,8 @@ class SteppedFault(Fault):
         self.machines.in_force.discard(action.key)
 
 
-def _in_words(step: Step) -> str:
+def in_words(step: Step) -> str:
+    """Return a step as a dry run and a report show it."""
     if "signal" in step:
         return f"{step['signal']} to {_processes(step['to'])}"
     if "nft" in step:
