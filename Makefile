@@ -9,10 +9,10 @@ BIN    := $(VENV)/bin
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help install dev systems demo lint check test test-all proof flakes docs dist clean
+.PHONY: help install dev systems kubernetes-programs demo lint check test test-all test-kubernetes proof flakes docs dist clean
 
 help: ## list the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 install: $(VENV)/.installed ## outlast with all extras into .venv, from PyPI alone
 
@@ -33,6 +33,9 @@ $(VENV)/.dev: $(VENV)/.installed
 systems: ## the Debian programs that some systems and routes need; as root, starts none of them
 	@sh tools/systems.sh
 
+kubernetes-programs: install ## Kubernetes and etcd from conda-forge into ~/.cache/outlast-tests
+	@$(BIN)/python tests/support/kubernetes install
+
 demo: install ## cut the power of a primary and say what was lost
 	@echo "installed. From here it takes about a minute: a cluster comes up, its primary loses power under load, the rest is judged."
 	@$(BIN)/outlast drill primary-power-off
@@ -41,7 +44,7 @@ demo: install ## cut the power of a primary and say what was lost
 UNIT  := tests/unit tests/tidy
 PURE  := $(UNIT) tests/integration
 QUICK := tests/smoke tests/sim tests/oracle tests/negative
-EVERY := $(filter-out tests/proof tests/__pycache__,$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
+EVERY := $(filter-out tests/proof tests/kubernetes tests/__pycache__,$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
 LONG  := tests/e2e tests/drills
 REST  := $(LONG) $(filter-out $(PURE) $(QUICK) $(LONG),$(EVERY))
 
@@ -75,6 +78,12 @@ test: dev ## tests without a lab, and smoke drills on real clusters; needs neith
 
 test-all: lint test ## both of those, then every system, fault and runtime, packaging and the docs site
 	@failed=0; $(call with_labs,$(REST)); exit $$failed
+
+test-kubernetes: ## drills on a real three-node Kubernetes in namespaces of its own; as root
+	@[ "$$(id -u)" = 0 ] || { echo "test-kubernetes: Kubernetes nodes need root: sudo make test-kubernetes" >&2; exit 2; }
+	@$(MAKE) --no-print-directory dev kubernetes-programs
+	@sh tools/systems.sh --kubernetes
+	@$(PYTEST) --durations 10 -m "not slow" tests/kubernetes
 
 proof: dev ## what takes longer: drills of known verdict, 100,000 histories a model, 200 kills at random moments
 	@$(PYTEST) -m slow $(EVERY)

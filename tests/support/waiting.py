@@ -16,12 +16,12 @@ WAIT_S = 20.0
 """On a quiet machine: outlast.pace scales it."""
 
 
-def until(look: Callable[[], T], what: str, timeout_s: float = WAIT_S) -> T:
+def until(look: Callable[[], T], what: str, timeout_s: float = WAIT_S, poll_s: float = POLL_S) -> T:
     """Return what look() returns once it is true; the test fails when it never is, with what it returned last."""
     deadline = time.monotonic() + scaled(timeout_s)
     while not (seen := look()):
         assert time.monotonic() < deadline, f"waited {scaled(timeout_s):g} s for {what}; last seen: {seen!r}"
-        time.sleep(POLL_S)
+        time.sleep(poll_s)
     return seen
 
 

@@ -1,0 +1,31 @@
+"""One real API server on loopback for the session. It has no nodes and no controllers."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator
+
+import pytest
+from kubernetes.api import Api, resource
+from skips import require
+
+from kubernetes import loopback, programs
+
+_NUMBERS = itertools.count()
+
+
+@pytest.fixture(scope="session")
+def api_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
+    require(programs.lack_for_api_server())
+    with loopback.api_server(tmp_path_factory.mktemp("api-server")) as api:
+        yield api
+
+
+@pytest.fixture
+def namespace(api_server: Api, monkeypatch: pytest.MonkeyPatch) -> str:
+    """A new namespace. KUBECONFIG names a user of the same name, who has only the role `edit` there."""
+    name = f"test-{next(_NUMBERS)}"
+    api_server.request("POST", "/api/v1/namespaces", resource("v1", "Namespace", name))
+    for variable, value in programs.environment(api_server.add_user(name, name)).items():
+        monkeypatch.setenv(variable, value)
+    return name
