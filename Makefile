@@ -83,7 +83,7 @@ test-kubernetes: ## drills on a real three-node Kubernetes in namespaces of its 
 	@[ "$$(id -u)" = 0 ] || { echo "test-kubernetes: Kubernetes nodes need root: sudo make test-kubernetes" >&2; exit 2; }
 	@$(MAKE) --no-print-directory dev kubernetes-programs
 	@sh tools/systems.sh --kubernetes
-	@$(PYTEST) --durations 10 -m "not slow" tests/kubernetes
+	@$(PYTEST) --durations 10 tests/kubernetes
 
 proof: dev ## what takes longer: drills of known verdict, 100,000 histories a model, 200 kills at random moments
 	@$(PYTEST) -m slow $(EVERY)

@@ -1,5 +1,7 @@
 #!/bin/sh
-# Install the Debian programs that some systems and routes need, and start none of them. usage: systems.sh [--list]
+# Install the Debian programs that some systems and routes need, and start none of them.
+# usage: systems.sh [--kubernetes] [--list]
+# --kubernetes chooses the programs of the tests' Kubernetes nodes instead.
 # --list prints the packages and installs nothing.
 # Quick when all is there. A program that cannot be had is named and skipped: what needs it refuses to run and its
 # tests skip. Ends with 1 then, with 2 when nothing can be installed here at all.
@@ -26,13 +28,26 @@ postgres_major() {
 }
 packages() { printf '%s\n' $PACKAGES | sed "s/MAJOR/$(postgres_major)/"; }
 
-# The driver kit's node-postgres. Debian's package conflicts with a Node.js from elsewhere, which brings npm.
-command -v npm >/dev/null 2>&1 || PACKAGES="$PACKAGES nodejs node-pg"
+has() { PATH="$PATH:/usr/sbin" command -v "$1" >/dev/null 2>&1; }
+
+from_npm=
+if [ "${1:-}" = --kubernetes ]; then
+  shift
+  PACKAGES="postgresql-MAJOR containernetworking-plugins nftables iptables iproute2 netbase procps tini"
+  # Docker's own packages bring these two, and Debian's would replace them.
+  has containerd || PACKAGES="$PACKAGES containerd"
+  has runc || PACKAGES="$PACKAGES runc"
+elif has npm; then
+  # The driver kit's node-postgres. Debian's package conflicts with a Node.js from elsewhere, which brings npm.
+  from_npm=yes
+else
+  PACKAGES="$PACKAGES nodejs node-pg"
+fi
 if [ "${1:-}" = --list ]; then
   packages
   exit 0
 fi
-if command -v npm >/dev/null 2>&1 && [ "$(id -u)" = 0 ] && [ ! -d /usr/local/lib/node_modules/pg ]; then
+if [ -n "$from_npm" ] && [ "$(id -u)" = 0 ] && [ ! -d /usr/local/lib/node_modules/pg ]; then
   timeout 300 npm install --silent --global --prefix /usr/local --ignore-scripts pg@8 ||
     echo "systems: npm could not install pg" >&2
 fi

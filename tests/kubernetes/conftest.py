@@ -9,23 +9,29 @@ import pytest
 from kubernetes.cluster import Cluster
 from kubernetes.database import EDITOR, Database
 
-from kubernetes import lifetime, programs
+from kubernetes import host, lifetime, programs
 
 REUSE = "OUTLAST_TEST_CLUSTER"
 """Names a running cluster to use, which saves the start."""
 
 
-@pytest.fixture(scope="session")
-def kubernetes_cluster() -> Iterator[Cluster]:
+@pytest.fixture(scope="session", autouse=True)
+def _prerequisites() -> None:
     if lack := programs.lack_for_nodes():
         pytest.exit(lack, returncode=2)
+
+
+@pytest.fixture(scope="session")
+def kubernetes_cluster() -> Iterator[Cluster]:
     if name := os.environ.get(REUSE):
         yield lifetime.find(name)
         return
+    before = host.snapshot()
     with lifetime.owned(f"tests-{os.getpid()}") as cluster:
         cluster.start()
         Database(cluster).deploy()
         yield cluster
+    assert host.snapshot() == before
 
 
 @pytest.fixture

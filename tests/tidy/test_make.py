@@ -18,14 +18,14 @@ NEW = ("tests/a_new_directory", "tests/test_a_new_file.py")
 PLACES = {
     *NEW,
     *(f"tests/{path.relative_to(ROOT / 'tests').parts[0]}" for path in (ROOT / "tests").rglob("test_*.py")),
-}
+} - {"tests/kubernetes"}
 SESSIONS = {"test": 3, "test-all": 5}
 
 
 def make(folder: Path, *targets: str, session: int = 0, does: str = ":") -> tuple[int, list[list[str]]]:
     """Run make with a stand-in for pytest that does as told in one session; return the exit code and all calls."""
     shutil.copy(ROOT / "Makefile", folder)
-    for place in PLACES:
+    for place in {*PLACES, "tests/kubernetes"}:
         path = folder / place
         path.parent.mkdir(exist_ok=True)
         path.touch() if path.suffix else path.mkdir()
@@ -51,6 +51,12 @@ def test_ci_runs_every_test_that_is_not_slow_exactly_once(alone: bool, tmp_path:
     for place in PLACES - {"tests/proof"}:
         assert sum(selects(call, place, slow=False, alone=alone) for call in calls) == 1, place
         assert not any(selects(call, place, slow=True, alone=alone) for call in calls), place
+
+
+def test_kubernetes_nodes_are_left_to_their_own_target(tmp_path: Path) -> None:
+    _, calls = make(tmp_path, "test", "test-all", "proof")
+    assert calls
+    assert not any("tests/kubernetes" in call for call in calls)
 
 
 def test_proof_runs_every_slow_test(tmp_path: Path) -> None:

@@ -65,12 +65,15 @@ class Cluster:
 
     def kill_node(self, name: str) -> None:
         """End every process of a node at once. Its peers get no FIN and no RST."""
-        self.control_plane.run("ip", "link", "set", name, "down")
+        if self.nodes[name].machine.is_running():
+            self.control_plane.run("ip", "link", "set", name, "down")
         self.nodes[name].machine.kill()
 
     def start_node(self, name: str) -> None:
-        """Boot a killed node, without waiting until it is Ready."""
-        self.nodes[name].start()
+        """Boot a node unless it is running, without waiting until it is Ready."""
+        if not self.nodes[name].machine.is_running():
+            self.kill_node(name)  # removes what is left of a node that crashed
+            self.nodes[name].start()
 
     def kill_api_server(self) -> None:
         for pid in self.control_plane.daemon_pids("kube-apiserver"):
@@ -87,9 +90,8 @@ class Cluster:
         """Start what was killed, uncordon all nodes and remove the direct route."""
         self.start_api_server()
         self.set_direct_route(False)
-        for name, node in self.nodes.items():
-            if not node.machine.is_running():
-                node.start()
+        for name in self.nodes:
+            self.start_node(name)
             self.api.request("PATCH", f"/api/v1/nodes/{name}", {"spec": {"unschedulable": None}})
         self.wait_for_nodes()
 

@@ -18,6 +18,7 @@ from kubernetes.machine import destroy
 
 HOME = Path("/var/tmp/outlast-kubernetes")
 """Not in /var/lib, /var/log or /run, where each node has its own files."""
+COMMAND = (sys.executable, str(Path(__file__).parent))
 
 
 def find(name: str) -> Cluster:
@@ -45,7 +46,7 @@ def owned(name: str) -> Iterator[Cluster]:
         stack.callback(_remove_unless_kept, name)
         groups = Cgroup.named(f"outlast-kubernetes-{name}").folders
         (folder / "cgroups").write_text("".join(f"{group}\n" for group in groups))
-        watcher = ["setsid", "--fork", sys.executable, str(Path(__file__).parent), "watch", name]
+        watcher = ["setsid", "--fork", *COMMAND, "watch", name]
         quiet = subprocess.DEVNULL
         subprocess.run(watcher, stdin=quiet, stdout=quiet, stderr=quiet, check=True)
         yield Cluster(folder)
@@ -90,4 +91,5 @@ def _locked(folder: Path, flags: int = 0) -> Iterator[bool]:
 
 def _folder(name: str) -> Path:
     assert re.fullmatch(r"[a-z0-9][a-z0-9-]*", name), f"{name!r}: use lower-case letters, digits and hyphens"
+    assert not HOME.exists() or HOME.lstat().st_uid == os.geteuid(), f"{HOME} belongs to another user"
     return HOME / name

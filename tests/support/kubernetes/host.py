@@ -1,0 +1,40 @@
+"""Records the state of the host that a Kubernetes node would change if it were not contained."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import subprocess
+from pathlib import Path
+
+from kubernetes.cgroups import Cgroup
+from kubernetes.programs import SYSTEM_PATH
+
+_COUNTERS = re.compile(r"ns_last_pid|perf_event_max_sample_rate")
+"""Writable sysctls that the kernel changes by itself."""
+_FOLDERS = ("/etc", "/opt", "/run", "/usr/libexec", "/var/lib", "/var/log")
+_LISTINGS = ("ip -brief link", "ip route", "nft --stateless list ruleset", "uname --nodename")
+
+
+def snapshot() -> set[str]:
+    """Return one line for each sysctl, mount, link, route, firewall rule, control group and system directory."""
+    lines = {f"mount: {line}" for line in Path("/proc/self/mounts").read_text().splitlines()}
+    for command in _LISTINGS:
+        listed = subprocess.check_output(command.split(), env={"PATH": SYSTEM_PATH}, text=True)
+        lines |= {f"{command}: {line}" for line in listed.splitlines()}
+    cgroup_parents = [folder.parent for folder in Cgroup.named("any").folders]
+    for folder in (*map(Path, _FOLDERS), *cgroup_parents):
+        lines |= {f"directory: {entry}" for entry in folder.glob("*") if entry.is_dir()}
+    return lines | _sysctls()
+
+
+def _sysctls() -> set[str]:
+    found = set()
+    for folder, _, names in os.walk("/proc/sys"):
+        for file in (Path(folder, name) for name in names if not _COUNTERS.fullmatch(name)):
+            with contextlib.suppress(OSError):  # some cannot be read
+                # Only settings: the other modes are statistics, secrets and actions.
+                if file.stat().st_mode & 0o644 == 0o644:
+                    found.add(f"{file} = {file.read_text().strip()}")
+    return found
