@@ -53,7 +53,7 @@ async def cordon(kubectl: Kubectl, machine: str, mark: str) -> None:
         kubectl.argv(*_patching(machine, _release(mark, uncordon=True), "json")),
         done_if=r"\(NotFound\)|request is invalid|testing value",
     )
-    _HELD[mark] = undo, asyncio.create_task(_beat(kubectl, machine, mark))
+    _HELD[mark] = undo, asyncio.create_task(_beat(kubectl, machine, mark), name="heartbeat")
     for attempts_left in reversed(range(ATTEMPTS)):
         node = await kubectl.get("node", machine)
         if node["spec"].get("unschedulable"):

@@ -5,7 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-FAULTS: Final[Mapping[str, str]] = {}
+FAULTS: Final[Mapping[str, str]] = {
+    "node_drain": "outlast.plugins.kubernetes.pod_faults:as_registered",
+    "pod_delete": "outlast.plugins.kubernetes.pod_faults:as_registered",
+    "pod_evict": "outlast.plugins.kubernetes.pod_faults:as_registered",
+}
 """By name, ``module:Class`` of a ``Fault`` that is called with the registry's fault and the ``KubernetesCluster``.
 
 ``GuardedFault`` wraps each with the permission, the quorum guard and the identity check. They are named and not

@@ -61,12 +61,16 @@ class GuardedFault(Fault):
         if reason := self.unavailable_reason(cluster):
             raise UnavailableError(f"the fault {self.name} cannot be injected here: {reason}")
         self.check_hosts(cluster, targets, params)
+        unhealthy = []
         if self._breaks:
-            self._hold_quorum(
-                targets, [node.name for node in (await cluster.view()).nodes if not node.healthy]
-            )
+            unhealthy = [node.name for node in (await cluster.view()).nodes if not node.healthy]
+            self._hold_quorum(targets, unhealthy)
         await self._verify(targets)
-        return await self._inner.prepare(cluster, targets, params, rng)
+        injection = await self._inner.prepare(cluster, targets, params, rng)
+        if self._breaks and injection.targets != targets:  # it also hits the nodes that share their machine
+            self._hold_quorum(injection.targets, unhealthy)
+            await self._verify(injection.targets)
+        return injection
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Do it."""
