@@ -21,14 +21,14 @@ class AttachedHandle(OwnCluster):
     """The cluster of a file that ``outlast attach`` wrote. It stays attached afterwards. Raises ConfigError."""
 
     def __init__(self, file: Path, limits: Limits) -> None:
-        self._attached = read_file(file)
+        self._attached = self._reached = read_file(file)
         self._session = AsyncExitStack()
         super().__init__(None, self._attached.name, limits, keep=True)
 
     @property
     def endpoints(self) -> ConnectionInfo:
         """Where its servers are, for the user that the file names."""
-        attached = self._attached
+        attached = self._reached
         servers = {node.name: (node.host, node.port) for node in attached.nodes}
         user = attached.user or defaults()["user"]
         return ConnectionInfo(
@@ -37,7 +37,7 @@ class AttachedHandle(OwnCluster):
 
     async def _find(self) -> Cluster:
         cluster = await (attach_project if self._attached.compose else attach)(self._attached, ())
-        self._attached = cluster.attached
+        self._attached, self._reached = cluster.attached, cluster.reached()
         await wait_until_ready(cluster, self.limits.ready_s)
         return await self._session.enter_async_context(in_use(cluster))
 

@@ -14,7 +14,7 @@ from outlast.checkers.too_busy import excused
 from outlast.clusters import lookup
 from outlast.clusters.observation import Observer
 from outlast.config import to_document
-from outlast.errors import ClusterError
+from outlast.errors import AbortedError, ClusterError
 from outlast.history.history import FaultRecord, excused_nodes
 from outlast.history.store import RECORDINGS
 from outlast.pace import unscaled
@@ -28,6 +28,7 @@ from outlast.run.prepare import PreparedDrill
 from outlast.run.request import RunRequest
 from outlast.run.unjudged import Unjudged, error_finding, store_unjudged
 from outlast.systems.base import Cluster
+from outlast.systems.remote import require_sound_route
 from outlast.systems.safety import within_limits
 from outlast.systems.wait import wait_for, wait_until_ready
 
@@ -138,6 +139,11 @@ class ClusterSubject(Subject):
             record.end_ns,
             self.watch.lateness(),
         )
+        if isinstance(error, ClusterError):
+            try:
+                require_sound_route(cluster, self.start.began_ns)
+            except AbortedError as cause:
+                error = cause
         finding = excused(error_finding(error), what.lateness, what.faults, what.start_ns)
         await store_unjudged(self.folder, what, [finding])
         return finding

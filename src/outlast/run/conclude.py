@@ -58,6 +58,7 @@ from outlast.run.prepare import PreparedDrill, prepared_again, priorities
 from outlast.run.request import RunRequest
 from outlast.run.stated_limits import unjudged_limits
 from outlast.systems.base import Cluster
+from outlast.systems.remote import require_sound_route
 from outlast.workloads.config import WorkerConfig
 
 CHECK_TIMEOUT_S: Final = 120.0
@@ -135,6 +136,7 @@ async def conclude(
     prepared = prepared_again(prepared, cluster)
     say("reading everything back")
     final, trouble = await _read(cluster, drill, record, start.folder)
+    require_sound_route(cluster, record.start_ns)
     restored = await read_restored(cluster, drill, record.faults, say)
     logs = await collect_logs(cluster, start.folder, record.start_ns, record.faults)
     await asyncio.to_thread(store_logs, cluster, start.folder)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, Protocol, runtime_checkable
 
+from outlast.errors import AbortedError
 from outlast.history.history import Said
 
 SESSION_RATE_PER_S: Final = 5.0
@@ -48,3 +49,18 @@ class CollectsLogs(Protocol):
     async def collect_logs(self, since_ns: int) -> CollectedLogs:
         """Return the events since a monotonic time. It is bounded in time, and what fails becomes a note."""
         ...
+
+
+@runtime_checkable
+class IsRelayed(Protocol):
+    """Is reached through something of Outlast's own, whose failures are not the cluster's."""
+
+    def route_trouble(self, since_ns: int) -> str:
+        """Return how that has failed since a monotonic time, or ""."""
+        ...
+
+
+def require_sound_route(cluster: object, since_ns: int) -> None:
+    """Raise AbortedError if what was measured since a monotonic time may show Outlast's relay and not the cluster."""
+    if isinstance(cluster, IsRelayed) and (trouble := cluster.route_trouble(since_ns)):
+        raise AbortedError(f"aborted: {trouble}")

@@ -64,12 +64,10 @@ async def psql(
             raise ClusterError("no node accepts writes now", hint="outlast status; or name one with --node")
     is_attached = lookup.is_attached(opened.name)
     if is_attached:
-        from outlast.plugins.attached.environment import (
-            environment,
-        )  # here: a lab's psql waits for no driver
-        from outlast.plugins.attached.spec import attached
+        # here: a lab's psql waits for no driver
+        from outlast.plugins.attached.environment import opened_environment
 
-        told = environment(attached(opened), node)
+        told = await opened_environment(opened, node)
     else:
         told = await _way_into_lab(opened, node, superuser=superuser)
     own = {} if database is None else {"PGDATABASE": database}

@@ -18,16 +18,24 @@ from collections.abc import Callable
 GREETING = b"outlast-relay 1\n"
 OPEN, DATA, CLOSE, PING = range(4)
 CHUNK_BYTES = 1 << 16
+BACKLOG_BYTES = 1 << 18
+"""The far end's memory is limited, and a large result may arrive faster than the pipe takes it."""
 _HEADER = struct.Struct("!BII")
 """Kind, channel, length of the payload. That of OPEN is JSON: [host, port, TCP_USER_TIMEOUT in ms]."""
 
 
 class Multiplexer:
-    """One end of the pipes. There is no flow control: database clients wait for each answer."""
+    """One end of the pipes. Channels have no flow control: database clients wait for each answer.
+
+    frames: how many it has received. may_send: while it is clear, no connection is read.
+    """
 
     def __init__(self, incoming: asyncio.StreamReader, write: Callable[[bytes], None]) -> None:
         self._incoming, self._write = incoming, write
         self.channels: dict[int, asyncio.Queue[bytes]] = {}
+        self.frames = 0
+        self.may_send = asyncio.Event()
+        self.may_send.set()
 
     def send(self, kind: int, channel: int = 0, payload: bytes = b"") -> None:
         """Send a frame."""
@@ -38,6 +46,7 @@ class Multiplexer:
         while True:
             kind, channel, length = _HEADER.unpack(await self._incoming.readexactly(_HEADER.size))
             payload = await self._incoming.readexactly(length)
+            self.frames += 1
             if kind in (OPEN, PING):
                 return kind, channel, payload
             if channel in self.channels:
@@ -51,6 +60,7 @@ class Multiplexer:
             with contextlib.suppress(OSError):
                 while chunk := await reader.read(CHUNK_BYTES):
                     self.send(DATA, channel, chunk)
+                    await self.may_send.wait()
             queue.put_nowait(b"")
 
         task = asyncio.create_task(upload())
@@ -89,14 +99,17 @@ async def _serve(silence_s: float) -> None:
             del outgoing[: os.write(1, outgoing)]
         if not outgoing:
             loop.remove_writer(1)
+            pipes.may_send.set()
 
     def write(data: bytes) -> None:
         outgoing.extend(data)
         loop.add_writer(1, flush)
+        if len(outgoing) > BACKLOG_BYTES:
+            pipes.may_send.clear()
 
     os.set_blocking(1, False)
-    write(GREETING)
     pipes, tasks = Multiplexer(incoming, write), set()
+    write(GREETING)
     with contextlib.suppress(EOFError, asyncio.TimeoutError):
         while True:
             kind, channel, payload = await asyncio.wait_for(pipes.receive(), silence_s)

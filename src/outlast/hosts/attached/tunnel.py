@@ -7,6 +7,7 @@ import contextlib
 import itertools
 import json
 import secrets
+from collections.abc import Callable
 from functools import partial
 from typing import Final
 
@@ -18,14 +19,19 @@ from outlast.pace import scaled
 PING_S: Final = 0.25
 STALL_S: Final = 1.5
 """A tunnel that is silent for longer may have made an outage that the cluster did not."""
+LOST_S: Final = 5.0
 
 
 class Tunnel:
-    """The way to one machine. trouble: why what went through it proves nothing, "" while all is well."""
+    """The way to one machine. trouble: why what went through it proves nothing, "" while all is well.
+
+    report: called with each trouble.
+    """
 
     def __init__(self, name: str, process: asyncio.subprocess.Process) -> None:
         assert process.stdin is not None and process.stdout is not None
         self.name, self.trouble = name, ""
+        self.report: Callable[[str], None] = lambda _trouble: None
         self._process, self._input = process, process.stdin
         self._pipes = relay.Multiplexer(process.stdout, self._write)
         self._numbers = itertools.count(1)
@@ -38,16 +44,49 @@ class Tunnel:
         process = await access.carry(name, relay)
         assert process.stdout is not None and process.stderr is not None
         said = b"no answer"
-        with contextlib.suppress(TimeoutError):
+        try:
             async with asyncio.timeout(scaled(ANSWER_TIMEOUT_S)):
                 async for said in process.stdout:  # a login script may speak first
                     if said == relay.GREETING:
                         return cls(name, process)
                 said = await process.stderr.read() or said
+        except TimeoutError:
+            pass
+        except asyncio.CancelledError:
+            with contextlib.suppress(ProcessLookupError):
+                process.kill()
+            raise
         with contextlib.suppress(ProcessLookupError):
             process.kill()
         await process.wait()
         raise HostError(f"{name}: the relay did not start: {' '.join(said.decode(errors='replace').split())}")
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether it has ended, or has been silent for too long to come back."""
+        return self._watcher.done()
+
+    @property
+    def is_in_use(self) -> bool:
+        """Whether it carries a connection."""
+        return bool(self._pipes.channels)
+
+    async def carry(
+        self,
+        host: str,
+        port: int,
+        timeout_ms: int,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+    ) -> None:
+        """Join a connection with a new one from the other machine, until either ends. See ``forward``."""
+        if self.is_lost:
+            writer.close()
+            return
+        channel = next(self._numbers)
+        self._pipes.channels[channel] = asyncio.Queue()
+        self._pipes.send(relay.OPEN, channel, json.dumps([host, port, timeout_ms]).encode())
+        await self._pipes.splice(channel, reader, writer)
 
     async def forward(self, host: str, port: int, timeout_ms: int) -> str:
         """Return a loopback address whose port leads to host and port, as the other machine resolves and reaches them.
@@ -56,7 +95,7 @@ class Tunnel:
         """
         if (host, port) not in self._listeners:
             address = "127." + ".".join(str(1 + secrets.randbelow(254)) for _ in range(3))
-            accept = partial(self._accept, json.dumps([host, port, timeout_ms]).encode())
+            accept = partial(self.carry, host, port, timeout_ms)
             try:
                 self._listeners[host, port] = await asyncio.start_server(accept, address, port)
             except OSError as error:
@@ -73,8 +112,7 @@ class Tunnel:
         self._input.close()
         for listener in self._listeners.values():
             listener.close()
-        for queue in self._pipes.channels.values():
-            queue.put_nowait(b"")
+        self._end_channels()
         try:
             await asyncio.wait_for(self._process.communicate(), scaled(STALL_S))
         except TimeoutError:
@@ -85,21 +123,35 @@ class Tunnel:
         if not self._input.is_closing():
             self._input.write(data)
 
-    async def _accept(
-        self, target: bytes, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
-    ) -> None:
-        channel = next(self._numbers)
-        self._pipes.channels[channel] = asyncio.Queue()
-        self._pipes.send(relay.OPEN, channel, target)
-        await self._pipes.splice(channel, reader, writer)
+    def _note(self, trouble: str) -> None:
+        self.trouble = f"the connection to {self.name} {trouble}"
+        self.report(self.trouble)
+
+    async def _receive(self) -> None:
+        with contextlib.suppress(EOFError):
+            while True:
+                await self._pipes.receive()
 
     async def _watch(self) -> None:
+        """Ping until the far end is gone. A stall of this process counts too: its clients have waited as long."""
+        receiving, loop = asyncio.create_task(self._receive()), asyncio.get_running_loop()
+        heard_at, frames, silent_pings = loop.time(), 0, 0
         try:
-            while True:
-                asyncio.get_running_loop().call_later(PING_S, self._pipes.send, relay.PING)
-                async with asyncio.timeout(PING_S + scaled(STALL_S)):
-                    await self._pipes.receive()
-        except TimeoutError:
-            self.trouble = f"the connection to {self.name} stalled for {scaled(STALL_S):g} s"
-        except EOFError:
-            self.trouble = f"the connection to {self.name} was lost"
+            while silent_pings * PING_S < scaled(LOST_S):
+                self._pipes.send(relay.PING)
+                if (await asyncio.wait([receiving], timeout=PING_S))[0]:
+                    break
+                if loop.time() - heard_at > PING_S + scaled(STALL_S):
+                    self._note(f"stalled for {scaled(STALL_S):g} s")
+                silent_pings += 1
+                if frames != self._pipes.frames:
+                    heard_at, frames, silent_pings = loop.time(), self._pipes.frames, 0
+            self._note("was lost")
+            self._end_channels()
+        finally:
+            receiving.cancel()
+            await asyncio.wait([receiving])
+
+    def _end_channels(self) -> None:
+        for queue in self._pipes.channels.values():
+            queue.put_nowait(b"")

@@ -45,23 +45,29 @@ class AttachedServers(ProbedServers):
     route_options are those of them that the clients' route passes on.
     """
 
+    relayed_timeouts: tuple[str, ...] | None = None
+    """If a relay carries every connection: the only timeouts of clients that still work."""
+
     def __init__(self, lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> None:
         self.lab = lab
         self.spec = spec
         self.attached = attached
         self.credentials = Credentials({}, Path(os.devnull))
         self.model = OutageModel(attached.outage_s, f"outage_s of {attached.name}")
-        self._nodes = {node.name: node for node in attached.nodes}
         self.has_schema = False
         self.load_options = IN_SCHEMA
         self.route_options: str | None = None
         self.sync = SyncReading()
         self.refused: frozenset[str] = frozenset()
         """The functions that the servers refuse to a load's clients."""
-        dsns = {node.name: make_conninfo("", **self.params(node)) for node in attached.nodes}
-        self.identity = IdentityCheck(dsns, attached.system_id)
         self.witnesses: list[Witness] = []
         """What must belong to the servers before any action, such as their manager."""
+
+    @cached_property
+    def identity(self) -> IdentityCheck:
+        """What verifies its nodes."""
+        dsns = {node.name: make_conninfo("", **self.params(node)) for node in self.attached.nodes}
+        return IdentityCheck(dsns, self.attached.system_id)
 
     @cached_property
     def machines(self) -> Machines:
@@ -74,22 +80,35 @@ class AttachedServers(ProbedServers):
         """Return ``attached`` with the addresses and connection parameters by which this process reaches it."""
         return self.attached
 
+    async def reach(self) -> None:
+        """Make the addresses of ``reached`` work, if that takes anything. Raises UnavailableError."""
+
+    def route_trouble(self, since_ns: int) -> str:
+        """Return how Outlast's own connection to the cluster has failed since a monotonic time, or ""."""
+        return ""
+
+    async def make_way(self, targets: Sequence[str]) -> None:
+        """Get Outlast's own connection off the machines of some nodes, before a fault that may hit those machines."""
+
     def own_fault(self, kind: Fault) -> Fault | None:
         """Return what injects a fault by the means of the cluster's platform, if it has such means."""
         return None
 
     def params(self, node: AttachedNode) -> dict[str, str]:
         """Return libpq's parameters for a server, without a password."""
-        return {**self._common, "host": node.host, "port": str(node.port)}
+        place = self._nodes[node.name]
+        return {**self._common, "host": place.host, "port": str(place.port)}
 
     async def verify(
         self, targets: Sequence[str] | None = None, through: Sequence[Witness] = ()
     ) -> dict[str, ServerIdentity]:
         """Verify some nodes, or all, before an action. through: what it also uses. See ``IdentityCheck.verify``."""
+        await self.reach()
         return await self.identity.verify([*self.witnesses, *through], targets)
 
     async def look(self) -> tuple[ServerSighting, ...]:
         """Return what every server shows now, all asked at once; one that does not answer says why."""
+        await self.reach()
         nodes = self.attached.nodes
         return tuple(await asyncio.gather(*(ask(self.params(node), node.name) for node in nodes)))
 
@@ -97,7 +116,7 @@ class AttachedServers(ProbedServers):
         """Read the synchronous mode into ``sync`` and the specs. seen: what the servers have just shown."""
         attachment = self.attached.attachment
         ours = [one for one in seen or await self.look() if self._is_ours(one)]
-        self.sync = sync = await read_sync(ours, attachment and attachment.manager(self.attached.access))
+        self.sync = sync = await read_sync(ours, attachment and attachment.manager(self.reached().access))
         self.attached = replace(self.attached, sync=sync.mode)
         if sync.mode != UNKNOWN:
             self.spec = replace(
@@ -123,6 +142,7 @@ class AttachedServers(ProbedServers):
 
         user: the spec's user assumes the load's role, any other is ignored. Raises psycopg.Error.
         """
+        await self.reach()
         confined = self.load_options if user == LOAD_NAME else IN_SCHEMA
         connection = await psycopg.AsyncConnection.connect(
             make_conninfo(
@@ -151,7 +171,7 @@ class AttachedServers(ProbedServers):
 
     def routes(self) -> tuple[RouteView, ...]:
         """Return the ways that clients take: the person's own, else a list of all nodes."""
-        nodes = self.attached.nodes
+        nodes = self.reached().nodes
         hosts = ",".join(node.host for node in nodes), ",".join(str(node.port) for node in nodes)
         usual: dict[str, str | int] = {
             **self._common,
@@ -159,7 +179,7 @@ class AttachedServers(ProbedServers):
             "connect_timeout": CONNECT_TIMEOUT_S,
             "tcp_user_timeout": TCP_USER_TIMEOUT_MS,
         }
-        if own := self.attached.clients:
+        if own := self.reached().clients:
             usual = {key: value for key, value in usual.items() if key not in ("host", "port")}
             usual |= {key: str(value) for key, value in conninfo_to_dict(own).items()}
         dsn = make_conninfo(
@@ -174,9 +194,13 @@ class AttachedServers(ProbedServers):
         """Return whether a server belongs to the cluster that was attached: a forwarded port may lead elsewhere now."""
         return seen.survey is not None and self.attached.system_id in ("", seen.survey.system_id)
 
+    @cached_property
+    def _nodes(self) -> dict[str, AttachedNode]:
+        return {node.name: node for node in self.reached().nodes}
+
     @property
     def _common(self) -> dict[str, str]:
-        attached = self.attached
+        attached = self.reached()
         user = {"user": attached.user} if attached.user else {}
         return {**attached.connection, **user, "dbname": attached.database}
 

@@ -6,8 +6,26 @@ import os
 
 from psycopg import pq
 
-from outlast.errors import ConfigError
+from outlast.errors import ClusterError, ConfigError
+from outlast.hosts.base import Lab
+from outlast.plugins.attached import spec
 from outlast.plugins.attached.spec import AttachedSpec
+
+
+async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
+    """Return ``environment`` for a lab, with the relay open if its platform needs one. Raises OutlastError."""
+    attached = spec.attached(lab)
+    direct = environment(attached, node)  # refuses an unknown node before anything starts
+    if not attached.platform:
+        return direct
+    from outlast.plugins.attached.guarded import attached_cluster  # here: most clusters do without it
+
+    cluster = attached_cluster(lab, attached.cluster(), attached)
+    await cluster.reach()
+    # A relay accepts connections even for a server that is down, and then libpq tries no other.
+    if (node := node or await cluster.primary()) is None:
+        raise ClusterError("no node accepts writes now", hint="outlast status; or name one with --node")
+    return environment(cluster.reached(), node)
 
 
 def environment(attached: AttachedSpec, node: str | None) -> dict[str, str]:

@@ -68,7 +68,7 @@ class AttachedCluster(AttachedServers):
         from outlast.plugins.attached import session
 
         for workload in workloads:
-            session.check_relayed(workload, self.attached)
+            session.check_relayed(workload, self.attached, self.relayed_timeouts)
         await session.prepare_load(self)
         if workloads:
             self._node_names = await session.node_names(self)
@@ -110,6 +110,7 @@ class ManagedCluster(AttachedCluster):
 
     async def view(self) -> ClusterView:
         """Return what it shows now, and whether its manager is paused."""
+        await self.reach()
         shown, led = await asyncio.gather(super().view(), self._manager.leadership(), return_exceptions=True)
         if isinstance(shown, BaseException):
             raise shown
@@ -126,6 +127,7 @@ class ManagedCluster(AttachedCluster):
 
     async def leader_record(self) -> str | None:
         """Return the node that its manager wants to lead. Raises OSError when it does not answer."""
+        await self.reach()
         return (await self._manager.leadership()).leader
 
     async def switchover(self, target: str | None) -> str:

@@ -12,6 +12,7 @@ from urllib.parse import urlencode
 
 import psycopg
 
+from outlast.clock import now_ns
 from outlast.config import DrillSpec, WorkloadSpec
 from outlast.errors import AbortedError, UnavailableError
 from outlast.history.reading import live_counts
@@ -26,6 +27,7 @@ from outlast.run.load import is_probe_name
 from outlast.run.permanent_faults import needs_restrictions
 from outlast.systems import http
 from outlast.systems.base import Cluster
+from outlast.systems.remote import require_sound_route
 from outlast.workloads import WORKLOADS
 from outlast.workloads.base import OwnProgram
 
@@ -78,7 +80,9 @@ def _rate_beside_pinned(spec: WorkloadSpec, cluster: Cluster, limit: float) -> f
 
 async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
     """Await work. Once the cluster passes a limit, cancel it, let it heal, and raise AbortedError."""
-    tasks = [asyncio.create_task(work), asyncio.create_task(_watch(cluster, recordings))]
+    began_ns = now_ns()
+    watches = _watch(cluster, recordings), _watch_tunnels(cluster, began_ns)
+    tasks = [asyncio.create_task(one) for one in (work, *watches)]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     finally:
@@ -87,10 +91,18 @@ async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Corou
         await asyncio.gather(*tasks, return_exceptions=True)
     for task in done:
         task.result()
-    _check_tunnels(cluster)
+    _check_tunnels(cluster, began_ns)
 
 
-def _check_tunnels(cluster: AttachedServers) -> None:
+async def _watch_tunnels(cluster: AttachedServers, since_ns: int) -> None:
+    """Apart from ``_watch``, whose queries wait for a relay that is being replaced."""
+    while True:
+        _check_tunnels(cluster, since_ns)
+        await asyncio.sleep(EVERY_S)
+
+
+def _check_tunnels(cluster: AttachedServers, since_ns: int) -> None:
+    require_sound_route(cluster, since_ns)
     for tunnel in cluster.machines.tunnels.values():
         if tunnel.trouble:
             raise AbortedError(f"aborted: {tunnel.trouble}, which is not the cluster's fault")
@@ -99,7 +111,6 @@ def _check_tunnels(cluster: AttachedServers) -> None:
 async def _watch(cluster: AttachedServers, recordings: Path) -> None:
     limits, abort_when = cluster.attached.limits, cluster.attached.abort_when
     while True:
-        _check_tunnels(cluster)
         counts = live_counts(recordings) if recordings.exists() else ()
         _hold("limits.operations", sum(worker.ok for worker in counts), limits.operations)
         # Standbys refuse every write of the clients that are pinned to them.

@@ -8,7 +8,7 @@ import json
 import logging
 import shutil
 from collections import Counter
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -108,12 +108,15 @@ async def prepare_load(cluster: AttachedServers) -> None:
     cluster.has_schema = True
 
 
-def check_relayed(spec: WorkloadSpec, attached: AttachedSpec) -> None:
-    """Raise ConfigError for a stated timeout of connections that a relay on another machine makes for the clients."""
-    if all(machine == LOCAL for machine in attached.client_machines):
-        return
+def check_relayed(spec: WorkloadSpec, attached: AttachedSpec, working: Sequence[str] | None = None) -> None:
+    """Raise ConfigError for a stated timeout of connections that a relay on another machine makes for the clients.
+
+    working: see ``AttachedServers.relayed_timeouts``.
+    """
+    if any(machine != LOCAL for machine in attached.client_machines):
+        working = ("query",)
     for name in spec.timeouts:
-        if name != "query":
+        if working is not None and name not in working:
             raise ConfigError(
                 "cannot be set: these clients connect through a relay on another machine, which has its own",
                 key=f"workload.{spec.name}.timeouts.{name}",
@@ -148,13 +151,13 @@ async def node_names(cluster: AttachedServers) -> dict[str, str]:
                 )
     shared = Counter(addresses.values())
     names = {address: name for name, address in addresses.items() if shared[address] == 1}
-    return names | {f"{node.host}:{node.port}": node.name for node in cluster.attached.nodes}
+    return names | {f"{node.host}:{node.port}": node.name for node in cluster.reached().nodes}
 
 
 async def _verify_load(cluster: AttachedServers) -> None:
     """Raise WrongTargetError unless the nodes, and the route from each machine of clients, lead to the cluster."""
     servers = await cluster.verify()
-    if servers and (cluster.attached.clients or cluster.attached.client_machines):
+    if servers and (cluster.reached().clients or cluster.attached.client_machines):
         for dsn in await cluster.machines.client_dsns(cluster.routes()[0].dsn):
             with contextlib.suppress(psycopg.Error, OSError):  # _check_route reports a route that is down
                 await cluster.identity.verify_route(dsn, servers)

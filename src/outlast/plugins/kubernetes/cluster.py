@@ -2,49 +2,220 @@
 
 from __future__ import annotations
 
+import contextlib
+import logging
+from collections.abc import AsyncIterator, Collection, Sequence
+from dataclasses import replace
+from functools import cached_property
 from pkgutil import resolve_name
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
+from urllib.parse import urlsplit
 
 from outlast.config.cluster import ClusterSpec
+from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.guarded import AttachedCluster, ManagedCluster
+from outlast.plugins.attached.spec import AttachedNode
 from outlast.plugins.kubernetes.fault_table import FAULTS
 from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast.plugins.kubernetes.link import LOOPBACK, Destination, LinkSettings, link_of
 from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.pod_witness import PodWitness, renamed_pods
+from outlast.plugins.kubernetes.secret_passfile import SecretPassfile
 from outlast.plugins.kubernetes.spec import KubernetesSpec
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
-
+    from outlast.config import DrillSpec, WorkloadSpec
     from outlast.faults.base import Fault
     from outlast.plugins.attached.managers import PrimaryManager
+    from outlast.plugins.postgres.servers.sighting import ServerSighting
+    from outlast.workloads.config import WorkerConfig
+
+LOG: Final = logging.getLogger(__name__)
+
+RUN_MAX_S: Final = 23 * 3600
+"""The longest run that the relay's deadline allows, unless ``limits.duration`` is set."""
+DEADLINE_MARGIN_S: Final = 3600
 
 
 class KubernetesCluster(AttachedCluster):
     """Reaches its pods through the relay, and injects the faults of ``fault_table``."""
 
     attached: KubernetesSpec
+    relayed_timeouts = ("connect", "query")
 
     def __init__(
         self, lab: Lab, spec: ClusterSpec, attached: KubernetesSpec, *manager: PrimaryManager
     ) -> None:
-        self.section = attached.kubernetes
-        self.kubectl = Kubectl(self.section.context, self.section.namespace)
         super().__init__(lab, spec, attached, *manager)
+        self.section = section = attached.kubernetes
+        self.kubectl = Kubectl(section.context, section.namespace)
+        self.link = link_of(
+            LinkSettings(
+                kubectl=self.kubectl,
+                server=section.server,
+                selector=section.selector,
+                role_label=section.role_label,
+                container=section.container,
+                image=section.relay_image,
+                python=attached.python,
+                deadline_s=int(attached.limits.duration_s or RUN_MAX_S) + DEADLINE_MARGIN_S,
+            )
+        )
+        self.witnesses.append(PodWitness(attached, self.link.watch))
+        self._has_warned = False
 
     async def pods(self) -> dict[str, Pod]:
-        """Return the pods that exist now, by the names of their nodes. Cheap enough to poll."""
-        found = await self.kubectl.items("pods", self.section.selector)
-        pods = {pod.name: pod for pod in (Pod.of(one, self.section.role_label) for one in found)}
+        """Return the pods that exist now, by the names of their nodes. Cheap enough to poll. Raises KubectlError."""
+        pods = await self.link.pods()
         return {node.name: pods[node.host] for node in self.attached.nodes if node.host in pods}
 
     async def move_relay_from(self, machines: Collection[str]) -> None:
-        """Make sure that the relay runs on none of these Kubernetes nodes. Call it when a fault is prepared."""
+        """Make sure that the relay runs on none of these Kubernetes nodes. Call it when a fault is prepared.
+
+        If it has to move, clients reconnect once. Raises UnavailableError when no other node can run it.
+        """
+        await self.link.open(self._needs)
+        await self.link.move_from(machines)
+
+    async def make_way(self, targets: Sequence[str]) -> None:
+        """Move the relay off the Kubernetes nodes of some pods, unless all pods share those nodes."""
+        pods = await self.pods()
+        machines = {pods[target].node for target in targets if target in pods}
+        if {pod.node for pod in pods.values()} - {"", *machines}:
+            try:
+                await self.move_relay_from(machines)
+            except UnavailableError as error:
+                LOG.warning("warning: the relay shares a node with %s: %s", ", ".join(targets), error.message)
 
     def own_fault(self, kind: Fault) -> Fault | None:
         """Return what injects a fault into pods."""
         return resolve_name(FAULTS[kind.name])(kind, self) if kind.name in FAULTS else None
 
+    def reached(self) -> KubernetesSpec:
+        """Return the cluster with the loopback ports that lead to it, and with the Secret's password file."""
+        return self._reached
+
+    async def reach(self) -> None:
+        """Open the relay. Raises UnavailableError, except during a reservation: then connections fail instead."""
+        try:
+            await self.link.open(self._needs)
+        except UnavailableError:
+            if not self.link.is_held:
+                raise
+
+    def route_trouble(self, since_ns: int) -> str:
+        """Return how the relay has failed since a monotonic time, or that pods have changed their names."""
+        if renamed := renamed_pods(self.attached, self.link.watch.pods):
+            return f"{renamed.message}, which this run cannot follow; {renamed.hint}"
+        return self.link.trouble(since_ns)
+
+    async def look(self) -> tuple[ServerSighting, ...]:
+        """Return what every server shows now, with its address in the pod network."""
+        seen = await super().look()
+        if not self._has_warned and (renamed := renamed_pods(self.attached, self.link.watch.pods)):
+            self._has_warned = True
+            LOG.warning("warning: %s\nhint: %s", renamed.message, renamed.hint)
+        return tuple(map(self._in_pod_network, seen))
+
+    @contextlib.asynccontextmanager
+    async def reserve(self, *, faults: bool) -> AsyncIterator[None]:
+        """Reserve it for a with block. The relay is removed last."""
+        async with self.link.held(self._needs), super().reserve(faults=faults):
+            yield
+
+    def restrict(self, drill: DrillSpec) -> DrillSpec:
+        """Return the drill within ``limits``, and within the relay's deadline."""
+        if self.attached.limits.duration_s is None and drill.duration_s > RUN_MAX_S:
+            raise UnavailableError(
+                f"{drill.name} runs for longer than the relay pod's deadline of {RUN_MAX_S // 3600} h",
+                hint="set limits.duration in the cluster's file, which extends the deadline",
+            )
+        return super().restrict(drill)
+
+    async def prepare_load(self, workloads: Sequence[WorkloadSpec] = ()) -> None:
+        """Create the load's schema. First move the relay away from the primary, while no client would notice."""
+        if not self.has_schema:
+            if renamed := renamed_pods(self.attached, await self.link.pods()):
+                raise renamed
+            if self.attached.faults and (primary := await self.primary()):
+                await self.make_way([primary])
+        await super().prepare_load(workloads)
+
+    def confine(self, config: WorkerConfig) -> WorkerConfig:
+        """Return a worker's settings with the Secret's password file."""
+        return replace(super().confine(config), passfile=self._passfile.path if self._passfile else "")
+
+    @cached_property
+    def _passfile(self) -> SecretPassfile | None:
+        section = self.section
+        return (
+            self.link.passfile(section.secret, section.password_key, self.attached.user)
+            if section.secret
+            else None
+        )
+
+    @cached_property
+    def _service(self) -> Destination | None:
+        """The Service that clients use, unless the file gives them another route."""
+        is_used = self.section.service and not self.attached.clients
+        return Destination("service", self.section.service, self.section.service_port) if is_used else None
+
+    @cached_property
+    def _needs(self) -> frozenset[Destination | SecretPassfile]:
+        ports = [need for node in self.attached.nodes for need in (_server(node), _api(node))]
+        return frozenset(filter(None, (*ports, self._service, self._passfile)))
+
+    @cached_property
+    def _reached(self) -> KubernetesSpec:
+        attached, port = self.attached, self.link.port
+
+        def relayed(node: AttachedNode) -> AttachedNode:
+            api = _api(node)
+            url = urlsplit(node.api)._replace(netloc=f"{LOOPBACK}:{port(api)}").geturl() if api else ""
+            return replace(node, host=LOOPBACK, port=port(_server(node)), api=url)
+
+        return replace(
+            attached,
+            nodes=tuple(map(relayed, attached.nodes)),
+            clients=f"host={LOOPBACK} port={port(self._service)}" if self._service else attached.clients,
+            connection={
+                **attached.connection,
+                **({"passfile": self._passfile.path} if self._passfile else {}),
+            },
+        )
+
+    def _in_pod_network(self, seen: ServerSighting) -> ServerSighting:
+        node, watch = self.attached.node(seen.name), self.link.watch
+        pod, error = watch.pods.get(node.host), seen.error.rpartition(f"port {seen.port} failed: ")[2]
+        if error and watch.is_current and not watch.address(node.host):
+            state = (
+                "does not exist"
+                if pod is None
+                else "is terminating"
+                if pod.terminating
+                else f"is {pod.phase}"
+            )
+            error = ": ".join(filter(None, (f"the pod {node.host} {state}", pod and pod.waiting_reason)))
+        elif "closed the connection unexpectedly" in error:  # how the relay passes on a refusal or a timeout
+            error = (
+                "the relay cannot connect to it: the server is down, or a NetworkPolicy keeps the relay out"
+            )
+        return replace(seen, host=(pod and pod.address) or node.host, port=node.port, error=error)
+
 
 class ManagedKubernetesCluster(KubernetesCluster, ManagedCluster):
     """One whose primary Outlast can have moved."""
+
+
+def _server(node: AttachedNode) -> Destination:
+    return Destination("pod", node.host, node.port)
+
+
+def _api(node: AttachedNode) -> Destination | None:
+    url = urlsplit(node.api)
+    return (
+        Destination("pod", node.host, url.port or (443 if url.scheme == "https" else 80))
+        if node.api
+        else None
+    )

@@ -101,11 +101,15 @@ class Kubectl:
         """Return the prefix that runs a command in a pod, with this process's input."""
         return self.argv("exec", "-i", pod, *(["-c", container] if container else []), "--")
 
-    async def start(self, *arguments: str) -> asyncio.subprocess.Process:
-        """Start a call with three pipes, in a session of its own so that Ctrl-C leaves it to the clean-up."""
+    async def start(self, *arguments: str, under: Sequence[str] = ()) -> asyncio.subprocess.Process:
+        """Start a call with three pipes, in a session of its own so that Ctrl-C leaves it to the clean-up.
+
+        under: a program that runs the call.
+        """
         pipe = asyncio.subprocess.PIPE
         try:
             return await asyncio.create_subprocess_exec(
+                *under,
                 *self.argv(*arguments),
                 stdin=pipe,
                 stdout=pipe,

@@ -10,7 +10,7 @@ from pydantic.dataclasses import dataclass
 
 from outlast.config.document import kind_of
 from outlast.config.fields import STRICT, Line, Port, problem
-from outlast.plugins.attached.spec import AttachedSpec
+from outlast.plugins.attached.spec import LOCAL, AttachedSpec
 from outlast.plugins.kubernetes.fault_table import FAULTS
 
 Operator = Literal["cloudnative-pg", "zalando", "crunchy", "none"]
@@ -79,6 +79,21 @@ class KubernetesSpec(AttachedSpec):
 
     platform: ClassVar[str] = "kubernetes"
     kubernetes: KubernetesSection
+
+    def __post_init__(self) -> None:
+        for at, node in enumerate(self.nodes):
+            if node.api and not re.fullmatch(
+                r"https?://[\w.-]+(:(6[0-4]\d{3}|[1-5]\d{4}|[1-9]\d{0,3}))?(/\S*)?", node.api
+            ):
+                raise problem("must be a URL, as in http://POD:8008", "nodes", at, "api")
+        if self.kubernetes.secret and "passfile" in self.connection:
+            raise problem("does not go together with kubernetes.secret", "connection", "passfile")
+        if self.connection.get("sslmode") == "verify-full":
+            reason = "cannot be verify-full, because connections go to the relay's port on this machine"
+            raise problem(reason, "connection", "sslmode", hint="verify-ca checks the certificate's issuer")
+        if not self.clients and set(self.client_machines) - {LOCAL}:
+            raise problem("needs `clients`: only this machine can use the relay", "client_machines")
+        AttachedSpec.__post_init__(self)
 
     @property
     def offered_faults(self) -> tuple[str, ...]:

@@ -1,0 +1,314 @@
+"""This process's way into a cluster's pod network: loopback ports that lead through the relay to pods and Services.
+
+The link runs in a thread of its own. So it outlasts event loops, and serves clients that block theirs, as tests do.
+The ports stay the same for the life of the process, whatever happens to pods and relays.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import atexit
+import contextlib
+import os
+import socket
+import threading
+import time
+from collections.abc import AsyncIterator, Collection, Coroutine, Mapping
+from dataclasses import dataclass
+from functools import cache, partial
+from typing import Any, Final, Literal, TypeVar
+
+from outlast.clock import now_ns
+from outlast.errors import UnavailableError
+from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.pod_watch import PodWatch
+from outlast.plugins.kubernetes.relay_manifest import RelayPlan
+from outlast.plugins.kubernetes.relay_pod import RelayPod, delete_ended_relays
+from outlast.plugins.kubernetes.secret_passfile import SecretPassfile
+from outlast.plugins.kubernetes.service_address import service_address
+from outlast.plugins.postgres.servers.dsn import TCP_USER_TIMEOUT_MS
+
+LOOPBACK: Final = "127.0.0.1"
+IDLE_S: Final = 30.0
+"""A link that nothing has used for so long is closed, as in the web interface."""
+RETRY_S: Final = 2.0
+TICK_S: Final = 0.1
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LinkSettings:
+    """What decides on a link. Clusters with equal settings share one. See ``KubernetesSection`` and ``RelayPlan``."""
+
+    kubectl: Kubectl
+    server: str
+    selector: str
+    role_label: str
+    container: str
+    image: str
+    python: str
+    deadline_s: int
+
+
+@dataclass(frozen=True, slots=True)
+class Destination:
+    """A port of a pod or a Service."""
+
+    kind: Literal["pod", "service"]
+    name: str
+    port: int
+
+
+@cache
+def _loop() -> asyncio.AbstractEventLoop:
+    loop = asyncio.new_event_loop()
+    threading.Thread(target=loop.run_forever, name="outlast-relay", daemon=True).start()
+    return loop
+
+
+async def _in_thread(work: Coroutine[Any, Any, T]) -> T:
+    return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, _loop()))
+
+
+class Link:
+    """Opens when it is first needed. It closes when its last holder leaves, when it is idle, and at exit."""
+
+    def __init__(self, settings: LinkSettings) -> None:
+        self._settings, self._kubectl = settings, settings.kubectl
+        self.watch = PodWatch(self._kubectl, {"labelSelector": settings.selector}, settings.role_label)
+        self._incidents: list[tuple[int, str]] = []
+        self._sockets: dict[Destination, socket.socket] = {}
+        self._served: set[Destination] = set()
+        self._passfiles: dict[tuple[str, str, str], SecretPassfile] = {}
+        self._services: dict[Destination, str] = {}
+        self._prepared: set[Destination | SecretPassfile] = set()
+        self._hidden: dict[str, str] = {}
+        self._relay: RelayPod | None = None
+        self._avoided: Collection[str] = ()
+        self._suspect: Collection[str] = ()
+        self._starting: asyncio.Task[None] | None = None
+        self._failed_at = 0.0
+        self._following: asyncio.Task[None] | None = None
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._removals: set[asyncio.Task[None]] = set()
+        self._closing = asyncio.Lock()
+        self._holders, self._used_at = 0, 0.0
+
+    @property
+    def is_held(self) -> bool:
+        """Whether a command has reserved the cluster."""
+        return self._holders > 0
+
+    @property
+    def relay_node(self) -> str:
+        """The Kubernetes node of the relay, or ""."""
+        return relay.node if (relay := self._relay) else ""
+
+    def trouble(self, since_ns: int) -> str:
+        """Return the first loss or stall since a monotonic time, or ""."""
+        return next((what for at_ns, what in self._incidents if at_ns >= since_ns), "")
+
+    def port(self, destination: Destination) -> int:
+        """Return the loopback port that leads to a destination while the link is open."""
+        if destination not in self._sockets:
+            # asyncio sets TCP_NODELAY only on sockets that name their protocol.
+            listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP)
+            listener.bind((LOOPBACK, 0))
+            self._sockets[destination] = listener
+        return int(self._sockets[destination].getsockname()[1])
+
+    def passfile(self, secret: str, key: str, user: str) -> SecretPassfile:
+        """Return the file that holds a Secret's password while the link is open."""
+        return self._passfiles.setdefault((secret, key, user), SecretPassfile(secret, key, user))
+
+    async def open(self, needs: Collection[Destination | SecretPassfile]) -> None:
+        """Make ports and password files work, with a new relay if the last was lost. Raises UnavailableError."""
+        self._used_at = time.monotonic()
+        if self._relay is None or not self._prepared.issuperset(needs):
+            await _in_thread(self._open(needs))
+
+    @contextlib.asynccontextmanager
+    async def held(self, needs: Collection[Destination | SecretPassfile]) -> AsyncIterator[None]:
+        """Keep it open for a with block. Raises UnavailableError."""
+        await self.open(needs)
+        self._holders += 1
+        try:
+            yield
+        finally:
+            self._holders -= 1
+            if not self._holders:
+                await asyncio.shield(_in_thread(self._close()))
+
+    async def pods(self) -> Mapping[str, Pod]:
+        """Return the cluster's pods by name. It needs no relay. Raises UnavailableError."""
+        self._used_at = time.monotonic()
+        return self.watch.pods if self.watch.is_current else await _in_thread(self._pods())
+
+    async def move_from(self, nodes: Collection[str]) -> None:
+        """Keep relays off these nodes. The connections of one that is there end. Raises UnavailableError."""
+        await _in_thread(self._move_from(nodes))
+
+    async def _pods(self) -> Mapping[str, Pod]:
+        async with self._closing:
+            if self._following is None:
+                await self._check_server()
+                self._following = self._spawn(self.watch.follow(self._note))
+                self._spawn(self._supervise())
+                atexit.register(self._close_at_exit)
+        return await self.watch.current()
+
+    async def _check_server(self) -> None:
+        expected = self._settings.server
+        if expected and (server := await self._kubectl.server()) != expected:
+            raise UnavailableError(
+                f"the context {self._kubectl.context} now leads to {server}, not to the attached {expected}",
+                hint="check KUBECONFIG; if the cluster has moved, correct kubernetes.server in its file",
+            )
+
+    async def _open(self, needs: Collection[Destination | SecretPassfile]) -> None:
+        await self._pods()
+        # First what can be refused without creating a pod.
+        new = [need for need in needs if need not in self._prepared]
+        for failure in await asyncio.gather(*map(self._prepare, new), return_exceptions=True):
+            if failure is not None:
+                raise failure
+        await self._relayed()
+        await self.watch.current()  # by now a refusal of the watch has arrived
+
+    async def _prepare(self, need: Destination | SecretPassfile) -> None:
+        if isinstance(need, SecretPassfile):
+            await need.read(self._kubectl)
+            self._hide("PGPASSWORD")  # libpq would prefer it to the Secret, and send it to this cluster
+        else:
+            self._hide("PGHOSTADDR")
+            if need.kind == "service":
+                self._services[need] = await service_address(self._kubectl, need.name, need.port)
+            self.port(need)
+            if need not in self._served:
+                self._served.add(need)
+                await asyncio.start_server(partial(self._accept, need), sock=self._sockets[need])
+        self._prepared.add(need)
+
+    def _note(self, trouble: str) -> None:
+        self._incidents.append((now_ns(), f"{trouble}, which is not the database's fault"))
+
+    def _hide(self, variable: str) -> None:
+        if variable in os.environ:
+            self._hidden[variable] = os.environ.pop(variable)
+
+    async def _relayed(self) -> RelayPod:
+        """Return the relay, after starting one if there is none. Callers share an attempt, and its failure."""
+        while self._relay is None:
+            starting = self._starting
+            if starting is None or (starting.done() and time.monotonic() - self._failed_at > RETRY_S):
+                starting = self._starting = self._spawn(self._start())
+            await asyncio.wait([starting])
+            if starting.cancelled():
+                raise UnavailableError("the relay was closed while it started")
+            starting.result()
+        return self._relay
+
+    async def _start(self) -> None:
+        """Start a relay, and only then remove the one that it replaces."""
+        settings = self._settings
+        try:
+            pods = sorted((await self.watch.current()).values(), key=lambda pod: (not pod.ready, pod.name))
+            if not pods:
+                raise UnavailableError(
+                    f"the namespace {self._kubectl.namespace} has no pod with the labels {settings.selector}",
+                    hint="check kubernetes.selector in the cluster's file",
+                )
+            if not self.is_held:
+                self._spawn(delete_ended_relays(self._kubectl))
+            plan = RelayPlan(
+                pods=pods,
+                container=settings.container,
+                image=settings.image,
+                python=settings.python,
+                deadline_s=settings.deadline_s,
+                never_on=(*self._avoided, *self._suspect),
+            )
+            relay = await RelayPod.start(self._kubectl, plan)
+        except UnavailableError:
+            self._failed_at = time.monotonic()
+            raise
+        finally:
+            self._suspect = ()
+        relay.tunnel.report = self._note
+        self._replace(relay)
+        self._starting = None
+
+    def _replace(self, relay: RelayPod | None) -> None:
+        old, self._relay = self._relay, relay
+        if old is not None:
+            self._removals.add(removal := asyncio.create_task(old.close()))
+            removal.add_done_callback(self._removals.discard)
+
+    async def _move_from(self, nodes: Collection[str]) -> None:
+        before, self._avoided = self._avoided, tuple(nodes)
+        try:
+            if (await self._relayed()).node in nodes:
+                await self._start()
+                await asyncio.gather(*map(asyncio.shield, self._removals))
+        except UnavailableError:
+            self._avoided = before
+            raise
+
+    async def _accept(
+        self, to: Destination, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
+        with contextlib.closing(writer), contextlib.suppress(UnavailableError):  # the client sees it closed
+            if to in self._prepared:
+                relay = await self._relayed()
+                if to.kind == "pod":
+                    await self.watch.current()
+                if address := self._services[to] if to.kind == "service" else self.watch.address(to.name):
+                    await relay.tunnel.carry(address, to.port, TCP_USER_TIMEOUT_MS, reader, writer)
+
+    async def _supervise(self) -> None:
+        """Drop a relay that is lost, so that the next connection starts another. Close the link once it is idle."""
+        while time.monotonic() - self._used_at < IDLE_S:
+            relay = self._relay
+            if relay is not None and relay.tunnel.is_lost:
+                # Its node may be down, which the scheduler takes most of a minute to learn.
+                if {pod.node for pod in self.watch.pods.values()} - {"", relay.node, *self._avoided}:
+                    self._suspect = (relay.node,)
+                self._replace(None)
+            is_starting = self._starting is not None and not self._starting.done()
+            if self.is_held or is_starting or (relay is not None and relay.tunnel.is_in_use):
+                self._used_at = time.monotonic()
+            await asyncio.sleep(TICK_S)
+        await self._close()
+
+    async def _close(self) -> None:
+        async with self._closing:
+            for need in self._prepared:
+                if isinstance(need, SecretPassfile):
+                    need.clear()
+            self._prepared.clear()
+            tasks = self._tasks - {asyncio.current_task()}
+            for task in tasks:
+                task.cancel()
+            self._replace(None)
+            await asyncio.gather(*tasks, *self._removals, return_exceptions=True)
+            self._following, self._starting, self._avoided = None, None, ()
+            os.environ.update(self._hidden)
+            self._hidden.clear()
+            atexit.unregister(self._close_at_exit)
+
+    def _close_at_exit(self) -> None:
+        with contextlib.suppress(KeyboardInterrupt):  # the pod is deleted without this process, too
+            asyncio.run_coroutine_threadsafe(self._close(), _loop()).result()
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        self._tasks.add(task := asyncio.create_task(work))
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+
+@cache
+def link_of(settings: LinkSettings) -> Link:
+    """Return this process's link for some settings."""
+    return Link(settings)

@@ -1,0 +1,47 @@
+"""Checks that the nodes of an attached cluster are still its pods, and that connections lead to those pods."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from outlast.errors import HostError
+from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
+from outlast.plugins.kubernetes.kubectl import KubectlError
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.pod_watch import PodWatch
+from outlast.plugins.kubernetes.spec import KubernetesSpec
+
+
+class PodWitness:
+    """See ``identity.Witness``. It asks the API server anew, because a watch can fall behind unnoticed."""
+
+    def __init__(self, attached: KubernetesSpec, watch: PodWatch) -> None:
+        self._attached, self._watch = attached, watch
+
+    async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
+        """Raise WrongTargetError if a server answered at an address that is not its pod's. Raises HostError."""
+        try:
+            listed, _version = await self._watch.listed()
+        except KubectlError as error:
+            raise HostError(f"the pods cannot be verified: {error.message}", hint=error.hint) from error
+        for node in sorted(servers):
+            name = self._attached.node(node).host
+            pod, dialled = listed.get(name), self._watch.address(name)
+            if dialled and (pod is None or pod.address != dialled):
+                raise WrongTargetError(
+                    f"{node} answered at {dialled}, which is no longer the address of the pod {name}",
+                    hint="try again once the pod is running",
+                )
+
+
+def renamed_pods(attached: KubernetesSpec, pods: Mapping[str, Pod]) -> WrongTargetError | None:
+    """Return the error for nodes whose pods were replaced by pods of other names, or None."""
+    known = {node.host for node in attached.nodes}
+    gone, new = sorted(known - pods.keys()), sorted(pods.keys() - known)
+    if not gone or not new:
+        return None
+    source = f"k8s://{attached.kubernetes.namespace}/{attached.kubernetes.resource or attached.scope or attached.name}"
+    return WrongTargetError(
+        f"{attached.name} no longer has the pod {', '.join(gone)}, and has the new pod {', '.join(new)}",
+        hint=f"attach it again: outlast attach {source}",
+    )

@@ -1,0 +1,162 @@
+"""The relay's pod as a document: unprivileged, selected by nothing, and short-lived."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+from outlast.plugins.kubernetes.pod import Pod
+
+RELAY_LABEL: Final = "outlast-relay"
+PUBLIC_IMAGE: Final = "docker.io/library/python:3.13-alpine"
+OLD_PYTHON_EXIT: Final = 39
+UNUSED_S: Final = 45
+"""The pod ends when no relay has run in it for so long."""
+NOBODY: Final = 65534
+
+USUAL_SIZE: Final = {
+    "requests": {"cpu": "50m", "memory": "64Mi"},
+    "limits": {"cpu": "500m", "memory": "128Mi"},
+}
+SMALL_SIZE: Final = {
+    "requests": {"cpu": "100m", "memory": "64Mi"},
+    "limits": {"cpu": "100m", "memory": "64Mi"},
+}
+"""For a quota or a LimitRange that refuses the usual size."""
+
+_MAIN: Final = f"""
+import os, signal, sys, time
+if sys.version_info < (3, 9):
+    sys.exit({OLD_PYTHON_EXIT})
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+used = time.monotonic()
+while time.monotonic() - used < {UNUSED_S}:
+    time.sleep(1)
+    if sum(name.isdigit() for name in os.listdir("/proc")) > 1:
+        used = time.monotonic()
+"""
+_ANNOTATIONS: Final = {
+    "kubernetes.io/description": "Carries the connections of one Outlast command, which deletes it.",
+    "linkerd.io/inject": "disabled",
+    "consul.hashicorp.com/connect-inject": "false",
+    "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
+    "karpenter.sh/do-not-disrupt": "true",
+}
+_LABELS: Final = {
+    RELAY_LABEL: "true",
+    "sidecar.istio.io/inject": "false",
+    "kuma.io/sidecar-injection": "disabled",
+}
+_FINDS_PYTHON: Final = ("PATH", "LD_LIBRARY_PATH")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RelayPlan:
+    """One attempt to start a relay.
+
+    Attributes:
+        pods: The database pods. The first lends its pull secrets, tolerations and user.
+        image: "" for the image of the database's container.
+        never_on: Kubernetes nodes that it must not run on.
+        only_on: If any, the nodes of which it must run on one.
+    """
+
+    pods: Sequence[Pod]
+    container: str
+    image: str
+    python: str
+    deadline_s: int
+    never_on: Collection[str] = ()
+    only_on: Collection[str] = ()
+    is_small: bool = False
+
+    @property
+    def image_name(self) -> str:
+        """The image that it runs."""
+        return self.image or self.pods[0].container(self.container)["image"]
+
+    @property
+    def database_nodes(self) -> set[str]:
+        """The nodes that it may use and that run a database pod, so have its image."""
+        return {pod.node for pod in self.pods} - {"", *self.never_on}
+
+
+def relay_manifest(name: str, plan: RelayPlan) -> dict[str, Any]:
+    """Return a pod that Pod Security's level ``restricted`` admits."""
+    model, database = plan.pods[0].document["spec"], plan.pods[0].container(plan.container)
+    # OpenShift admits only the users of the namespace's range, which the database's user is in.
+    users = [(owner.get("securityContext") or {}).get("runAsUser") for owner in (database, model)]
+    container = {
+        "name": "relay",
+        "image": plan.image_name,
+        "imagePullPolicy": "IfNotPresent" if plan.image else database.get("imagePullPolicy", "IfNotPresent"),
+        "command": [plan.python, "-I", "-S", "-B", "-c", _MAIN],
+        "workingDir": "/",
+        "env": [
+            one
+            for one in database.get("env", ())
+            if not plan.image and one["name"] in _FINDS_PYTHON and "value" in one
+        ],
+        "resources": SMALL_SIZE if plan.is_small else USUAL_SIZE,
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+        "securityContext": {
+            "allowPrivilegeEscalation": False,
+            "readOnlyRootFilesystem": True,
+            "capabilities": {"drop": ["ALL"]},
+        },
+    }
+    spec = {
+        "containers": [container],
+        "restartPolicy": "Never",
+        "activeDeadlineSeconds": plan.deadline_s,
+        "terminationGracePeriodSeconds": 1,
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+        "securityContext": {
+            "runAsNonRoot": True,
+            "runAsUser": next(filter(None, users), NOBODY),
+            "seccompProfile": {"type": "RuntimeDefault"},
+        },
+        "imagePullSecrets": model.get("imagePullSecrets", []),
+        "tolerations": model.get("tolerations", []),
+        "affinity": {"nodeAffinity": _node_affinity(plan)},
+    }
+    metadata = {"name": name, "labels": _LABELS, "annotations": _ANNOTATIONS}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+
+
+def _node_affinity(plan: RelayPlan) -> dict[str, Any]:
+    """Prefer a node without the primary, and then one without any database pod."""
+    primaries = {pod.node for pod in plan.pods if pod.node and _is_labelled_primary(pod)}
+    affinity: dict[str, Any] = {
+        "preferredDuringSchedulingIgnoredDuringExecution": [
+            {"weight": weight, "preference": _term("NotIn", nodes)}
+            for weight, nodes in ((100, primaries), (50, plan.database_nodes))
+            if nodes
+        ]
+    }
+    terms = [_term("In", [node]) for node in sorted(plan.only_on)]
+    if terms or plan.never_on:
+        affinity["requiredDuringSchedulingIgnoredDuringExecution"] = {
+            "nodeSelectorTerms": terms or [_term("NotIn", plan.never_on)]
+        }
+    return affinity
+
+
+def _term(operator: str, nodes: Collection[str]) -> Mapping[str, Any]:
+    """Return a term on nodes' names. A requirement on a field takes only one value."""
+    return {
+        "matchFields": [
+            {"key": "metadata.name", "operator": operator, "values": [node]} for node in sorted(nodes)
+        ]
+    }
+
+
+def _is_labelled_primary(pod: Pod) -> bool:
+    roles = (
+        [pod.role]
+        if pod.role
+        else [value for key, value in pod.labels.items() if key.lower().endswith("role")]
+    )
+    return any(role in ("primary", "master", "leader") for role in roles)

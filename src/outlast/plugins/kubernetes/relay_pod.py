@@ -1,0 +1,228 @@
+"""Starts the relay's pod, and deletes it however Outlast ends."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import secrets
+import subprocess
+from dataclasses import replace
+from typing import Final
+
+from outlast.errors import HostError, UnavailableError
+from outlast.hosts.attached.transport import MachineAccess
+from outlast.hosts.attached.tunnel import Tunnel
+from outlast.pace import scaled
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.pod_watch import PodWatch
+from outlast.plugins.kubernetes.relay_manifest import (
+    OLD_PYTHON_EXIT,
+    PUBLIC_IMAGE,
+    RELAY_LABEL,
+    RelayPlan,
+    relay_manifest,
+)
+
+LOG: Final = logging.getLogger(__name__)
+
+START_TIMEOUT_S: Final = 45.0
+PULL_PATIENCE_S: Final = 5.0
+"""How long the database's image may take on a node without a database pod, before a node that has it is tried."""
+SCHEDULE_TIMEOUT_S: Final = 10.0
+DELETE_TIMEOUT_S: Final = 8.0
+
+_IMAGE_HINT: Final = (
+    "name an image with Python 3.9 or newer that the cluster can pull: "
+    "outlast attach --relay-image IMAGE, or kubernetes.relay_image in the cluster's file"
+)
+_NEVER_STARTS: Final = ("ErrImage", "ImagePullBackOff", "InvalidImageName", "CreateContainer", "RunContainer")
+_REAPER: Final = """
+exec 3<&0
+{
+    read -r order || { "$@" >/dev/null; sleep 3; }
+    tries=24
+    until [ "$order" = dismiss ] || "$@" >/dev/null; do
+        [ "$((tries -= 1))" -gt 0 ] || exit
+        sleep 5
+    done
+    echo done
+} <&3 &
+"""
+"""Runs its arguments on a line of input. Without one Outlast was killed, perhaps while it was creating the pod.
+
+It is orphaned, so that killing Outlast's descendants misses it.
+"""
+
+
+class RelayStartError(UnavailableError):
+    """The relay's pod did not start. lacks_python: the image is the reason, so another node would not help."""
+
+    def __init__(self, message: str, *, hint: str | None = None, lacks_python: bool = False) -> None:
+        super().__init__(message, hint=hint)
+        self.lacks_python = lacks_python
+
+
+class RelayPod:
+    """One pod, and the tunnel through it. node: the Kubernetes node that it runs on."""
+
+    tunnel: Tunnel
+
+    def __init__(self, kubectl: Kubectl) -> None:
+        self._kubectl, self._may_exist = kubectl, True
+        self.name, self.node = f"{RELAY_LABEL}-{secrets.token_hex(4)}", ""
+        delete = (
+            "delete",
+            "pod",
+            self.name,
+            "--ignore-not-found",
+            "--wait=false",
+            "--grace-period=0",
+            "--force",
+        )
+        self._reaper = subprocess.Popen(
+            ["sh", "-c", _REAPER, "sh", *kubectl.argv(*delete, "--request-timeout=10s")],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+            bufsize=0,
+        )
+
+    @classmethod
+    async def start(cls, kubectl: Kubectl, plan: RelayPlan) -> RelayPod:
+        """Start a relay, with another size, node or image where the first will not do. Raises UnavailableError."""
+        try:
+            return await cls._attempt(kubectl, plan)
+        except KubectlError as error:
+            is_too_big = error.failure is KubectlFailure.QUOTA or " per Container is " in error.detail
+            if plan.is_small or not is_too_big:
+                message = f"cannot start the relay pod: {error.message}"
+                raise KubectlError(error.failure, message, detail=error.detail, hint=error.hint) from error
+            plan = replace(plan, is_small=True)
+        except RelayStartError as error:
+            if error.lacks_python and not plan.image:
+                plan = replace(plan, image=PUBLIC_IMAGE, python="python3", only_on=())
+            elif _has_fallback_nodes(plan):
+                plan = replace(plan, only_on=plan.database_nodes)
+            else:
+                raise
+        return await cls.start(kubectl, plan)
+
+    async def close(self) -> None:
+        """End the tunnel and delete the pod. If that takes too long, it goes on in the background."""
+        if hasattr(self, "tunnel"):
+            await self.tunnel.close()
+        if not await self._reap():
+            LOG.warning(
+                "warning: the relay pod %s is not deleted yet; it stops by itself, and deletion is retried for "
+                "two minutes\nhint: %s",
+                *(self.name, " ".join(self._kubectl.argv("delete", "pod", self.name))),
+            )
+
+    async def _reap(self) -> bool:
+        """Have the reaper delete the pod now, and return whether it did in time."""
+        with self._reaper as reaper, contextlib.suppress(BrokenPipeError, TimeoutError):
+            assert reaper.stdin is not None and reaper.stdout is not None
+            reaper.stdin.write(b"delete\n" if self._may_exist else b"dismiss\n")
+            answered, loop = asyncio.Event(), asyncio.get_running_loop()
+            loop.add_reader(reaper.stdout, answered.set)
+            try:
+                await asyncio.wait_for(answered.wait(), scaled(DELETE_TIMEOUT_S))
+            finally:
+                loop.remove_reader(reaper.stdout)
+            return bool(reaper.stdout.readline())
+        return False
+
+    @classmethod
+    async def _attempt(cls, kubectl: Kubectl, plan: RelayPlan) -> RelayPod:
+        relay = cls(kubectl)
+        LOG.warning(
+            "note: starting the temporary relay pod %s/%s (%s)",
+            kubectl.namespace,
+            relay.name,
+            plan.image_name,
+        )
+        try:
+            await relay._create(plan)
+            relay.node = (await relay._running(plan)).node
+            await relay._enter(plan)
+        except BaseException:
+            await relay.close()
+            raise
+        return relay
+
+    async def _create(self, plan: RelayPlan) -> None:
+        try:
+            await self._kubectl.create(relay_manifest(self.name, plan))
+        except KubectlError as error:
+            self._may_exist = error.failure in (KubectlFailure.UNREACHABLE, KubectlFailure.OTHER)
+            raise
+
+    async def _running(self, plan: RelayPlan) -> Pod:
+        watch = PodWatch(self._kubectl, {"fieldSelector": f"metadata.name={self.name}"})
+        following, began = asyncio.create_task(watch.follow()), asyncio.get_running_loop().time()
+        try:
+            while (pod := (await watch.current()).get(self.name)) is not None:
+                if pod.phase == "Running":
+                    return pod
+                if pod.phase != "Pending" or pod.waiting_reason.startswith(_NEVER_STARTS):
+                    raise _not_started(pod, plan)
+                try:
+                    async with asyncio.timeout_at(began + scaled(_patience_s(pod, plan))):
+                        await watch.change()
+                except TimeoutError:
+                    raise _not_started(pod, plan) from None
+            raise RelayStartError(f"the relay pod {self.name} was deleted while it started")
+        finally:
+            following.cancel()
+            await asyncio.wait([following])
+
+    async def _enter(self, plan: RelayPlan) -> None:
+        access = MachineAccess(self._kubectl.exec_argv(self.name, "relay"), plan.python)
+        try:
+            self.tunnel = await Tunnel.open(f"the relay pod {self.name}", access)
+        except HostError as error:
+            refusal = self._kubectl.error(("exec", self.name), error.message.rpartition("did not start: ")[2])
+            if refusal.failure is not KubectlFailure.OTHER:
+                raise refusal from error
+            raise RelayStartError(
+                error.message, hint=_IMAGE_HINT, lacks_python="Python" in error.message
+            ) from error
+
+
+async def delete_ended_relays(kubectl: Kubectl) -> None:
+    """Delete the relay pods that stopped by themselves, as after a laptop lost its network."""
+    with contextlib.suppress(KubectlError):  # the relay's own start reports what is wrong
+        selectors = (f"--selector={RELAY_LABEL}=true", "--field-selector=status.phase=Succeeded")
+        await kubectl.run("delete", "pods", *selectors, "--wait=false")
+
+
+def _has_fallback_nodes(plan: RelayPlan) -> bool:
+    return not plan.image and not plan.only_on and bool(plan.database_nodes)
+
+
+def _patience_s(pod: Pod, plan: RelayPlan) -> float:
+    if not pod.node:
+        return SCHEDULE_TIMEOUT_S
+    is_pulling = _has_fallback_nodes(plan) and pod.node not in plan.database_nodes
+    return PULL_PATIENCE_S if is_pulling else START_TIMEOUT_S
+
+
+def _not_started(pod: Pod, plan: RelayPlan) -> RelayStartError:
+    reason = pod.waiting_reason or "Kubernetes gives no reason"
+    states = [one["state"] for one in pod.document["status"].get("containerStatuses", ())]
+    is_old = any(state.get("terminated", {}).get("exitCode") == OLD_PYTHON_EXIT for state in states)
+    if is_old or ("executable file" in reason and "not found" in reason) or "no such file" in reason:
+        message = f"the relay's image {plan.image_name} has no {plan.python} of version 3.9 or newer"
+        return RelayStartError(message, hint=_IMAGE_HINT, lacks_python=True)
+    if "Image" in reason.partition(":")[0]:
+        return RelayStartError(
+            f"the relay's image {plan.image_name} cannot be pulled: {reason}", hint=_IMAGE_HINT
+        )
+    state = "stays Pending" if pod.phase == "Pending" else "ended at once"
+    return RelayStartError(
+        f"the relay pod {state}: {reason}",
+        hint=f"see kubectl get events --field-selector involvedObject.name={pod.name}",
+    )

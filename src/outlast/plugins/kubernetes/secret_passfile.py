@@ -1,0 +1,58 @@
+"""The password of a Secret as a libpq password file that exists only in this process's memory."""
+
+from __future__ import annotations
+
+import base64
+import os
+import re
+from functools import cached_property
+
+from outlast.errors import UnavailableError
+from outlast.plugins.kubernetes.kubectl import Kubectl
+
+
+class SecretPassfile:
+    """Empty until ``read`` and after ``clear``. user: whose password it is; "" for whoever connects."""
+
+    def __init__(self, secret: str, key: str, user: str) -> None:
+        self._secret, self._key, self._user = secret, key, user
+
+    @property
+    def path(self) -> str:
+        """Where this user's programs can open it, as long as this process lives."""
+        return f"/proc/{os.getpid()}/fd/{self._descriptor}"
+
+    async def read(self, kubectl: Kubectl) -> None:
+        """Fill it from the Secret. Raises UnavailableError."""
+        where = f"{kubectl.namespace}/{self._secret}"
+        secret = await kubectl.find("secret", self._secret)
+        if secret is None:
+            raise UnavailableError(
+                f"the Secret {where}, which holds the database's password, does not exist",
+                hint="correct kubernetes.secret in the cluster's file, and attach that again",
+            )
+        data = secret.get("data") or {}
+        if self._key not in data:
+            raise UnavailableError(
+                f"the Secret {where} has no key {self._key}; it has {', '.join(sorted(data)) or 'none'}",
+                hint="correct kubernetes.password_key in the cluster's file, and attach that again",
+            )
+        password = base64.b64decode(data[self._key]).rstrip(b"\r\n")
+        if re.search(rb"[\n\0]", password):
+            raise UnavailableError(
+                f"the key {self._key} of the Secret {where} has several lines, so is not a password"
+            )
+        user, password = (re.sub(rb"[:\\]", rb"\\\g<0>", field) for field in (self._user.encode(), password))
+        line = b"*:*:*:%b:%b\n" % (user or b"*", password)
+        os.pwrite(self._descriptor, line, 0)
+        os.ftruncate(self._descriptor, len(line))
+
+    def clear(self) -> None:
+        """Forget the password."""
+        os.ftruncate(self._descriptor, 0)
+
+    @cached_property
+    def _descriptor(self) -> int:
+        descriptor = os.memfd_create("outlast-passfile")
+        os.fchmod(descriptor, 0o600)
+        return descriptor

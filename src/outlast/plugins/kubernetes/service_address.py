@@ -1,0 +1,34 @@
+"""The address of a Service, found without the cluster's DNS."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.errors import UnavailableError
+from outlast.plugins.kubernetes.kubectl import Kubectl
+
+_HINT: Final = "correct kubernetes.service in the cluster's file, or remove it so that clients try each pod"
+
+
+async def service_address(kubectl: Kubectl, name: str, port: int) -> str:
+    """Return an address that stays the same when the primary moves. Raises UnavailableError."""
+    what = f"the Service {kubectl.namespace}/{name}"
+    service = await kubectl.find("service", name)
+    if service is None:
+        raise UnavailableError(f"{what} does not exist", hint=_HINT)
+    ports = [one["port"] for one in service["spec"].get("ports") or ()]
+    if ports and port not in ports:
+        raise UnavailableError(
+            f"{what} has no port {port}; it has {', '.join(map(str, ports))}",
+            hint="correct kubernetes.service_port in the cluster's file",
+        )
+    if (address := service["spec"].get("clusterIP", "None")) != "None":
+        return str(address)
+    # Crunchy's primary Service is headless, and its one endpoint is the address of another Service.
+    subsets = (await kubectl.find("endpoints", name) or {}).get("subsets") or ()
+    addresses = [one["ip"] for subset in subsets for one in subset.get("addresses") or ()]
+    if len(addresses) == 1 and any(
+        one["spec"].get("clusterIP") == addresses[0] for one in await kubectl.items("services")
+    ):
+        return str(addresses[0])
+    raise UnavailableError(f"{what} has no address of its own that follows the primary", hint=_HINT)
