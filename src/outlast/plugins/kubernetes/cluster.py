@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import logging
 from collections.abc import AsyncIterator, Collection, Sequence
@@ -16,6 +17,7 @@ from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.guarded import AttachedCluster, ManagedCluster
 from outlast.plugins.attached.spec import AttachedNode
+from outlast.plugins.kubernetes.ephemeral import USES, EphemeralAgents
 from outlast.plugins.kubernetes.fault_table import FAULTS
 from outlast.plugins.kubernetes.kubectl import Kubectl
 from outlast.plugins.kubernetes.link import LOOPBACK, Destination, LinkSettings, link_of
@@ -28,6 +30,7 @@ if TYPE_CHECKING:
     from outlast.config import DrillSpec, WorkloadSpec
     from outlast.faults.base import Fault
     from outlast.plugins.attached.managers import PrimaryManager
+    from outlast.plugins.kubernetes.relay_manifest import RelayPlan
     from outlast.plugins.postgres.servers.sighting import ServerSighting
     from outlast.workloads.config import WorkerConfig
 
@@ -65,6 +68,11 @@ class KubernetesCluster(AttachedCluster):
         self.witnesses.append(PodWitness(attached, self.link.watch))
         self._has_warned = False
 
+    @cached_property
+    def ephemeral(self) -> EphemeralAgents:
+        """The agents in its pods' ephemeral containers; a reservation ends them."""
+        return EphemeralAgents(self)
+
     async def pods(self) -> dict[str, Pod]:
         """Return the pods that exist now, by the names of their nodes. Cheap enough to poll. Raises KubectlError."""
         pods = await self.link.pods()
@@ -77,6 +85,11 @@ class KubernetesCluster(AttachedCluster):
         """
         await self.link.open(self._needs)
         await self.link.move_from(machines)
+
+    async def relay_plan(self) -> RelayPlan:
+        """Return how the relay was started, for other containers that need Python. Raises UnavailableError."""
+        await self.link.open(self._needs)
+        return await self.link.relay_plan()
 
     async def make_way(self, targets: Sequence[str]) -> None:
         """Move the relay off the Kubernetes nodes of some pods, unless all pods share those nodes."""
@@ -122,7 +135,13 @@ class KubernetesCluster(AttachedCluster):
     async def reserve(self, *, faults: bool) -> AsyncIterator[None]:
         """Reserve it for a with block. The relay is removed last."""
         async with self.link.held(self._needs), super().reserve(faults=faults):
-            yield
+            if faults:
+                own = USES.keys() - self.attached.hooks.keys()
+                await self.ephemeral.survey(*(USES[name] for name in self.attached.faults if name in own))
+            try:
+                yield
+            finally:
+                await asyncio.shield(self.ephemeral.close())
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
         """Return the drill within ``limits``, and within the relay's deadline."""

@@ -9,6 +9,10 @@ FAULTS: Final[Mapping[str, str]] = {
     "node_drain": "outlast.plugins.kubernetes.pod_faults:as_registered",
     "pod_delete": "outlast.plugins.kubernetes.pod_faults:as_registered",
     "pod_evict": "outlast.plugins.kubernetes.pod_faults:as_registered",
+    "net_blackhole": "outlast.plugins.kubernetes.pod_cut:PodCut",
+    "net_partition": "outlast.plugins.kubernetes.policy_cut:pod_partition",
+    "process_kill": "outlast.plugins.kubernetes.pod_signal:PodSignal",
+    "process_pause": "outlast.plugins.kubernetes.pod_signal:PodSignal",
 }
 """By name, ``module:Class`` of a ``Fault`` that is called with the registry's fault and the ``KubernetesCluster``.
 

@@ -146,6 +146,10 @@ class Link:
         self._used_at = time.monotonic()
         return self.watch.pods if self.watch.is_current else await _in_thread(self._pods())
 
+    async def relay_plan(self) -> RelayPlan:
+        """Return the plan by which the relay started, so with an image that has Python. The link must be open."""
+        return (self._relay or await _in_thread(self._relayed())).plan
+
     async def move_from(self, nodes: Collection[str]) -> None:
         """Keep relays off these nodes. The connections of one that is there end. Raises UnavailableError."""
         await _in_thread(self._move_from(nodes))

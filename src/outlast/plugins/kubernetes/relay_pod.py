@@ -68,6 +68,7 @@ class RelayPod:
     """One pod, and the tunnel through it. node: the Kubernetes node that it runs on."""
 
     tunnel: Tunnel
+    plan: RelayPlan
 
     def __init__(self, kubectl: Kubectl) -> None:
         self._kubectl, self._may_exist = kubectl, True
@@ -138,6 +139,7 @@ class RelayPod:
     @classmethod
     async def _attempt(cls, kubectl: Kubectl, plan: RelayPlan) -> RelayPod:
         relay = cls(kubectl)
+        relay.plan = plan
         LOG.warning(
             "note: starting the temporary relay pod %s/%s (%s)",
             kubectl.namespace,

@@ -1,0 +1,130 @@
+"""The addresses by which a pod reaches its peers and its DCS, and the rules that cut them."""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from outlast.errors import UnavailableError
+from outlast.net.base import Rule
+from outlast.net.ruleset import ANY_SERVER, pairs
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast.plugins.kubernetes.pod import Pod
+
+DCS: Final = "dcs"
+"""In a rule between names: the API server, or all members of an external DCS."""
+
+Server = tuple[str, int]
+"""An address and a port."""
+
+
+@dataclass(frozen=True, slots=True)
+class PodLink:
+    """One direction to be cut. rule: between addresses. server: what a probe connects to at the peer, if anything."""
+
+    peer: str
+    rule: Rule
+    server: Server | None
+
+
+@dataclass(frozen=True, slots=True)
+class PodPeers:
+    """What does not change during a fault.
+
+    Attributes:
+        ports: PostgreSQL's port in each node's pod.
+        services: The namespace's Services. In the pod, packets to one still have its address, not a peer's.
+        primary_service: The name of the one that leads to the primary, which may have no selector.
+    """
+
+    ports: Mapping[str, int]
+    dcs: Sequence[Server]
+    services: Sequence[Mapping[str, Any]] = ()
+    primary_service: str = ""
+
+    def links(
+        self, rules: Sequence[Rule], target: str, pods: Mapping[str, Pod], *, usual_ports: bool
+    ) -> list[PodLink]:
+        """Return rules between names as the target's links now.
+
+        usual_ports: the rules' ports stand for those of this cluster, and were not stated by the user.
+        """
+        links = []
+        for rule in rules:
+            for is_sent in (True, False):
+                peers = [pair[is_sent] for pair in pairs(rule) if pair[not is_sent] == target]
+                for peer, address, port, ports in self._ends(rule, peers, target, pods, usual_ports):
+                    ends = (pods[target].address, address) if is_sent else (address, pods[target].address)
+                    cut = replace(rule, sources=ends[:1], destinations=ends[1:], ports=ports)
+                    can_probe = address != ANY_SERVER and (not ports or port in ports)
+                    links.append(PodLink(peer, cut, (address, port) if can_probe else None))
+        return links
+
+    def _ends(
+        self, rule: Rule, peers: list[str], target: str, pods: Mapping[str, Pod], usual_ports: bool
+    ) -> Iterator[tuple[str, str, int, tuple[int, ...]]]:
+        """Yield each far end: its name, address and server's port, and the ports to cut, or none for all."""
+        ports = tuple(sorted(set(self.ports.values()))) if rule.ports and usual_ports else rule.ports
+        nodes = [peer for peer in peers if peer in pods and pods[peer].address]
+        for node in nodes:
+            yield node, pods[node].address, self.ports[node], ports
+        # Its port alone: an API server may have the address from which the kubelet probes.
+        for address, port in self.dcs if DCS in peers else ():
+            if usual_ports or not ports or port in ports:
+                yield f"{address}:{port}", address, port, (port,)
+        is_alone = set(self.ports) <= {target, *peers}
+        for service in self.services:
+            name, spec = service["metadata"]["name"], service["spec"]
+            selector = (spec.get("selector") or {}).items()
+            selects = bool(selector) and any(selector <= pods[node].labels.items() for node in nodes)
+            if is_ipv4(spec.get("clusterIP", "")) and (
+                selects or (is_alone and name == self.primary_service)
+            ):
+                for exposed in spec.get("ports") or ():
+                    if not ports or {exposed["port"], exposed.get("targetPort")} & set(ports):
+                        yield f"service/{name}", spec["clusterIP"], exposed["port"], (exposed["port"],)
+
+
+def is_ipv4(address: str) -> bool:
+    """Return whether a text is an IPv4 address."""
+    with contextlib.suppress(ValueError):
+        return ipaddress.ip_address(address).version == 4
+    return False
+
+
+async def api_endpoints(kubectl: Kubectl) -> list[Server]:
+    """Return the API server's endpoints, which Patroni may use instead of its Service. Raises UnavailableError.
+
+    A role for one namespace may not list them. Discovery then shows one of them, and since there may be others,
+    ``ANY_SERVER`` with its port is added.
+    """
+    try:
+        listed = await kubectl.raw(
+            "get", "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
+        )
+        return [
+            (address, port["port"])
+            for endpoint in listed["endpoints"]
+            for address in endpoint["addresses"]
+            for port in listed["ports"]
+            if is_ipv4(address)
+        ]
+    except KubectlError as error:
+        if error.failure not in (KubectlFailure.FORBIDDEN, KubectlFailure.NOT_FOUND):
+            raise
+    servers: list[Server] = []
+    for shown in (await kubectl.raw("get", "/api")).get("serverAddressByClientCIDRs") or ():
+        address, _, port = shown["serverAddress"].rpartition(":")
+        if port.isdecimal():
+            servers += [
+                (one, int(port)) for one in (address, ANY_SERVER) if one == ANY_SERVER or is_ipv4(one)
+            ]
+    if not servers:
+        raise UnavailableError(
+            "the API server's endpoints cannot be found, so a partition might leave them open",
+            hint="allow get on the EndpointSlice kubernetes in the namespace default",
+        )
+    return servers

@@ -1,0 +1,249 @@
+"""Carried agents in ephemeral containers of the database pods.
+
+A pod gets up to two containers, each with the least that it needs. The one for the network does not join the database's
+process namespace, so a partition outlasts a restart of the database's container.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import json
+import secrets
+from collections import defaultdict
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import TYPE_CHECKING, Any, Final
+
+from outlast.clock import now_ns
+from outlast.errors import HostError, UnavailableError
+from outlast.hosts.attached.transport import CarriedAgent, MachineAccess
+from outlast.pace import scaled_deadline_ns
+from outlast.plugins.kubernetes import keeper
+from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.policy_probe import PolicyState
+
+if TYPE_CHECKING:
+    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+    from outlast.plugins.kubernetes.cut_peers import PodPeers
+    from outlast.plugins.kubernetes.ephemeral_fault import HeldFault
+
+IDLE_S: Final = 300
+"""How long a container outlives its last agent, for the next run to use."""
+START_TIMEOUT_S: Final = 60.0
+POLL_S: Final = 0.2
+_HOPELESS: Final = frozenset(
+    {
+        "CreateContainerConfigError",
+        "CreateContainerError",
+        "ErrImageNeverPull",
+        "ErrImagePull",
+        "ImagePullBackOff",
+        "InvalidImageName",
+        "RunContainerError",
+    }
+)
+
+
+class ContainerUse(StrEnum):
+    """What an ephemeral container is for."""
+
+    NETWORK = "network"
+    PROCESS = "process"
+
+    @property
+    def capabilities(self) -> list[str]:
+        """The Linux capabilities that it needs."""
+        return ["NET_ADMIN"] if self is ContainerUse.NETWORK else ["KILL", "SYS_PTRACE"]
+
+    @property
+    def journal_folder(self) -> str:
+        """Where its agents keep their journals. A pod's /dev/shm outlives its containers."""
+        return f"/dev/shm/outlast-{self}"
+
+
+USES: Final = {
+    "net_blackhole": ContainerUse.NETWORK,
+    "net_partition": ContainerUse.NETWORK,
+    "process_kill": ContainerUse.PROCESS,
+    "process_pause": ContainerUse.PROCESS,
+}
+
+
+class EphemeralAgents:
+    """The agents of one command, and what its faults share.
+
+    Attributes:
+        refusals: Why Kubernetes does not accept a container, once ``survey`` has asked.
+        held: The faults in force, by the keys of their actions.
+        peers: The addresses that partitions cut, once one has looked them up.
+        knows_api_service: Whether they include the API server's Service, which only a container can tell.
+        policies: For partitions where the container is refused.
+        clean_up: What ``close`` undoes besides.
+    """
+
+    def __init__(self, cluster: KubernetesCluster) -> None:
+        self._cluster = cluster
+        self._agents: dict[tuple[str, ContainerUse], CarriedAgent] = {}
+        self._starting: dict[tuple[str, ContainerUse], asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._surveyed: set[ContainerUse] = set()
+        self.refusals: dict[ContainerUse, str] = {}
+        self.held: dict[str, HeldFault] = {}
+        self.peers: PodPeers | None = None
+        self.knows_api_service = False
+        self.policies = PolicyState()
+        self.clean_up = contextlib.AsyncExitStack()
+
+    async def survey(self, *uses: ContainerUse) -> None:
+        """Find out once whether containers are accepted, by a dry run on the server. Raises KubectlError."""
+        if not (new := set(uses) - self._surveyed):
+            return
+        pod = next((pod for pod in (await self._cluster.pods()).values() if not pod.terminating), None)
+        if pod is None:
+            return
+
+        async def ask(use: ContainerUse) -> None:
+            try:
+                await self._add(pod, use, "--dry-run=server")
+            except ContainerRefusedError as error:
+                self.refusals[use] = error.message
+
+        await asyncio.gather(*map(ask, new))
+        self._surveyed |= new
+
+    async def agent(self, pod: Pod, use: ContainerUse) -> CarriedAgent:
+        """Return a pod's agent. A container is added unless one is running. Raises UnavailableError, HostError."""
+        key = pod.uid, use
+        async with self._starting[key]:
+            if key in self._agents and not self._agents[key].is_connected:
+                await self._agents.pop(key).close()
+            if key not in self._agents:
+                self._agents[key] = await self._start(pod, use)
+                try:
+                    await self._agents[key].ask("recover")
+                except HostError:
+                    await self._agents.pop(key).close()
+                    raise
+            return self._agents[key]
+
+    async def close(self) -> None:
+        """End all agents; each undoes what is still in force."""
+        for held in self.held.values():
+            if held.upkeep is not None:
+                held.upkeep.cancel()
+        self.held.clear()
+        self.peers, self.knows_api_service = None, False
+        agents, self._agents = self._agents, {}
+        policies, self.policies = self.policies, PolicyState()
+        async with self.clean_up:
+            for policy in policies.in_force.values():
+                self.clean_up.push_async_exit(policy)
+            await asyncio.gather(*(agent.close() for agent in agents.values()))
+
+    async def _start(self, pod: Pod, use: ContainerUse) -> CarriedAgent:
+        if running := _running(pod, use):
+            try:
+                return await self._enter(pod, running, use)
+            except HostError:
+                # It may have ended just now. Any other cause would hit a new container too.
+                current = Pod.of(await self._cluster.kubectl.get("pod", pod.name))
+                if _running(current, use) == running:
+                    raise
+        name = await self._add(pod, use)
+        await self._wait_until_running(pod, name, (await self._cluster.relay_plan()).image_name)
+        return await self._enter(pod, name, use)
+
+    async def _enter(self, pod: Pod, container: str, use: ContainerUse) -> CarriedAgent:
+        via = self._cluster.kubectl.exec_argv(pod.name, container)
+        python = (await self._cluster.relay_plan()).python
+        access = MachineAccess(via, python, journal_folders=(use.journal_folder, "/tmp"))
+        return await CarriedAgent.start(pod.name, access)
+
+    async def _add(self, pod: Pod, use: ContainerUse, *options: str) -> str:
+        """Add a container and return its name. Raises ContainerRefusedError, KubectlError."""
+        database = pod.container(self._cluster.section.container)
+        if pod.document["spec"].get("hostNetwork" if use is ContainerUse.NETWORK else "hostPID"):
+            raise ContainerRefusedError(
+                f"{pod.name} shares its node's {use} namespace, so the fault would hit the whole node"
+            )
+        relay = await self._cluster.relay_plan()
+        container = container_document(use, relay.image_name, relay.python, database)
+        patch = {"metadata": {"uid": pod.uid}, "spec": {"ephemeralContainers": [container]}}
+        how = "--subresource=ephemeralcontainers", "--type=strategic", f"--patch={json.dumps(patch)}"
+        try:
+            await self._cluster.kubectl.run("patch", "pod", pod.name, *how, *options)
+        except KubectlError as error:
+            if reason := refusal(error, use):
+                raise ContainerRefusedError(reason) from error
+            raise
+        return str(container["name"])
+
+    async def _wait_until_running(self, pod: Pod, name: str, image: str) -> None:
+        deadline = scaled_deadline_ns(START_TIMEOUT_S)
+        while True:
+            current = next((one for one in (await self._cluster.pods()).values() if one.uid == pod.uid), None)
+            if current is None or current.terminating:
+                raise HostError(f"{pod.name} was deleted before its ephemeral container started")
+            state = _states(current).get(name, {})
+            if "running" in state:
+                return
+            told = state.get("terminated") or state.get("waiting") or {}
+            if "terminated" in state or told.get("reason") in _HOPELESS or now_ns() > deadline:
+                why = ": ".join(filter(None, (told.get("reason"), told.get("message")))) or "timed out"
+                raise UnavailableError(
+                    f"the ephemeral container {name} of {pod.name} did not start from {image}: {why}",
+                    hint="set kubernetes.relay_image to an image with Python 3.9 that this pod can pull",
+                )
+            await asyncio.sleep(POLL_S)
+
+
+class ContainerRefusedError(UnavailableError):
+    """A pod cannot be given the ephemeral container."""
+
+
+def container_document(
+    use: ContainerUse, image: str, python: str, database: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Return the spec of a new container. database: the spec of PostgreSQL's."""
+    lent = database.get("env", ()) if image == database["image"] else ()
+    program = [python, "-I", "-S", "-B", "-c", inspect.getsource(keeper)]
+    return {
+        "name": f"outlast-{use}-{secrets.token_hex(3)}",
+        "image": image,
+        "imagePullPolicy": "IfNotPresent",
+        "env": [one for one in lent if one["name"] in ("PATH", "LD_LIBRARY_PATH") and "value" in one],
+        "workingDir": "/",
+        "command": [*program, str(IDLE_S), use.journal_folder, str(use)],
+        "securityContext": {
+            "runAsUser": 0,  # any other user loses the capabilities
+            "runAsNonRoot": False,
+            "allowPrivilegeEscalation": False,
+            "capabilities": {"drop": ["ALL"], "add": use.capabilities},
+        },
+        **({"targetContainerName": database["name"]} if use is ContainerUse.PROCESS else {}),
+    }
+
+
+def refusal(error: KubectlError, use: ContainerUse) -> str | None:
+    """Return why a container was refused, or None if the error is not a refusal."""
+    needs = f"it needs an ephemeral container that runs as root with {' and '.join(use.capabilities)}"
+    if error.failure is KubectlFailure.POD_SECURITY:
+        return f"{needs}, and the namespace's Pod Security level is not privileged"
+    if error.failure is KubectlFailure.FORBIDDEN and " cannot " in error.detail:
+        return f"{needs}, and your role lacks get and patch on pods/ephemeralcontainers"
+    if error.failure is KubectlFailure.FORBIDDEN or "denied" in error.detail:
+        return f"{needs}, which the cluster refuses: {error.detail}"
+    return None
+
+
+def _states(pod: Pod) -> dict[str, Mapping[str, Any]]:
+    statuses = (pod.document.get("status") or {}).get("ephemeralContainerStatuses") or ()
+    return {one["name"]: one.get("state") or {} for one in statuses}
+
+
+def _running(pod: Pod, use: ContainerUse) -> str:
+    """Return the name of a running container of Outlast's, or ""."""
+    ours = (name for name, state in _states(pod).items() if "running" in state)
+    return next((name for name in ours if name.startswith(f"outlast-{use}-")), "")

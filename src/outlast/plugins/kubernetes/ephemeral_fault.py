@@ -1,0 +1,184 @@
+"""What the faults share that an agent in an ephemeral container injects."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from abc import abstractmethod
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass, field
+from typing import Any, Final
+
+from outlast.clock import now_ns
+from outlast.errors import HostError, UnavailableError
+from outlast.faults.base import Effect, End, Fault, Injection
+from outlast.history.history import JSON, Ending
+from outlast.hosts.attached.transport import SILENCE_S, CarriedAgent
+from outlast.pace import scaled_deadline_ns
+from outlast.plugins.attached.faults.steps import MachineAction, actions_of, in_words
+from outlast.plugins.kubernetes.cluster import KubernetesCluster
+from outlast.plugins.kubernetes.ephemeral import POLL_S, USES, ContainerUse
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.systems.base import Cluster
+
+STATUS_LAG_S: Final = 4.0
+"""How long the kubelet may take to report that a container has ended."""
+
+
+@dataclass(slots=True)
+class HeldFault:
+    """A fault in force in one pod.
+
+    Attributes:
+        pod: As it was at the injection.
+        keys: Of the agent's journals.
+        before: What the proof compares with.
+        upkeep: What keeps the fault up to date.
+    """
+
+    pod: Pod
+    agent: CarriedAgent
+    keys: list[str] = field(default_factory=list)
+    before: dict[str, Any] = field(default_factory=dict)
+    upkeep: asyncio.Task[None] | None = None
+
+    async def do(self, action: MachineAction) -> None:
+        """Have the agent take an action's steps."""
+        self.keys.append(key := f"{action.key}-{len(self.keys)}")
+        await self.agent.ask("do", key=key, steps=action.steps, undo=action.undo)
+
+
+class EphemeralFault(Fault):
+    """Plans from the API alone, so that a dry run adds no container. Only the process that injected it must heal it."""
+
+    def __init__(self, kind: Fault, cluster: KubernetesCluster) -> None:
+        self.name, self.lasts, self.use = kind.name, kind.lasts, USES[kind.name]
+        self.cluster, self.agents = cluster, cluster.ephemeral
+        self._held = self.agents.held
+
+    @abstractmethod
+    async def plan(self, target: str, injection: Injection) -> MachineAction:
+        """Return what is to be done in one pod. Changes nothing."""
+
+    @abstractmethod
+    async def inject(self, held: HeldFault, action: MachineAction, injection: Injection) -> None:
+        """Note what the proof needs, and take the action."""
+
+    @abstractmethod
+    async def prove(self, held: HeldFault) -> Effect:
+        """Return whether it is in effect in one pod."""
+
+    async def check_pod(self, pod: Pod, agent: CarriedAgent, params: Mapping[str, JSON]) -> None:
+        """Raise UnavailableError if it could not take effect in a pod."""
+
+    def unavailable_reason(self, cluster: Cluster) -> str | None:
+        """Return why Kubernetes refuses the container."""
+        return self.agents.refusals.get(self.use)
+
+    async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
+        """Start the agent in every pod that may be the target: roles can change before the fault is due."""
+
+        async def start(pod: Pod) -> None:
+            await self.check_pod(pod, await self.agents.agent(pod, self.use), params)
+
+        pods = await self.cluster.pods()
+        chosen = [pods[on]] if on in pods else pods.values()
+        started = (start(pod) for pod in chosen if pod.phase == "Running" and not pod.terminating)
+        for failure in filter(None, await asyncio.gather(*started, return_exceptions=True)):
+            raise failure
+
+    async def prepare(
+        self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
+    ) -> Injection:
+        """Decide on every step."""
+        await self.agents.survey(self.use)  # a dry run has not asked yet
+        if reason := self.unavailable_reason(cluster):
+            raise UnavailableError(f"the fault {self.name} cannot be injected here: {reason}")
+        actions = [await self.plan(target, Injection(self.name, targets, params)) for target in targets]
+        means: list[JSON] = [in_words(step) for action in actions for step in action.steps]
+        details: dict[str, JSON] = {"actions": [asdict(action) for action in actions], "mechanisms": means}
+        return Injection(self.name, targets, params, details)
+
+    async def act(self, cluster: Cluster, injection: Injection) -> None:
+        """Have each pod's agent take its steps."""
+        for action in actions_of(injection):
+            pod = await self.running_pod(action.machine)
+            held = self._held[action.key] = HeldFault(pod, await self.agents.agent(pod, self.use))
+            await self.check_pod(pod, held.agent, injection.params)
+            await self.inject(held, action, injection)
+
+    async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
+        """Return whether it is in effect in every pod."""
+        effects = [await self.prove(held) for held in self.held(injection)]
+        missed = next((effect for effect in effects if not effect.bit), None)
+        return missed or Effect(bool(effects), "; ".join(effect.words for effect in effects))
+
+    async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
+        """It ends with its pod or container, and leaks if the agent is lost for another reason."""
+        (held,) = self.held(injection)
+        if held.agent.is_connected:
+            return await self.end_of(held)
+        if cause := await self.loss_explained(held):
+            return End(Ending.RECOVERED, cause)
+        return End(Ending.LEAKED, f"the agent in {held.pod.name} was lost")
+
+    async def end_of(self, held: HeldFault) -> End | None:
+        """Return how it has ended in a pod whose agent answers, or None."""
+        effect = await self.prove(held)
+        return End(Ending.LEAKED, effect.words) if effect.bit is False else None
+
+    async def heal(self, cluster: Cluster, injection: Injection) -> None:
+        """Have every agent undo its part. Raises HostError if one was lost, since the fault then ended early."""
+        keys = [action.key for action in actions_of(injection) if action.key in self._held]
+        for failure in filter(None, await asyncio.gather(*map(self._undo, keys), return_exceptions=True)):
+            raise failure
+
+    def held(self, injection: Injection) -> list[HeldFault]:
+        """Return what is in force on an injection's targets."""
+        actions = (action for action in actions_of(injection) if action.machine in injection.targets)
+        return [self._held[action.key] for action in actions if action.key in self._held]
+
+    async def running_pod(self, node: str) -> Pod:
+        """Return a node's pod. Raises HostError unless it is running."""
+        pod = (await self.cluster.pods()).get(node)
+        if pod is None or pod.terminating or not pod.address:
+            raise HostError(f"the pod of {node} is not running")
+        return pod
+
+    async def loss_explained(self, held: HeldFault) -> str:
+        """Return what ended an agent together with what it acted on, or "" if Kubernetes shows no such thing."""
+        deadline = scaled_deadline_ns(STATUS_LAG_S)
+        while now_ns() < deadline:
+            pod = next((one for one in (await self.cluster.pods()).values() if one.uid == held.pod.uid), None)
+            if pod is None or pod.terminating:
+                return f"the pod {held.pod.name} was deleted"
+            if self.use is ContainerUse.PROCESS and self._started_at(pod) != self._started_at(held.pod):
+                return f"the database's container in {pod.name} ended"
+            await asyncio.sleep(POLL_S)
+        return ""
+
+    def _started_at(self, pod: Pod) -> str | None:
+        name = pod.container(self.cluster.section.container)["name"]
+        statuses = pod.document["status"].get("containerStatuses") or ()
+        return next(
+            (one["state"].get("running", {}).get("startedAt") for one in statuses if one["name"] == name),
+            None,
+        )
+
+    async def _undo(self, key: str) -> None:
+        held = self._held[key]
+        if held.upkeep is not None:
+            held.upkeep.cancel()
+            await asyncio.wait([held.upkeep])
+        try:
+            for journal in reversed(held.keys):
+                await held.agent.ask("undo", key=journal)
+        except HostError as error:
+            if held.agent.is_connected:
+                raise
+            if self.lasts and not await self.loss_explained(held):
+                raise HostError(
+                    f"{held.pod.name}: its agent was lost, so the fault ended at an unknown time, "
+                    f"or will within {SILENCE_S:g} s"
+                ) from error
+        del self._held[key]

@@ -1,0 +1,170 @@
+"""Partitions and black holes of a pod: one nftables table in its network namespace, and nothing in its peers."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final
+
+from outlast.errors import HostError, OutlastError, UnavailableError
+from outlast.faults.base import Effect, Injection
+from outlast.history.history import JSON
+from outlast.hosts.attached.transport import CarriedAgent
+from outlast.net.base import Packets
+from outlast.net.netlink import encode_batch
+from outlast.net.ruleset import cut_table
+from outlast.pace import scaled
+from outlast.plugins.attached.faults.network import KNOCK_S, answering, cut_rules, streaming_addresses
+from outlast.plugins.attached.faults.steps import MachineAction
+from outlast.plugins.kubernetes.cut_peers import DCS, PodLink, PodPeers, api_endpoints, is_ipv4
+from outlast.plugins.kubernetes.ephemeral import POLL_S
+from outlast.plugins.kubernetes.ephemeral_fault import EphemeralFault, HeldFault
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.systems.base import Cluster
+
+_API_SERVICE: Final = (
+    "import os;print(os.environ['KUBERNETES_SERVICE_HOST'],os.environ['KUBERNETES_SERVICE_PORT'])"
+)
+
+
+class PodCut(EphemeralFault):
+    """net_partition and net_blackhole. Connections that worked just before must get no answer."""
+
+    probe_s = 2.0
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Refuse the kinds that cut anything but the targets."""
+        cut_rules(cluster, Injection(self.name, targets, params), (DCS,))
+
+    async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
+        """Also look up the addresses that do not change, and check those of the pods."""
+        await self._peers()
+        await self._check_addresses()
+        await super().set_up(cluster, on, params)
+
+    async def check_pod(self, pod: Pod, agent: CarriedAgent, params: Mapping[str, JSON]) -> None:
+        """Learn the address of the API server's Service, which Kubernetes gives to every container."""
+        peers = await self._peers()
+        if self.cluster.attached.dcs or self.agents.knows_api_service:
+            return
+        argv = [(await self.cluster.relay_plan()).python, "-I", "-S", "-c", _API_SERVICE]
+        code, output = await agent.ask("run", argv=argv, timeout_s=scaled(10.0))
+        address, _, port = output.partition(" ")
+        if code or not is_ipv4(address):
+            raise UnavailableError(
+                f"{pod.name} is not given an IPv4 address of the API server's Service: {output}"
+            )
+        self.agents.peers = replace(peers, dcs=[(address, int(port)), *peers.dcs])
+        self.agents.knows_api_service = True
+
+    async def plan(self, target: str, injection: Injection) -> MachineAction:
+        """Make the table for the addresses of this moment."""
+        pod = await self.running_pod(target)
+        await self._check_addresses()
+        return self._action(MachineAction(target), pod, await self._links(target, pod, injection))
+
+    async def inject(self, held: HeldFault, action: MachineAction, injection: Injection) -> None:
+        """Try the connections, cut them, and follow the peers from then on."""
+        links = await self._links(action.machine, held.pod, injection)
+        probes = _probes(links)
+        held.before = await answering(held.agent, probes, scaled(2 * KNOCK_S))
+        dcs = {f"{address}:{port}" for address, port in (await self._peers()).dcs} & probes.keys()
+        if self.name == "net_partition" and dcs and not dcs & held.before.keys():
+            raise HostError(f"{held.pod.name} cannot connect to its DCS at {', '.join(sorted(dcs))}")
+        if not held.before:
+            raise HostError(f"{held.pod.name} reaches none of the peers that it is to be cut off from")
+        await held.do(self._action(action, held.pod, links))
+        held.upkeep = asyncio.create_task(self._follow(held, action, injection, links))
+
+    async def prove(self, held: HeldFault) -> Effect:
+        """Try the same connections again."""
+        if held.upkeep is not None and held.upkeep.done() and not held.upkeep.cancelled():
+            return Effect(False, f"the rules in {held.pod.name} are out of date: {held.upkeep.exception()}")
+        if reached := await answering(held.agent, dict(held.before), scaled(KNOCK_S)):
+            return Effect(False, f"{held.pod.name} still reaches {', '.join(reached)}")
+        return Effect(True, f"{held.pod.name} no longer gets an answer from {', '.join(held.before)}")
+
+    async def _follow(
+        self, held: HeldFault, action: MachineAction, injection: Injection, links: Sequence[PodLink]
+    ) -> None:
+        """Replace the table whenever a peer's address changes."""
+        while held.agent.is_connected:
+            await asyncio.sleep(POLL_S)
+            try:
+                current = await self._links(action.machine, held.pod, injection)
+            except OutlastError:
+                continue  # the API server is away, and no pod is replaced without it
+            if current != links and current:
+                held.before = {}  # an old address may be another pod's by now
+                await held.do(self._action(action, held.pod, current))
+                links, held.before = current, _probes(current)
+
+    async def _links(self, target: str, pod: Pod, injection: Injection) -> list[PodLink]:
+        pods = {**await self.cluster.pods(), target: pod}
+        rules = cut_rules(self.cluster, injection, (DCS,))
+        return (await self._peers()).links(rules, target, pods, usual_ports=self.name == "net_partition")
+
+    def _action(self, planned: MachineAction, pod: Pod, links: Sequence[PodLink]) -> MachineAction:
+        if not links:
+            raise HostError(
+                f"{self.name} would cut nothing in {pod.name}: none of those peers has an address"
+            )
+        action, rules = MachineAction(planned.machine, key=planned.key), [link.rule for link in links]
+        peers = dict.fromkeys(link.peer for link in links)
+        if not (self.cluster.attached.dcs or self.agents.knows_api_service) and any(
+            ":" in peer for peer in peers
+        ):
+            peers["the API server's Service"] = None
+        what = "packets" if self.name == "net_partition" else "TCP data"
+        action.filter(cut_table(action.key, rules, pod.address), f"{what} exchanged with {', '.join(peers)}")
+        action.steps[0]["owned"] = encode_batch(cut_table(action.key, rules, pod.address, owned=True)).hex()
+        return action
+
+    async def _peers(self) -> PodPeers:
+        if self.agents.peers is None:
+            attached, kubectl = self.cluster.attached, self.cluster.kubectl
+            external = [(member.split(":")[0], int(member.split(":")[1])) for member in attached.dcs]
+            self.agents.peers = PodPeers(
+                {node.name: node.port for node in attached.nodes},
+                external or await api_endpoints(kubectl),
+                await kubectl.items("services"),
+                self.cluster.section.service,
+            )
+        return self.agents.peers
+
+    async def _check_addresses(self) -> None:
+        """Raise UnavailableError if the pods have a way to each other or to their DCS that would not be cut."""
+        attached, pods = self.cluster.attached, (await self.cluster.pods()).values()
+        addresses = {pod.address for pod in pods if pod.address}
+        if not all(map(is_ipv4, addresses)):
+            raise UnavailableError(f"{self.name} filters IPv4 only, and the pods have IPv6 addresses")
+        # Patroni keeps each member's state in this annotation if Kubernetes is its DCS.
+        is_own_dcs = any("status" in (pod.document["metadata"].get("annotations") or {}) for pod in pods)
+        is_elsewhere = attached.manager != "none" and self.cluster.section.operator != "cloudnative-pg"
+        if self.name == "net_partition" and is_elsewhere and not is_own_dcs and not attached.dcs:
+            raise UnavailableError(
+                f"{attached.manager} keeps its state outside Kubernetes, and the cluster's file does not say where",
+                hint="list every member as the pods reach it, as in `dcs: [10.96.0.5:2379]`",
+            )
+        streaming = {one for one in await streaming_addresses(self.cluster) if not one.startswith("127.")}
+        if streaming and not streaming & addresses:
+            raise UnavailableError(
+                f"standbys stream from {', '.join(sorted(streaming))}, which are not the pods' addresses, "
+                "so they cannot be told from clients"
+            )
+
+
+def _probes(links: Sequence[PodLink]) -> dict[str, Any]:
+    """Return the arguments of ``carried.knock`` by peer. Only PostgreSQL can be asked for data, so it is preferred."""
+    probes = {
+        link.peer: {
+            "address": link.server[0],
+            "port": link.server[1],
+            "asks": link.rule.packets is Packets.DATA,
+        }
+        for link in links
+        if link.server
+    }
+    asked = {peer: way for peer, way in probes.items() if way["asks"] and not {":", "/"} & set(peer)}
+    return asked or probes

@@ -1,0 +1,114 @@
+"""Paused and killed processes in a pod."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from outlast.errors import ConfigError, HostError, UnavailableError
+from outlast.faults.base import Effect, End, Injection
+from outlast.faults.process.process_signal import MANAGER, SERVER
+from outlast.history.history import JSON, Ending
+from outlast.hosts.attached.transport import CarriedAgent
+from outlast.plugins.attached.faults.steps import MachineAction
+from outlast.plugins.kubernetes.ephemeral_fault import EphemeralFault, HeldFault
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.systems.base import Cluster
+
+POSTGRES: Final = "postgres"
+_INSTANCE_MANAGER: Final = "manager"
+"""The program of CloudNativePG's instance manager."""
+
+
+class PodSignal(EphemeralFault):
+    """process_pause and process_kill. What is killed is started again by the manager or the kubelet."""
+
+    probe_s = 0.5
+
+    @property
+    def _programs(self) -> dict[str, str]:
+        """The program that each value of the parameter ``process`` means."""
+        attachment = self.cluster.attached.attachment
+        manager = attachment.process if attachment else ""
+        if self.cluster.section.operator == "cloudnative-pg":
+            manager = _INSTANCE_MANAGER
+        managers = dict.fromkeys((MANAGER, manager), manager) if manager else {}
+        return managers | dict.fromkeys((SERVER, POSTGRES), POSTGRES)
+
+    def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
+        """Refuse a process that a pod does not have."""
+        if params["process"] not in self._programs:
+            raise ConfigError(
+                f"{targets[0]} has no process {params['process']}",
+                hint=f"it has: {', '.join(self._programs)}",
+            )
+
+    async def check_pod(self, pod: Pod, agent: CarriedAgent, params: Mapping[str, JSON]) -> None:
+        """Refuse process 1, which ignores both signals from inside its namespace.
+
+        As process 1 Patroni only passes signals on to a child that does all the work, and that child can be paused.
+        """
+        program = self._programs[str(params["process"])]
+        pids = [pid for pid, _state, _parent in await agent.ask("processes", which=program)]
+        if 1 in pids and not (self.lasts and program == "patroni" and len(pids) > 1):
+            raise UnavailableError(
+                f"{self.name} cannot take effect: {program} is process 1 of its container in {pod.name}, "
+                f"and ignores {self._signal} from inside the pod",
+                hint="use net_partition, or pod_delete",
+            )
+
+    async def plan(self, target: str, injection: Injection) -> MachineAction:
+        """Signal the program by name: the container's process namespace holds no other server."""
+        program = self._programs[str(injection.params["process"])]
+        undo = [{"signal": "SIGCONT", "to": program}] if self.lasts else []
+        return MachineAction(target, [{"signal": self._signal, "to": program}], undo)
+
+    async def inject(self, held: HeldFault, action: MachineAction, injection: Injection) -> None:
+        """Note the processes, and signal them."""
+        program = action.steps[0]["to"]
+        running = [one for one in await held.agent.ask("processes", which=program) if one[0] != 1]
+        pids = [pid for pid, _state, _parent in running]
+        if (count := sum(parent not in pids for _pid, _state, parent in running)) != 1:
+            raise HostError(f"{held.pod.name}: expected one instance of {program}, found {count}")
+        held.before = {"program": program, "pids": pids}
+        try:
+            await held.do(action)
+        except HostError:
+            if not await self._ended_container(held):
+                raise
+
+    async def prove(self, held: HeldFault) -> Effect:
+        """The processes are stopped, or gone."""
+        try:
+            states = await self._states(held)
+        except HostError:
+            if cause := await self._ended_container(held):
+                return Effect(True, cause)
+            raise
+        old = {pid: state for pid, state in states.items() if pid in held.before["pids"]}
+        if spared := [pid for pid, state in old.items() if not self.lasts or state not in "Tt"]:
+            return Effect(False, f"{held.pod.name}: pids {spared} still run")
+        count, what = (len(old), "stopped") if self.lasts else (len(held.before["pids"]), "gone")
+        return Effect(count > 0, f"{held.pod.name}: {count} processes of {held.before['program']} are {what}")
+
+    async def end_of(self, held: HeldFault) -> End | None:
+        """A paused process runs again, or the program was restarted."""
+        states, before = await self._states(held), held.before["pids"]
+        what = f"{held.before['program']} in {held.pod.name}"
+        if self.lasts and any(states.get(pid) in ("R", "S") for pid in before):
+            return End(Ending.LEAKED, f"{what} is running again")
+        if states and states.keys().isdisjoint(before):
+            return End(Ending.RECOVERED, f"{what} was restarted")
+        return None
+
+    @property
+    def _signal(self) -> str:
+        return "SIGSTOP" if self.lasts else "SIGKILL"
+
+    async def _states(self, held: HeldFault) -> dict[int, str]:
+        running = await held.agent.ask("processes", which=held.before["program"])
+        return {pid: state for pid, state, _parent in running if pid != 1}
+
+    async def _ended_container(self, held: HeldFault) -> str:
+        """Return the evidence if a kill took the whole container with it, and so the agent; otherwise ""."""
+        return "" if self.lasts or held.agent.is_connected else await self.loss_explained(held)

@@ -1,0 +1,141 @@
+"""Finds out whether a NetworkPolicy cuts open connections here, on two pods of Outlast's own.
+
+Many network plugins ignore policies, and most of the others apply them to new connections only. With either, a
+"partition" would leave replication running.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import secrets
+from collections.abc import AsyncIterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from outlast.errors import HostError
+from outlast.hosts.attached.transport import CarriedAgent
+from outlast.pace import scaled
+from outlast.plugins.kubernetes import janitor
+from outlast.plugins.kubernetes.kubectl import TIMEOUT_S, Kubectl, stop
+from outlast.plugins.kubernetes.pod import Pod
+
+PROBE_LABEL: Final = "outlast/policy-probe"
+"""Marks the probe's pods, which no policy of Outlast's lets in."""
+ENFORCE_S: Final = 8.0
+"""How long a network plugin may take to apply a policy."""
+_PORT: Final = 8432
+
+ECHO_SERVER: Final = f"""
+import signal, socketserver, sys
+class Echo(socketserver.BaseRequestHandler):
+    def handle(self):
+        while data := self.request.recv(1):
+            self.request.sendall(data)
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+socketserver.ThreadingTCPServer.daemon_threads = True
+socketserver.ThreadingTCPServer(("", {_PORT}), Echo).serve_forever()
+"""
+_CLIENT: Final = f"""
+import socket, sys, time
+for attempts_left in range(50, -1, -1):
+    try:
+        connection = socket.create_connection((sys.argv[1], {_PORT}), 2)
+        break
+    except ConnectionRefusedError:
+        if not attempts_left:
+            raise
+        time.sleep(0.2)
+def echoes():
+    try:
+        connection.sendall(b"x")
+        return connection.recv(1) == b"x"
+    except OSError:
+        return False
+print("open" if echoes() else "silent", flush=True)
+end = time.monotonic() + float(sys.stdin.readline())
+while (is_open := echoes()) and time.monotonic() < end:
+    time.sleep(0.2)
+print("open" if is_open else "cut", flush=True)
+"""
+
+
+@dataclass(slots=True)
+class PolicyState:
+    """What the partitions of one command share.
+
+    Attributes:
+        problem: Why policies cannot be used, once that is known.
+        witness: A pod that every policy shuts out as it does the peers, with its agent.
+        in_force: Each policy's removal, by its name.
+    """
+
+    problem: str = ""
+    witness: tuple[Pod, CarriedAgent] | None = None
+    in_force: dict[str, contextlib.AsyncExitStack] = field(default_factory=dict)
+
+
+def policy_document(labels: Mapping[str, str], peers: Mapping[str, Sequence[str]]) -> dict[str, Any]:
+    """Return a policy by which some pods open no connection, and accept none from their peers.
+
+    Args:
+        labels: Select the pods.
+        peers: The values of labels that mark the peers. Every other pod remains a client.
+    """
+    others = [{"key": key, "operator": "NotIn", "values": list(values)} for key, values in peers.items()]
+    clients = {"matchExpressions": [*others, {"key": PROBE_LABEL, "operator": "DoesNotExist"}]}
+    return {
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "NetworkPolicy",
+        "metadata": {"name": f"outlast-{secrets.token_hex(4)}"},
+        "spec": {
+            "podSelector": {"matchLabels": dict(labels)},
+            "policyTypes": ["Ingress", "Egress"],
+            "ingress": [{"from": [{"namespaceSelector": {}, "podSelector": clients}]}],
+        },
+    }
+
+
+@contextlib.asynccontextmanager
+async def applied(kubectl: Kubectl, policy: Mapping[str, Any], owner: Pod) -> AsyncIterator[None]:
+    """Keep a policy for a with block. owner: a pod with a deadline or a janitor, whose deletion also removes it."""
+    name = policy["metadata"]["name"]
+    reference = {"apiVersion": "v1", "kind": "Pod", "name": owner.name, "uid": owner.uid}
+    delete = kubectl.argv("delete", "networkpolicy", name, "--ignore-not-found")
+    undo = janitor.register(f"delete the NetworkPolicy {name}", delete)
+    try:
+        await kubectl.create({**policy, "metadata": {"name": name, "ownerReferences": [reference]}})
+        yield
+    finally:
+        await kubectl.delete("networkpolicy", name)
+        undo.dismiss()
+
+
+async def cuts_open_connections(kubectl: Kubectl, python: str, inside: Pod, outside: Pod) -> bool:
+    """Return whether a policy on one pod silences open connections from and to another. Both run ``ECHO_SERVER``.
+
+    Raises HostError if they cannot connect without it, and KubectlError.
+    """
+    async with contextlib.AsyncExitStack() as stack:
+        clients = []
+        for source, destination in ((inside, outside), (outside, inside)):
+            program = python, "-I", "-S", "-c", _CLIENT, destination.address
+            clients.append(client := await kubectl.start("exec", "-i", source.name, "--", *program))
+            stack.push_async_callback(stop, client)
+        if await asyncio.gather(*map(_answer, clients)) != ["open", "open"]:
+            raise HostError("the two pods that probe NetworkPolicies cannot connect to each other")
+        policy = policy_document({PROBE_LABEL: inside.labels[PROBE_LABEL]}, {})
+        await stack.enter_async_context(applied(kubectl, policy, inside))
+        for client in clients:
+            assert client.stdin is not None
+            client.stdin.write(f"{ENFORCE_S}\n".encode())
+        return await asyncio.gather(*map(_answer, clients)) == ["cut", "cut"]
+
+
+async def _answer(client: asyncio.subprocess.Process) -> str:
+    assert client.stdout is not None
+    with contextlib.suppress(TimeoutError):
+        return (
+            (await asyncio.wait_for(client.stdout.readline(), ENFORCE_S + scaled(TIMEOUT_S))).decode().strip()
+        )
+    return ""
