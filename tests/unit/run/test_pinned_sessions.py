@@ -12,7 +12,6 @@ import pytest
 
 from outlast.config import DrillSpec, WorkloadSpec
 from outlast.plugins.attached.guarded import AttachedCluster
-from outlast.plugins.attached.safety_limits import limited
 from outlast.plugins.attached.spec import AttachedSpec
 from outlast.run.load import is_probe_name
 from outlast.workloads import WORKLOADS
@@ -60,7 +59,7 @@ def test_default_sessions_never_read_from_a_standby(name: str, needs_primary: bo
 @pytest.mark.parametrize("clients", [8, {"pinned": "on"}])
 def test_pinned_sessions_count_towards_the_rate_limit(limit: int, clients: object, tmp_path: Path) -> None:
     cluster = cluster_of(PinningCluster, tmp_path, limits={"rate": f"{limit}/s"})
-    drill = limited(DrillSpec(name="d", workload={"append": {"clients": clients}}), cluster.attached, cluster)
+    drill = cluster.restrict(DrillSpec(name="d", workload={"append": {"clients": clients}}))
     assert (
         0.85 * limit
         <= sum(one.rate_per_s for one in workers(cluster, drill.workload["append"]))

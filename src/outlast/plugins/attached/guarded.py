@@ -45,7 +45,7 @@ class AttachedCluster(AttachedServers):
         """Return the drill within ``limits``. Raises UnavailableError for one that may not run."""
         from outlast.plugins.attached.safety_limits import limited
 
-        return limited(drill, self.attached)
+        return limited(drill, self.attached, self)
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
         """Await work under ``limits`` and ``abort_when``."""

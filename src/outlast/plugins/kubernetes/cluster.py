@@ -23,10 +23,15 @@ from outlast.plugins.kubernetes.kubectl import Kubectl
 from outlast.plugins.kubernetes.link import LOOPBACK, Destination, LinkSettings, link_of
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_witness import PodWitness, renamed_pods
+from outlast.plugins.kubernetes.run_watch import WATCHES, RunWatch
 from outlast.plugins.kubernetes.secret_passfile import SecretPassfile
 from outlast.plugins.kubernetes.spec import KubernetesSpec
+from outlast.systems.remote import CollectedLogs
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from pathlib import Path
+
     from outlast.config import DrillSpec, WorkloadSpec
     from outlast.faults.base import Fault
     from outlast.plugins.attached.managers import PrimaryManager
@@ -45,6 +50,7 @@ class KubernetesCluster(AttachedCluster):
     """Reaches its pods through the relay, and injects the faults of ``fault_table``."""
 
     attached: KubernetesSpec
+    pins_sessions = True
     relayed_timeouts = ("connect", "query")
 
     def __init__(
@@ -139,9 +145,18 @@ class KubernetesCluster(AttachedCluster):
                 own = USES.keys() - self.attached.hooks.keys()
                 await self.ephemeral.survey(*(USES[name] for name in self.attached.faults if name in own))
             try:
-                yield
+                async with RunWatch.running(self, self._passfile.password if self._passfile else ""):
+                    yield
             finally:
                 await asyncio.shield(self.ephemeral.close())
+
+    def log_files(self, node: str) -> Mapping[str, Path]:
+        """Return the copy of a pod's log, which exists only during a reservation."""
+        return watch.log_files(node) if (watch := WATCHES.get(self.lab.folder)) else {}
+
+    async def collect_logs(self, since_ns: int) -> CollectedLogs:
+        """Return the Events of its pods since a monotonic time, and notes for the report."""
+        return await watch.collect(since_ns) if (watch := WATCHES.get(self.lab.folder)) else CollectedLogs()
 
     def restrict(self, drill: DrillSpec) -> DrillSpec:
         """Return the drill within ``limits``, and within the relay's deadline."""
@@ -162,8 +177,13 @@ class KubernetesCluster(AttachedCluster):
         await super().prepare_load(workloads)
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
-        """Return a worker's settings with the Secret's password file."""
-        return replace(super().confine(config), passfile=self._passfile.path if self._passfile else "")
+        """Return a worker's settings with the Secret's password file, and with the names behind pods' addresses."""
+        watch = WATCHES.get(self.lab.folder)
+        return replace(
+            super().confine(config),
+            passfile=self._passfile.path if self._passfile else "",
+            nodes_file=str(watch.addresses_file) if watch else "",
+        )
 
     @cached_property
     def _passfile(self) -> SecretPassfile | None:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Final
 
-from outlast.plugins.kubernetes.kubectl import Failure, Kubectl, KubectlError, stop
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure, stop
 from outlast.plugins.kubernetes.log_file import PodLogFile
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.units import NS_PER_S
@@ -103,7 +103,7 @@ class PodLogs:
                 last, printed = "", error.message
             since = last or since
             problem = self._kubectl.error(("logs",), printed) if printed else None
-            if problem is not None and problem.failure is Failure.FORBIDDEN:
+            if problem is not None and problem.failure is KubectlFailure.FORBIDDEN:
                 self._denied = problem.detail
                 return
             if problem is not None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
+import os
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from pathlib import Path
@@ -17,7 +18,7 @@ from outlast.errors import OutlastError
 from outlast.files import write_atomic
 from outlast.pace import scaled
 from outlast.plugins.kubernetes.events import events_since
-from outlast.plugins.kubernetes.kubectl import Failure, KubectlError
+from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.log_file import PodLogFile
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_logs import PodLogs
@@ -32,6 +33,9 @@ EVERY_S: Final = 0.2
 CLOCK_TIMEOUT_S: Final = 2.0
 EVENTS_TIMEOUT_S: Final = 8.0
 PATRONI: Final = "patroni"
+
+WATCHES: Final[dict[Path, RunWatch]] = {}
+"""Those that are running, by their lab's directory: a command may load its cluster more than once."""
 
 
 class RunWatch:
@@ -62,14 +66,17 @@ class RunWatch:
 
     @classmethod
     @contextlib.asynccontextmanager
-    async def running(cls, cluster: KubernetesCluster, secrets: Sequence[str]) -> AsyncIterator[RunWatch]:
-        """Watch for the length of a with block."""
+    async def running(cls, cluster: KubernetesCluster, password: str) -> AsyncIterator[None]:
+        """Watch for the length of a with block. password: from the cluster's Secret, or ""."""
+        secrets = (password, os.environ.get("PGPASSWORD", ""))
         watch = cls(cluster, await _clock_ahead_ns(cluster), secrets)
         watch._update(await cluster.pods())
         task = asyncio.create_task(watch._follow())
         try:
-            yield watch
+            WATCHES[cluster.lab.folder] = watch
+            yield
         finally:
+            del WATCHES[cluster.lab.folder]
             task.cancel()
             await asyncio.wait([task])
             await watch._logs.close()
@@ -80,7 +87,7 @@ class RunWatch:
 
     async def collect(self, since_ns: int) -> CollectedLogs:
         """Return the Events since a monotonic time, and notes on what the logs and Events lack."""
-        cluster, notes = self._cluster, self._logs.notes()
+        cluster, notes = self._cluster, self._route_notes() + self._logs.notes()
         try:
             listed = await cluster.kubectl.run("get", "events", "--output=json", timeout_s=EVENTS_TIMEOUT_S)
             ahead_ns = self._ahead_ns + time.time_ns() - now_ns()
@@ -90,7 +97,9 @@ class RunWatch:
             events = sorted(found, key=lambda event: event.at_ns)
         except KubectlError as error:
             why = (
-                "you may not list events" if error.failure is Failure.FORBIDDEN else "they could not be read"
+                "you may not list events"
+                if error.failure is KubectlFailure.FORBIDDEN
+                else "they could not be read"
             )
             events, notes = (
                 [],
@@ -99,6 +108,14 @@ class RunWatch:
         except (ValueError, LookupError, TypeError) as error:
             events, notes = [], [*notes, f"there are no Events, because they could not be read: {error!r}"]
         return CollectedLogs(tuple(events), tuple(notes), self._system)
+
+    def _route_notes(self) -> list[str]:
+        if self._cluster.section.service or self._cluster.attached.clients:
+            return []
+        return [
+            "no Service leads to the primary, so clients tried each pod; "
+            "an application that uses a Service may see a longer outage"
+        ]
 
     def _names(self) -> dict[str, str]:
         """Return what to call the objects whose Events are kept: the pods, and what leads to them or manages them."""

@@ -16,6 +16,8 @@ class SecretPassfile:
 
     def __init__(self, secret: str, key: str, user: str) -> None:
         self._secret, self._key, self._user = secret, key, user
+        self.password = ""
+        """For hiding it in logs."""
 
     @property
     def path(self) -> str:
@@ -42,6 +44,7 @@ class SecretPassfile:
             raise UnavailableError(
                 f"the key {self._key} of the Secret {where} has several lines, so is not a password"
             )
+        self.password = password.decode(errors="replace")
         user, password = (re.sub(rb"[:\\]", rb"\\\g<0>", field) for field in (self._user.encode(), password))
         line = b"*:*:*:%b:%b\n" % (user or b"*", password)
         os.pwrite(self._descriptor, line, 0)
@@ -49,6 +52,7 @@ class SecretPassfile:
 
     def clear(self) -> None:
         """Forget the password."""
+        self.password = ""
         os.ftruncate(self._descriptor, 0)
 
     @cached_property
