@@ -10,7 +10,7 @@ import shutil
 from collections import Counter
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Final, Protocol, runtime_checkable
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
@@ -37,6 +37,20 @@ SQL_TIMEOUT_S: Final = 15.0
 IDLE_TIMEOUT_S: Final = 5.0
 SCHEMA_NOTE: Final = "schema-created"
 """A file in the lab's folder, there from before the schema is created until after it is dropped."""
+CLEANING_TIMEOUT_S: Final = 120.0
+
+
+@runtime_checkable
+class HasJanitor(Protocol):
+    """A cluster on a platform where Outlast creates objects, which cannot undo themselves as agents do."""
+
+    def guarded_by_janitor(self) -> contextlib.AbstractAsyncContextManager[None]:
+        """Have the load's schema dropped if this process dies within a with block."""
+        ...
+
+    async def remove_leftovers(self) -> list[str]:
+        """Remove the objects that a dead Outlast left, on whichever machine it ran, and name them."""
+        ...
 
 
 @contextlib.asynccontextmanager
@@ -47,8 +61,12 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
     Raises UnavailableError while another command uses it. What cannot be removed is a warning: the verdict stands.
     """
     async with reserved(cluster), contextlib.AsyncExitStack() as stack:
+        if isinstance(cluster, HasJanitor):
+            await stack.enter_async_context(cluster.guarded_by_janitor())
         stack.push_async_callback(lambda: asyncio.shield(_clean_up(cluster)))
         stack.push_async_callback(cluster.machines.close)
+        for removed in await remove_leftovers(cluster):
+            LOG.warning("note: removed %s, which a killed command had left", removed)
         await _refresh_sync(cluster)
         if faults and cluster.attached.faults:
             await cluster.machines.open(recover=True)
@@ -60,17 +78,36 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
 
 
 @contextlib.asynccontextmanager
-async def reserved(cluster: AttachedServers) -> AsyncIterator[None]:
-    """Keep this machine's other commands from acting on the cluster. Raises UnavailableError while one does."""
-    async with contextlib.AsyncExitStack() as stack:
+async def reserved(cluster: AttachedServers, *, cleaning: bool = False) -> AsyncIterator[None]:
+    """Keep this machine's other commands from acting on the cluster. Raises UnavailableError while one does.
+
+    cleaning: this process cleans up after a killed command, so the next command waits for it instead.
+    """
+    folder, name = cluster.lab.folder, cluster.lab.name
+    busy = f"the clean-up after a killed command on {name} has not ended"
+    async with contextlib.AsyncExitStack() as stack, contextlib.AsyncExitStack() as turn:
+        await turn.enter_async_context(exclusive_lock(folder / "cleaning.lock", CLEANING_TIMEOUT_S, busy))
         try:
-            await stack.enter_async_context(exclusive_lock(cluster.lab.folder / "in-use.lock", 0, ""))
+            await stack.enter_async_context(exclusive_lock(folder / "in-use.lock", 0, ""))
         except ClusterError:
             raise UnavailableError(
-                f"another outlast command is using {cluster.lab.name}",
+                f"another outlast command is using {name}",
                 hint="wait for it, or interrupt it: it heals and cleans up before it ends",
             ) from None
+        if cleaning:
+            turn.push_async_callback(stack.aclose)  # so that the next command finds the cluster free
+        else:
+            await turn.aclose()
         yield
+
+
+async def remove_leftovers(cluster: AttachedServers) -> list[str]:
+    """Remove what dead commands left on the platform, and name it. A failure goes into machines.problems."""
+    try:
+        return await cluster.remove_leftovers() if isinstance(cluster, HasJanitor) else []
+    except OutlastError as error:
+        cluster.machines.problems[cluster.attached.platform] = error.message
+        return []
 
 
 async def prepare_load(cluster: AttachedServers) -> None:

@@ -1,0 +1,69 @@
+"""Finds by their labels, and removes, the cordons and pods of an Outlast that died together with its janitor."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from typing import Final
+
+from outlast.plugins.kubernetes.cordon import uncordon_abandoned
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.relay_manifest import RELAY_LABEL
+
+UNUSED_S: Final = 8
+"""How long nothing must run in a pod for it to count as abandoned. An Outlast enters a new pod sooner."""
+
+_PRINT_IF_UNUSED: Final = f"""
+import os, time
+for _ in range({UNUSED_S}):
+    if sum(name.isdigit() for name in os.listdir("/proc")) > 2:
+        break
+    time.sleep(1)
+else:
+    print("unused")
+"""
+
+
+async def remove_leftovers(kubectl: Kubectl) -> list[str]:
+    """Remove what dead Outlasts left for this namespace, and return what that was. A live one's pods stay.
+
+    A NetworkPolicy goes with the pod that owns it. Raises KubectlError, and HostError during another's drain.
+    """
+    cordons, pods = await asyncio.gather(_cordons(kubectl), _pods(kubectl), return_exceptions=True)
+    if isinstance(cordons, BaseException):
+        raise cordons
+    if isinstance(pods, BaseException):
+        raise pods
+    return cordons + pods
+
+
+async def _cordons(kubectl: Kubectl) -> list[str]:
+    try:
+        return [f"the cordon of the node {machine}" for machine in await uncordon_abandoned(kubectl)]
+    except KubectlError as error:
+        if error.failure is KubectlFailure.FORBIDDEN and "cannot list" in error.detail:
+            return []  # such a user cannot drain
+        raise
+
+
+async def _pods(kubectl: Kubectl) -> list[str]:
+    pods = [Pod.of(document) for document in await kubectl.items("pods", f"{RELAY_LABEL}=true")]
+    if [pod.phase for pod in pods] == ["Running"]:
+        return []  # this command's relay
+    unused = await asyncio.gather(*(_is_unused(kubectl, pod) for pod in pods))
+    names = [pod.name for pod, is_unused in zip(pods, unused, strict=True) if is_unused]
+    for name in names:
+        await kubectl.delete("pod", name, "--grace-period=0", "--force")
+    return [f"the pod {name}" for name in names]
+
+
+async def _is_unused(kubectl: Kubectl, pod: Pod) -> bool:
+    if pod.phase != "Running":
+        return pod.phase in ("Succeeded", "Failed")
+    python = pod.container("")["command"][0]
+    with contextlib.suppress(KubectlError):  # it has just been deleted, or its node is down
+        return "unused" in await kubectl.run(
+            "exec", pod.name, "--", python, "-I", "-S", "-c", _PRINT_IF_UNUSED
+        )
+    return False
