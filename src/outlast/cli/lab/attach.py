@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -23,10 +23,11 @@ from outlast.plugins.attached.attachment import attach as write_down
 from outlast.plugins.attached.attachment import detach as forget
 from outlast.plugins.attached.compose import discover_project
 from outlast.plugins.attached.compose_lab import attach_project
-from outlast.plugins.attached.discovery import discover
-from outlast.plugins.attached.file_update import StatedOptions, update_file
+from outlast.plugins.attached.discovery import discover, discover_on_platform
+from outlast.plugins.attached.file_update import StatedOptions, earlier_file, update_file
 from outlast.plugins.attached.guarded import AttachedCluster, attached_cluster
 from outlast.plugins.attached.managers import URL
+from outlast.plugins.attached.platforms import PlatformRequest, platform_of
 from outlast.plugins.attached.spec import AttachedSpec, parse_grants
 from outlast.plugins.attached.spec import attached as attached_spec
 from outlast.plugins.attached.sync_mode import UNKNOWN
@@ -38,6 +39,22 @@ if TYPE_CHECKING:
 LOG: Final = logging.getLogger(__name__)
 
 SUFFIXES: Final = (".yaml", ".yml", ".json", ".toml")
+_KUBERNETES_OPTIONS: Final = {
+    "context": ("NAME", "the kubeconfig's context, instead of the current one"),
+    "selector": ("LABELS", "the label selector of the database pods"),
+    "container": ("NAME", "the container that runs PostgreSQL"),
+    "service": ("NAME[:PORT]", "the Service that leads to the primary"),
+    "secret": ("NAME[/KEY]", "the Secret that holds the password"),
+    "user": ("NAME", "the database user"),
+    "database": ("NAME", "the database"),
+    "relay-image": ("IMAGE", "the relay pod's image, which needs Python"),
+}
+
+
+def _kubernetes_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    for name, (metavar, text) in reversed(_KUBERNETES_OPTIONS.items()):
+        command = click.option(f"--{name}", metavar=metavar, help=f"With k8s://: {text}.")(command)
+    return command
 
 
 @click.command()
@@ -52,6 +69,7 @@ SUFFIXES: Final = (".yaml", ".yml", ".json", ".toml")
 )
 @click.option("--api-cert", metavar="FILE", help="The client certificate for the manager's API.")
 @click.option("--api-key", metavar="FILE", help="The private key of --api-cert, unless it is in that file.")
+@_kubernetes_options
 @click.option("--name", metavar="L", help="The lab's name; the cluster's own by default.")
 @click.option(
     "--out",
@@ -72,23 +90,33 @@ async def attach(
     ssh: str | None,
     output: str | None,
     as_json: bool,
-    **api: str | None,
+    **flags: str | None,
 ) -> int:
     """Attach a cluster that Outlast did not make, only looking: from then on --lab knows it.
 
-    A DSN is libpq's, without a password; a URL is that of Patroni's REST API. Both may be given of one cluster. What
-    is found is written to a file, which can be mended and attached again.
+    A DSN is libpq's, without a password; a URL is that of Patroni's REST API. Both may be given of one cluster.
+    k8s://NAMESPACE/CLUSTER names a cluster in Kubernetes. What is found is written to a file, which can be mended and
+    attached again.
     """
     allow = parse_grants(allow)
     if bool(sources) == bool(compose):
         raise click.UsageError("name the cluster by a DSN, URL, file or lab, or else by --compose")
-    tls = ApiTls(*(api[key] or "" for key in TLS_KEYS)).relative_to(Path.cwd())
+    tls = ApiTls(*(flags[key] or "" for key in TLS_KEYS)).relative_to(Path.cwd())
+    options = _platform_options(sources, flags, ssh)
     known = None if compose else _known(sources)
     file = None
     if known is None:
-        known = await (discover_project(compose, name, tls=tls) if compose else discover(sources, name, tls))
+        files: list[Path] = []
+
+        def earlier(lab: str) -> AttachedSpec | None:
+            files.append(Path(output or f"{lab}.yaml"))
+            return earlier_file(files[0])
+
+        known = await discover_on_platform(
+            sources, PlatformRequest("", name, options, tls, earlier)
+        ) or await (discover_project(compose, name, tls=tls) if compose else discover(sources, name, tls))
         known = known if ssh is None else over_ssh(known, ssh)
-        file = Path(output or f"{known.name}.yaml")
+        file = files[0] if files else Path(output or f"{known.name}.yaml")
         amended(known, allow=allow)  # refused before a file is written
         known = await _stored(file, known, StatedOptions(sources, bool(name), bool(ssh)), quiet=as_json)
     elif name is not None or output is not None or ssh is not None:
@@ -114,6 +142,24 @@ async def attach(
     return 0
 
 
+def _platform_options(
+    sources: Sequence[str], flags: Mapping[str, str | None], ssh: str | None
+) -> dict[str, str]:
+    """Return the options for a k8s:// URL. Raises ConfigError for one that does not go with the sources."""
+    stated = {name: flags[name.replace("-", "_")] for name in _KUBERNETES_OPTIONS}
+    options = {name: value for name, value in stated.items() if value is not None}
+    if any(map(platform_of, sources)):
+        if ssh is not None:
+            raise ConfigError("does not go with k8s://, whose pods are reached with kubectl", key="--ssh")
+    elif options:
+        raise ConfigError(
+            "goes only with k8s://NAMESPACE/CLUSTER",
+            key=f"--{next(iter(options))}",
+            hint="a DSN names its own user and database; for a file or a lab, edit the file and attach that",
+        )
+    return options
+
+
 async def _stored(file: Path, found: AttachedSpec, stated: StatedOptions, *, quiet: bool) -> AttachedSpec:
     """Write what was found to a new file, or merge it into the cluster's file. Return what is to be attached."""
     found, existed = await as_observed(found), file.exists()
@@ -132,6 +178,7 @@ async def _report(cluster: AttachedCluster, file: Path | None, *, as_json: bool)
     view, seen = await asyncio.gather(cluster.view(), cluster.look())
     if refused := {name for one in seen if one.survey for name in one.survey.refused}:
         LOG.warning("warning: %s %s", cluster.lab.name, missing_figures(refused))
+    version = ", ".join(sorted({one.survey.version for one in seen if one.survey}))
     if as_json:
         nodes: list[JSON] = [node.name for node in view.nodes]
         allowed: list[JSON] = list(cluster.attached.allow)
@@ -139,7 +186,8 @@ async def _report(cluster: AttachedCluster, file: Path | None, *, as_json: bool)
             {
                 "lab": cluster.lab.name,
                 "file": None if file is None else str(file),
-                "manager": cluster.attached.manager,
+                "manager": cluster.attached.manager_name,
+                "version": version,
                 "primary": view.primary,
                 "nodes": nodes,
                 "allow": allowed,
@@ -152,16 +200,19 @@ async def _report(cluster: AttachedCluster, file: Path | None, *, as_json: bool)
         return
     say(headline(view, cluster))
     print_nodes(view.nodes)
+    say(f"version: {version}")
     say(f"sync: {cluster.sync}")
     say(
-        f"manager: {cluster.attached.manager}; allowed: looking"
+        f"manager: {cluster.attached.manager_name}; allowed: looking"
         + "".join(f", {act}" for act in cluster.attached.allow)
     )
 
 
 def _is_file(source: str) -> bool:
-    return not source.startswith(URL) and (
-        source.endswith(SUFFIXES) or ("/" in source and Path(source).is_file())
+    return (
+        not source.startswith(URL)
+        and not platform_of(source)
+        and (source.endswith(SUFFIXES) or ("/" in source and Path(source).is_file()))
     )
 
 

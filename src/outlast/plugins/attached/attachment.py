@@ -24,6 +24,7 @@ from outlast.hosts.attached.lab import AttachedLab
 from outlast.plugins.attached.guarded import AttachedCluster, ManagedCluster, attached_cluster
 from outlast.plugins.attached.identity import WrongTargetError
 from outlast.plugins.attached.machines import HERE
+from outlast.plugins.attached.managers import HasOutageBound
 from outlast.plugins.attached.session import SCHEMA_NOTE, remove_schema, reserved
 from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, LOAD_NAME, AttachedSpec, validated
 from outlast.plugins.postgres.servers.sighting import ServerSighting, servers_of
@@ -90,7 +91,15 @@ async def as_observed(found: AttachedSpec) -> AttachedSpec:
     seen = await cluster.look()
     await cluster.refresh_sync(seen)
     shown = {one.survey.system_id for one in seen if one.survey}
-    return replace(cluster.attached, system_id=found.system_id or (shown.pop() if len(shown) == 1 else ""))
+    observed = replace(
+        cluster.attached, system_id=found.system_id or (shown.pop() if len(shown) == 1 else "")
+    )
+    # A platform's discovery could not reach the manager yet.
+    for manager in cluster.witnesses if found.platform else ():
+        if isinstance(manager, HasOutageBound):
+            with contextlib.suppress(OSError):  # attach reports a manager that does not answer
+                return replace(observed, outage_s=await manager.outage_s())
+    return observed
 
 
 async def attach(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluster:

@@ -88,7 +88,7 @@ def _sync(reading: SyncReading) -> Diagnosis:
 
 async def _leader(cluster: AttachedServers, found: ForeignCluster) -> Diagnosis:
     """Compare who accepts writes with whom the manager wants to."""
-    what, manager = "leader", cluster.attached.manager
+    what, manager = "leader", cluster.attached.manager_name
     if found.primary is None:
         return Diagnosis(what, CheckState.BAD, "no node accepts writes")
     if not isinstance(cluster, HasLeaderRecord):

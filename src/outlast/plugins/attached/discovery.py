@@ -2,7 +2,7 @@
 
     postgresql://db1,db2/app    its servers, those that replication leads to, and a manager that listens beside them
     a manager's own URL or DSN  the nodes that it lists (see ``ManagerAttachment``)
-    k8s://NAMESPACE/CLUSTER     the pods of an operator's cluster
+    a platform's URL            what that platform finds (see ``Platform``)
 
 Several sources describe one cluster: its servers are where the connection string finds them, and have the names that
 their manager gives them.
@@ -23,10 +23,11 @@ from pydantic import ValidationError
 
 from outlast.errors import ClusterError, ConfigError
 from outlast.plugins.attached.api_tls import ApiTls
+from outlast.plugins.attached.attachment import as_observed
 from outlast.plugins.attached.identity import identify_all
-from outlast.plugins.attached.kubernetes import KUBERNETES, server_pods
-from outlast.plugins.attached.manager_search import ask_beside_servers, ask_host, report_missed_manager
+from outlast.plugins.attached.manager_search import ask_beside_servers, report_missed_manager
 from outlast.plugins.attached.managers import ATTACHMENTS, NO_MANAGER, URL, Discovered, ListedMember
+from outlast.plugins.attached.platforms import PlatformRequest, platform_of
 from outlast.plugins.attached.scopes import matching_scopes, scopes_of
 from outlast.plugins.attached.spec import AttachedNode, AttachedSpec, as_name
 from outlast.plugins.attached.sync_mode import reading_of
@@ -58,10 +59,10 @@ async def discover(sources: Sequence[str], name: str | None, tls: ApiTls | None 
     Bounded: some seconds a server. Raises ConfigError for a source that is none, ClusterError when nobody answers.
     """
     found = _Findings(tls=tls or ApiTls())
+    if located := await discover_on_platform(sources, PlatformRequest("", name, tls=found.tls)):
+        return await as_observed(located)
     for source in sorted(sources, key=lambda source: source.startswith(URL), reverse=True):
-        if source.startswith(KUBERNETES):
-            await _ask_kubernetes(source, found)
-        elif manager := next((one for one in ATTACHMENTS.values() if one.recognises(source)), None):
+        if manager := next((one for one in ATTACHMENTS.values() if one.recognises(source)), None):
             await manager.ask(source, found)
         else:
             found.params = servers_of(source, "DSN")[0]
@@ -74,6 +75,17 @@ async def discover(sources: Sequence[str], name: str | None, tls: ApiTls | None 
     await _settle_identity(found)
     await _prefer_listed(found)
     return _spec(found, name)
+
+
+async def discover_on_platform(sources: Sequence[str], request: PlatformRequest) -> AttachedSpec | None:
+    """Return what a platform's URL among the sources leads to; None if there is none. Raises OutlastError."""
+    for source in sources:
+        if platform := platform_of(source):
+            if len(sources) > 1:
+                raise ConfigError(f"a {platform.scheme} URL names the whole cluster", hint="give it alone")
+            found: AttachedSpec = await platform.discover(replace(request, url=source))
+            return found
+    return None
 
 
 def _server_dsns(found: _Findings) -> dict[str, str]:
@@ -114,18 +126,6 @@ async def _settle_identity(found: _Findings) -> None:
         found.members = [member for member in found.members if member.scope == found.scope]
     system_ids = system_ids or {member.system_id for member in found.members} - {""}
     found.system_id = system_ids.pop() if len(system_ids) == 1 else ""
-
-
-async def _ask_kubernetes(source: str, found: _Findings) -> None:
-    """Add the pods of a cluster, and the manager that listens in them."""
-    pods = await asyncio.to_thread(server_pods, source)
-    found.name = source.rpartition("/")[2]
-    await ask_host(pods[0].address, found)
-    known = {member.name: member for member in found.members}
-    found.members = [
-        replace(known.get(pod.name, ListedMember(pod.name, pod.address, 5432, False)), via=pod.via)
-        for pod in pods
-    ]
 
 
 async def _ask_for_listed(dsn: str, found: _Findings) -> bool:

@@ -57,15 +57,24 @@ async def update_file(
     lab = _lab(old.name)
     _require_same(path, old, found, lab)
     notes: list[str] = []
-    changes = _changes(old, found, stated, notes)
-    merged = amended(old, **changes)
-    merged = amended(merged, nodes=await _nodes(merged, found, stated, notes))
+    if found.platform:  # its discovery has taken over the user's edits
+        merged = amended(found, system_id=found.system_id or old.system_id, **_outage(old, found, notes))
+        if gone := {node.name for node in old.nodes} - {node.name for node in found.nodes}:
+            notes.append(f"not found, and removed from the file: {', '.join(sorted(gone))}")
+    else:
+        merged = amended(old, **_changes(old, found, stated, notes))
+        merged = amended(merged, nodes=await _nodes(merged, found, stated, notes))
     _rewrite(path, old, merged)
     is_attached = lab is not None and lab.name == merged.name and lab.system_id == merged.system_id
     granted = lab.allow if lab is not None and is_attached else ()
     if withheld := [grant for grant in merged.allow if grant not in granted]:
         notes.append(f"the file also allows {', '.join(withheld)}; to grant that: outlast attach {path}")
     return replace(merged, allow=tuple(grant for grant in merged.allow if grant in granted)), notes
+
+
+def earlier_file(path: Path) -> AttachedSpec | None:
+    """Return what a file that is about to be updated says, or None if there is none. Raises ConfigError."""
+    return _read(path) if path.exists() else None
 
 
 def _read(path: Path) -> AttachedSpec:
@@ -96,7 +105,9 @@ def _require_same(path: Path, old: AttachedSpec, found: AttachedSpec, lab: Attac
         reason = f"its system_id is {known}, not {found.system_id}"
     elif old.scope and found.scope and old.scope != found.scope:
         reason = f"its scope is {old.scope}, not {found.scope}"
-    elif _places(old) & _places(found):
+    elif old.platform and old.platform != found.platform:
+        reason = f"it runs in {old.platform}"
+    elif _places(old) & _places(found) or old.platform or (found.platform and known == found.system_id != ""):
         return
     else:
         reason = "none of its nodes' addresses was found; if the servers have moved, correct them in the file"
@@ -128,11 +139,16 @@ def _changes(
     if found.manager != NO_MANAGER:
         changes |= {"manager": found.manager, "monitor": found.monitor, "nodes": _with_apis(old, found)}
         changes |= {"scope": found.scope or old.scope, **found.tls.keys_given()}
-        if old.outage_s == UNKNOWN_OUTAGE_S:
-            changes["outage_s"] = found.outage_s
-        elif old.outage_s != found.outage_s:
-            notes.append(f"outage_s stays {old.outage_s:g}; the manager's timeouts give {found.outage_s:g}")
+        changes |= _outage(old, found, notes)
     return changes
+
+
+def _outage(old: AttachedSpec, found: AttachedSpec, notes: list[str]) -> dict[str, float]:
+    if old.outage_s == UNKNOWN_OUTAGE_S:
+        return {"outage_s": found.outage_s}
+    if found.outage_s not in (old.outage_s, UNKNOWN_OUTAGE_S):
+        notes.append(f"outage_s stays {old.outage_s:g}; the manager's timeouts give {found.outage_s:g}")
+    return {"outage_s": old.outage_s}
 
 
 def _with_apis(old: AttachedSpec, found: AttachedSpec) -> tuple[AttachedNode, ...]:
@@ -193,9 +209,16 @@ def _rewrite(path: Path, old: AttachedSpec, new: AttachedSpec) -> None:
     try:
         document = yaml.load(path.read_text(encoding="utf-8"))
         before, after = without_empty(to_document(old)), without_empty(to_document(new))
-        for node, was, now in zip(document["nodes"], before.pop("nodes"), after["nodes"], strict=False):
-            _apply(node, was, now)
-        document["nodes"].extend(after.pop("nodes")[len(old.nodes) :])
+        written = {
+            was["name"]: (node, was) for node, was in zip(document["nodes"], before.pop("nodes"), strict=True)
+        }
+        nodes = {now["name"]: now for now in after.pop("nodes")}
+        for at, name in reversed(list(enumerate(written))):
+            if name in nodes:
+                _apply(*written[name], nodes.pop(name))
+            else:
+                del document["nodes"][at]
+        document["nodes"].extend(nodes.values())
         _apply(document, before, after)
         yaml.dump(document, text)
         with atomic_path(path.resolve()) as temporary:
@@ -210,5 +233,7 @@ def _apply(target: MutableMapping[str, Any], before: Mapping[str, Any], after: M
     for key in before.keys() - after.keys():
         target.pop(key, None)
     for key, value in after.items():
-        if before.get(key) != value:
+        if all(isinstance(one, dict) for one in (target.get(key), before.get(key), value)):
+            _apply(target[key], before[key], value)
+        elif before.get(key) != value:
             target[key] = value

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
+import ssl
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
 
 from outlast.plugins.attached.api_tls import ApiTls
 from outlast.registry import Registry
@@ -52,11 +53,32 @@ class PrimaryManager(Protocol):
         ...
 
 
+@runtime_checkable
+class HasOutageBound(Protocol):
+    """A manager whose timeouts can be read."""
+
+    async def outage_s(self) -> float:
+        """Return the longest outage that they allow. Raises OSError when it does not answer."""
+        ...
+
+
+class ApiSecrets(Protocol):
+    """Fetches what a manager's API asks for from where the cluster keeps it."""
+
+    async def login(self) -> tuple[str, str] | None:
+        """Return the user and the password, if there are any. Raises UnavailableError."""
+        ...
+
+    async def context(self) -> ssl.SSLContext:
+        """Return the context for https. Raises OSError."""
+        ...
+
+
 @dataclass(frozen=True, slots=True)
 class ManagerAccess:
     """The keys of an attached cluster's file that say how to reach its manager. apis: URLs by node.
 
-    places: the host and port of each node's server.
+    places: the host and port of each node's server. secrets: given by the cluster's platform.
     """
 
     apis: Mapping[str, str]
@@ -66,6 +88,7 @@ class ManagerAccess:
     scope: str = ""
     tls: ApiTls = field(default_factory=ApiTls)
     places: Mapping[str, tuple[str, int]] = field(default_factory=dict)
+    secrets: ApiSecrets | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,6 +160,9 @@ class ManagerAttachment:
 
     async def ask(self, source: str, found: Discovered) -> None:
         """Add what the manager reports at a source that it recognises. Raises ClusterError if it does not answer."""
+
+    def read_settings(self, settings: Mapping[str, object], found: Discovered) -> None:
+        """Add the synchronous mode and the outage that the manager's configuration gives."""
 
     async def ask_host(self, address: str, found: Discovered) -> None:
         """Add what the manager reports at its usual port on a server's machine. Raises ClusterError as ``ask`` does."""

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from outlast.plugins.attached.api_tls import ApiTls
 from outlast.registry import Registry
 
 if TYPE_CHECKING:
@@ -13,16 +16,39 @@ if TYPE_CHECKING:
     from outlast.systems.base import Cluster
 
 
+@dataclass(frozen=True, slots=True)
+class PlatformRequest:
+    """What the user asks a platform to find.
+
+    Attributes:
+        name: Of the lab, if it was stated.
+        options: The platform's options that were stated, by name. It refuses those that it does not know.
+        earlier: Returns the ``AttachedSpec`` in the file that a lab of some name will be written to, if there is one.
+    """
+
+    url: str
+    name: str | None = None
+    options: Mapping[str, str] = field(default_factory=dict)
+    tls: ApiTls = field(default_factory=ApiTls)
+    earlier: Callable[[str], Any] = lambda _name: None
+
+
 class Platform(ABC):
     """Decides how the nodes of a cluster are reached, and how faults are injected into them.
 
     Attributes:
         name: The key of its section in a cluster's file.
+        scheme: How the URLs of its clusters begin.
         spec_type: The subclass of ``AttachedSpec`` for a file that has this section.
     """
 
     name: str
+    scheme: str
     spec_type: type[Any]
+
+    @abstractmethod
+    async def discover(self, request: PlatformRequest) -> Any:
+        """Return the ``spec_type`` of a cluster, with the user's edits from the earlier file. Changes nothing."""
 
     @abstractmethod
     def cluster(self, lab: Lab, spec: ClusterSpec, attached: Any) -> Cluster:
@@ -30,3 +56,8 @@ class Platform(ABC):
 
 
 PLATFORMS = Registry[Platform]("platforms", Platform)
+
+
+def platform_of(source: str) -> Platform | None:
+    """Return the platform whose URL a source is, if any."""
+    return next((one for one in PLATFORMS.values() if source.startswith(one.scheme)), None)

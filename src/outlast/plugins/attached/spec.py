@@ -311,6 +311,11 @@ class AttachedSpec:
                 raise problem(f"there is no fault {name} for attached clusters", "allow", hint=hint)
 
     @property
+    def manager_name(self) -> str:
+        """Who moves the primary, for messages."""
+        return self.manager
+
+    @property
     def offered_faults(self) -> tuple[str, ...]:
         """The faults that need no hook."""
         return OFFERED_FAULTS

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from outlast.plugins.attached.platforms import Platform
+from outlast.plugins.attached.platforms import Platform, PlatformRequest
 from outlast.plugins.kubernetes.spec import KubernetesSpec
 
 if TYPE_CHECKING:
@@ -17,7 +17,14 @@ class KubernetesPlatform(Platform):
     """Takes the attach files that have a ``kubernetes`` section."""
 
     name = "kubernetes"
+    scheme = "k8s://"
     spec_type = KubernetesSpec
+
+    async def discover(self, request: PlatformRequest) -> KubernetesSpec:
+        """Return the cluster of ``k8s://NAMESPACE/CLUSTER``."""
+        from outlast.plugins.kubernetes.discovery.cluster_file import locate  # here: only attach needs it
+
+        return await locate(request)
 
     def cluster(self, lab: Lab, spec: ClusterSpec, attached: KubernetesSpec) -> AttachedCluster:
         """Return the cluster. Kubernetes is not contacted until the cluster is used."""

@@ -2,11 +2,29 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from typing import Final
+
 from outlast.plugins.attached.managers import PrimaryManager
 from outlast.plugins.kubernetes.cluster import KubernetesCluster
+from outlast.plugins.kubernetes.operators.by_resource import ResourceManager
+from outlast.plugins.kubernetes.operators.cloudnative import CloudNativeManager
+from outlast.plugins.kubernetes.operators.crunchy import CrunchyManager
+from outlast.plugins.kubernetes.patroni_access import PodApiSecrets
+
+BY_RESOURCE: Final[dict[str, type[ResourceManager]]] = {
+    "cloudnative-pg": CloudNativeManager,
+    "crunchy": CrunchyManager,
+}
+"""The operators that are asked through their resource."""
 
 
 def primary_manager(cluster: KubernetesCluster) -> PrimaryManager | None:
-    """Return the client of the cluster's manager, whose APIs are reached through the relay; None if it has none."""
-    reached = cluster.reached()
-    return reached.attachment and reached.attachment.manager(reached.access)
+    """Return the client of the cluster's manager, whose APIs are reached through the relay, or of its operator."""
+    section, attached = cluster.section, cluster.attached
+    if attached.attachment is not None:
+        secrets = PodApiSecrets(cluster.kubectl, section.container, cluster.pods, attached.tls)
+        return attached.attachment.manager(replace(cluster.reached().access, secrets=secrets))
+    if section.operator in BY_RESOURCE and section.resource:
+        return BY_RESOURCE[section.operator](cluster.kubectl, section.resource, cluster.pods)
+    return None

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import ssl
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import datetime
-from functools import cached_property
 from typing import Final
 
 from outlast.config.cluster import ClusterSpec
@@ -20,6 +20,7 @@ from outlast.plugins.attached.managers import (
     LOOK_TIMEOUT_S,
     MOVE_TIMEOUT_S,
     URL,
+    ApiSecrets,
     Discovered,
     ListedMember,
     ManagerAccess,
@@ -55,10 +56,6 @@ class PatroniAttachment(SwitchoverAttachment):
 
     async def ask(self, source: str, found: Discovered) -> None:
         """Add the members, the scope and the timeouts."""
-        from outlast.plugins.patroni.settings import (
-            outage_model,  # here: a cluster that is attached does without it
-        )
-
         url = source.rstrip("/").removesuffix("/cluster")
         asked = PatroniManager({"": url}, tls=found.tls)
         try:
@@ -86,10 +83,12 @@ class PatroniAttachment(SwitchoverAttachment):
             for member in found.members
         ]
         found.manager, found.name = self.name, scope
-        found.sync = _sync_policy(config)
-        pace = {key: config.field(key) for key in ("ttl", "loop_wait")}
-        known = {key: value for key, value in pace.items() if isinstance(value, int)}
-        found.outage_s = outage_model(PATRONI.replace(ClusterSpec(system="patroni"), known)).outage_s
+        found.sync, found.outage_s = _sync_policy(config), _outage_s(config)
+
+    def read_settings(self, settings: Mapping[str, object], found: Discovered) -> None:
+        """Read a dynamic configuration."""
+        config = http.Answer(200, settings)
+        found.sync, found.outage_s = _sync_policy(config), _outage_s(config)
 
     async def ask_host(self, address: str, found: Discovered) -> None:
         """Ask over HTTPS, and then over plain HTTP unless the port speaks TLS or certificates were given."""
@@ -115,7 +114,12 @@ class PatroniAttachment(SwitchoverAttachment):
     def manager(self, access: ManagerAccess) -> PatroniManager:
         """Return a client that asks whichever node answers."""
         return PatroniManager(
-            access.apis, access.system_id, access.compose, scope=access.scope, tls=access.tls
+            access.apis,
+            access.system_id,
+            access.compose,
+            scope=access.scope,
+            tls=access.tls,
+            secrets=access.secrets,
         )
 
 
@@ -139,6 +143,7 @@ class PatroniManager:
         project: The Compose project whose containers are asked for the password if the environment has none.
         scope: The pinned name of the cluster, or "". It tells the cluster from a clone, which has the same identifier.
         tls: The certificate files for https URLs.
+        secrets: Takes the place of tls, and gives the password if the environment has none.
     """
 
     def __init__(
@@ -149,7 +154,10 @@ class PatroniManager:
         *,
         scope: str = "",
         tls: ApiTls | None = None,
+        secrets: ApiSecrets | None = None,
     ) -> None:
+        self._secrets = secrets
+        self._context: ssl.SSLContext | None = None
         self._project = project
         self._urls = urls
         self._answered = ""
@@ -158,12 +166,14 @@ class PatroniManager:
         self._tls = tls or ApiTls()
         self._verified: Mapping[str, ServerIdentity] = {}
 
-    @cached_property
-    def _apis(self) -> dict[str, PatroniApi]:
-        """Raises ConfigError for a certificate file that cannot be used."""
-        secure = any(url.startswith(HTTPS) for url in self._urls.values())
-        context = tls_context(self._tls) if secure else None
-        return {name: PatroniApi(name, url.rstrip("/"), tls=context) for name, url in self._urls.items()}
+    async def _api(self, name: str) -> PatroniApi:
+        """Raises ConfigError for a certificate file that cannot be used, OSError if the secrets cannot be read."""
+        if self._context is None and any(url.startswith(HTTPS) for url in self._urls.values()):
+            self._context = await self._secrets.context() if self._secrets else tls_context(self._tls)
+        return PatroniApi(name, self._urls[name].rstrip("/"), tls=self._context)
+
+    async def _get(self, name: str, path: str, timeout_s: float = LOOK_TIMEOUT_S) -> http.Answer:
+        return await (await self._api(name)).request("GET", path, timeout_s=scaled(timeout_s))
 
     async def ask(self, path: str) -> http.Answer:
         """Return the first good answer of any node, beginning with the one that gave the last. Raises OSError."""
@@ -171,7 +181,7 @@ class PatroniManager:
         for name in sorted(self._urls, key=lambda name: name != self._answered):
             try:
                 await self._recognise(name, {})
-                answer = await self._apis[name].request("GET", path, timeout_s=scaled(LOOK_TIMEOUT_S))
+                answer = await self._get(name, path)
             except OSError as error:
                 if not is_tls_failure(cause):  # that one has a remedy, so it is the one to report
                     reason, cause = explain(self._urls[name], error), error
@@ -189,9 +199,7 @@ class PatroniManager:
             server, about = servers[name], None
             if name in self._urls:
                 with contextlib.suppress(OSError):
-                    about = await self._apis[name].request(
-                        "GET", "/patroni", timeout_s=scaled(VERIFY_TIMEOUT_S)
-                    )
+                    about = await self._get(name, "/patroni", VERIFY_TIMEOUT_S)
             if about is not None and about.field("database_system_identifier"):
                 if mismatch := self._mismatch(about, servers):
                     raise WrongTargetError(f"the api of {name}, {self._urls[name]}, {mismatch}")
@@ -231,7 +239,7 @@ class PatroniManager:
     async def _recognise(self, name: str, servers: Mapping[str, ServerIdentity]) -> None:
         """Raise ConnectionRefusedError when a node's API does not manage this cluster, OSError when it is silent."""
         if self._system_id or self._scope or servers:
-            about = await self._apis[name].request("GET", "/patroni", timeout_s=scaled(LOOK_TIMEOUT_S))
+            about = await self._get(name, "/patroni")
             if mismatch := self._mismatch(about, servers):
                 raise ConnectionRefusedError(f"it {mismatch}")
 
@@ -245,19 +253,24 @@ class PatroniManager:
         """Return the synchronous settings of the dynamic configuration."""
         return _sync_policy(await self.ask("/config"))
 
+    async def outage_s(self) -> float:
+        """Return the longest outage that ttl and loop_wait allow."""
+        return _outage_s(await self.ask("/config"))
+
     async def switchover(self, leader: str, target: str | None) -> None:
         """Ask the leader's Patroni, else any other's that manages the servers which were verified last."""
         reasons = []
         for name in sorted(self._urls, key=lambda name: name != leader):
             try:
                 await self._recognise(name, self._verified)
-                listed = await self._apis[name].request("GET", "/cluster", timeout_s=scaled(LOOK_TIMEOUT_S))
+                listed = await self._get(name, "/cluster")
             except OSError as error:
                 reasons.append(explain(self._urls[name], error))
                 continue
             names = {as_name(member): member for member in members(listed)}
             wanted = {"leader": names.get(leader, leader), "candidate": target and names.get(target, target)}
-            api = replace(self._apis[name], login=_user(self._project))
+            user = _user(self._project) or (await self._secrets.login() if self._secrets else None)
+            api = replace(await self._api(name), login=user)
             try:
                 return await api.move("switchover", MOVE_TIMEOUT_S, **wanted)
             except MoveRefusedError as error:
@@ -274,6 +287,14 @@ class PatroniManager:
         raise ClusterError(
             f"no Patroni could be asked for a switchover: {'; '.join(reasons) or 'no node has an api'}"
         )
+
+
+def _outage_s(config: http.Answer) -> float:
+    from outlast.plugins.patroni.settings import outage_model  # here: only attaching needs it
+
+    pace = {key: str(config.field(key)) for key in ("ttl", "loop_wait")}
+    known = {key: int(value) for key, value in pace.items() if value.isdecimal()}
+    return outage_model(PATRONI.replace(ClusterSpec(system="patroni"), known)).outage_s
 
 
 def _sync_policy(config: http.Answer) -> SyncPolicy:

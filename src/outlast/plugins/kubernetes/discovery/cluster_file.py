@@ -1,0 +1,189 @@
+"""Turns what was found into the content of a cluster's file, and merges that with an earlier file."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Mapping
+from dataclasses import asdict, fields, replace
+from typing import Any, Final, TypeVar
+
+from pydantic import ValidationError
+
+from outlast.errors import ClusterError, ConfigError
+from outlast.plugins.attached.managers import NO_MANAGER
+from outlast.plugins.attached.platforms import PlatformRequest
+from outlast.plugins.attached.spec import AttachedSpec, as_name
+from outlast.plugins.kubernetes.discovery.logins import choose_login
+from outlast.plugins.kubernetes.discovery.pod_groups import find_group
+from outlast.plugins.kubernetes.discovery.services import choose_service
+from outlast.plugins.kubernetes.discovery.source import parse_source
+from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast.plugins.kubernetes.operators.base import Layout, Login, PodGroup
+from outlast.plugins.kubernetes.spec import KubernetesSpec
+
+LOG: Final = logging.getLogger(__name__)
+
+_DISCOVERED: Final = ("name", "manager", "nodes", "database", "user", "sync", "outage_s", "system_id")
+"""The keys that attaching again does not take from the earlier file."""
+
+FirstT = TypeVar("FirstT")
+SecondT = TypeVar("SecondT")
+
+
+async def locate(request: PlatformRequest) -> KubernetesSpec:
+    """Return the cluster that a URL names, as far as the API server shows it. Raises OutlastError."""
+    source = parse_source(request.url, request.options)
+    name = request.name or as_name(source.cluster)
+    earlier = request.earlier(name)
+    # A selector is what makes a name mean these pods, so it is kept only for the same name.
+    if (
+        isinstance(earlier, KubernetesSpec)
+        and earlier.name == source.cluster
+        and not earlier.kubernetes.resource
+    ):
+        source = replace(source, options={"selector": earlier.kubernetes.selector, **source.options})
+    kubectl = await source.kubectl()
+    server, group = await _both(kubectl.server(), find_group(kubectl, source))
+    options = dict(source.options)
+    if isinstance(earlier, KubernetesSpec):
+        _require_same(earlier, server, source.namespace, group)
+        options = _earlier_options(earlier, options) | options
+    layout, login, section = await _examine(kubectl, group, options)
+    nodes = [
+        {
+            "name": as_name(pod.name),
+            "host": pod.name,
+            "port": layout.port,
+            "api": layout.api.format(pod=pod.name),
+        }
+        for pod in group.pods
+    ]
+    keys: dict[str, Any] = {
+        "name": name,
+        "manager": layout.managed.manager,
+        "nodes": nodes,
+        "database": login.database,
+        "user": login.user,
+        "sync": layout.managed.sync.mode if layout.managed.sync else "unknown",
+        "outage_s": layout.managed.outage_s,
+        "kubernetes": {
+            "context": kubectl.context,
+            "server": server,
+            "namespace": source.namespace,
+            **section,
+        },
+    }
+    if earlier is not None:
+        keys = _with_edits(keys, earlier, keep_name=not request.name)
+    try:
+        return KubernetesSpec(**keys | request.tls.keys_given())
+    except ValidationError as error:
+        first = error.errors()[0]
+        reason, key = first["msg"].removeprefix("Value error, "), ".".join(map(str, first["loc"]))
+        raise ConfigError(f"what was found cannot be written down: {reason}", key=key or None) from error
+
+
+async def _examine(
+    kubectl: Kubectl, group: PodGroup, options: Mapping[str, str]
+) -> tuple[Layout, Login, dict[str, Any]]:
+    """Return a cluster's layout, its login, and the keys of its section that depend on them."""
+    container = _container(group, options.get("container"))
+    layout = await group.kind.layout(kubectl, group, container, options.get("user", ""))
+    selector = options.get("selector") or ",".join(f"{key}={value}" for key, value in layout.selector.items())
+    if not selector:
+        raise ClusterError(f"the pods of {group.name} have no label in common", hint="give --selector")
+    (service, service_port), login = await _both(
+        choose_service(kubectl, layout, group.pods[0], options.get("service")),
+        choose_login(kubectl, layout.logins, options),
+    )
+    if group.kind.resource_type and not group.resource:
+        LOG.warning(
+            "note: %s/%s cannot be read, so the cluster was found by its pods' labels",
+            *(group.kind.resource_type, group.name),
+        )
+    section = {
+        "operator": group.kind.operator,
+        "resource": group.name if group.kind.resource_type else "",
+        "selector": selector,
+        "container": container,
+        "role_label": layout.role_label,
+        "service": service,
+        "service_port": service_port,
+        "secret": login.secret,
+        "password_key": login.key,
+        "relay_image": options.get("relay-image", ""),
+    }
+    return layout, login, section
+
+
+async def _both(first: Awaitable[FirstT], second: Awaitable[SecondT]) -> tuple[FirstT, SecondT]:
+    """Await two calls at once. Both end before an error is raised, so that no kubectl is left running."""
+    one, other = await asyncio.gather(first, second, return_exceptions=True)
+    if isinstance(other, BaseException):
+        raise other
+    if isinstance(one, BaseException):
+        raise one
+    return one, other
+
+
+def _container(group: PodGroup, stated: str | None) -> str:
+    pod = group.pods[0]
+    names = [one["name"] for one in pod.document["spec"]["containers"]]
+    if stated is not None and stated not in names:
+        raise ConfigError(
+            f"the pod {pod.name} has no container {stated}; it has {', '.join(names)}", key="--container"
+        )
+    return stated or group.kind.container_of(pod)
+
+
+def _require_same(earlier: KubernetesSpec, server: str, namespace: str, group: PodGroup) -> None:
+    section = earlier.kubernetes
+    if section.server not in ("", server):
+        reason = f"it is in the context {section.context} at {section.server}, not at {server}"
+    elif section.namespace != namespace:
+        reason = f"it is in the namespace {section.namespace}"
+    elif section.resource == group.name or {node.host for node in earlier.nodes} & {
+        pod.name for pod in group.pods
+    }:
+        return
+    else:
+        reason = "none of its pods was found"
+    raise ConfigError(
+        f"the file of {earlier.name} describes another cluster: {reason}",
+        hint="check --context, or choose another lab and file with --name and --out",
+    )
+
+
+def _earlier_options(earlier: KubernetesSpec, stated: Mapping[str, str]) -> dict[str, str]:
+    """Return the choices in a cluster's file as options. A stated user or Secret replaces the whole login."""
+    section = earlier.kubernetes
+    options = {
+        "container": section.container,
+        "relay-image": section.relay_image,
+        "service": section.service and f"{section.service}:{section.service_port}",
+    }
+    if not stated.keys() & {"user", "secret"}:
+        secret = section.secret and f"{section.secret}/{section.password_key}"
+        options |= {"database": earlier.database, "user": earlier.user, "secret": secret}
+    return {key: value for key, value in options.items() if value}
+
+
+def _with_edits(found: dict[str, Any], earlier: AttachedSpec, *, keep_name: bool) -> dict[str, Any]:
+    """Return the keys that were found with the other keys of the earlier file, and with its names for the nodes."""
+    kept = {
+        one.name: getattr(earlier, one.name) for one in fields(AttachedSpec) if one.name not in _DISCOVERED
+    }
+    keys = kept | found | ({"name": earlier.name} if keep_name else {})
+    if isinstance(earlier, KubernetesSpec):
+        known = {node.host: node for node in earlier.nodes}
+        keys["nodes"] = [
+            asdict(known[node["host"]]) | node | {"name": known[node["host"]].name}
+            if node["host"] in known
+            else node
+            for node in found["nodes"]
+        ]
+        keys["kubernetes"] = asdict(earlier.kubernetes) | found["kubernetes"]
+    if found["manager"] == NO_MANAGER:
+        keys["scope"] = ""
+    return keys

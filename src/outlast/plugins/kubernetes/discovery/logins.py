@@ -1,0 +1,95 @@
+"""Chooses the user, the database and where the password is kept. A password itself is never returned."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast.errors import ConfigError
+from outlast.plugins.kubernetes.discovery.pod_groups import listed_names
+from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast.plugins.kubernetes.operators.base import Login
+from outlast.plugins.kubernetes.variables import content, read_secret, readable
+
+LOG: Final = logging.getLogger(__name__)
+
+_OTHER_SECRET: Final = (
+    "name another with --secret NAME[/KEY], or use PGPASSWORD or PGPASSFILE with --secret ''"
+)
+_PASSWORD_KEYS: Final = ("password", "superuser-password", "postgres-password", "PATRONI_SUPERUSER_PASSWORD")
+
+
+async def choose_login(kubectl: Kubectl, logins: Sequence[Login], options: Mapping[str, str]) -> Login:
+    """Return the first of a cluster's logins that exists and fits the options, with its user and its database.
+
+    Raises ConfigError and UnavailableError for a Secret that cannot be used.
+    """
+    user = options.get("user", "")
+    if "secret" in options:
+        login = await _stated(kubectl, options["secret"], logins, user)
+    else:
+        login = await _first_usable(kubectl, logins, user)
+    return replace(
+        login,
+        user=user or login.user or "postgres",
+        database=options.get("database") or login.database or "postgres",
+    )
+
+
+async def _first_usable(kubectl: Kubectl, logins: Sequence[Login], user: str) -> Login:
+    for login in logins:
+        if user and login.user not in ("", user):
+            continue
+        if login.variable:
+            return login
+        if not login.secret:
+            continue
+        if login.optional or (user and not login.user):
+            if not (secret := await readable(kubectl, "secret", login.secret)):
+                continue
+            values = content(secret)
+        else:
+            values = await read_secret(kubectl, login.secret, _OTHER_SECRET)
+        if user in ("", (completed := _completed(login, values)).user):
+            return completed
+    LOG.warning(
+        "note: no Secret is known for %s, so the password comes from PGPASSWORD or PGPASSFILE; --secret names one",
+        f"the user {user}" if user else "this cluster",
+    )
+    return Login(logins[0].user, logins[0].database) if logins else Login()
+
+
+async def _stated(kubectl: Kubectl, stated: str, logins: Sequence[Login], user: str) -> Login:
+    name, _, key = stated.partition("/")
+    usual = next((login for login in logins if login.user == user), logins[0] if logins else Login())
+    if not name:
+        return Login(usual.user, usual.database)
+    values = await read_secret(kubectl, name, _OTHER_SECRET)
+    known = next((login for login in logins if login.secret == name and key in ("", login.key)), None)
+    if known and user in ("", known.user):
+        return _completed(known, values)
+    guesses = [*(one for one in _PASSWORD_KEYS if one in values), *(values if len(values) == 1 else ())]
+    login = _completed(Login(secret=name, key=key or next(iter(guesses), "password")), values)
+    if user and login.user not in ("", user) and not key:
+        raise ConfigError(
+            f"the Secret {name} is that of another user than {user}",
+            key="--secret",
+            hint=f"to use it anyway: --secret {name}/{login.key}",
+        )
+    return replace(login, user=login.user or usual.user, database=login.database or usual.database)
+
+
+def _completed(login: Login, values: Mapping[str, str]) -> Login:
+    """Return a login with the user and the database that its Secret names. Raises ConfigError without a password."""
+    if login.key not in values:
+        raise ConfigError(
+            f"the Secret {login.secret} has no key {login.key}; it has {listed_names(sorted(values)) or 'none'}",
+            hint=_OTHER_SECRET,
+        )
+    return replace(
+        login,
+        user=login.user or values.get("username") or values.get("user", ""),
+        database=login.database or values.get("dbname", "").strip("*"),
+    )

@@ -1,0 +1,130 @@
+"""Sorts a namespace's pods into database clusters, and picks the one that the user means."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast.errors import ClusterError
+from outlast.plugins.kubernetes.discovery.source import KubernetesSource
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
+from outlast.plugins.kubernetes.operators.base import ClusterKind, PodGroup, owner_of
+from outlast.plugins.kubernetes.operators.cloudnative import CloudNativePG
+from outlast.plugins.kubernetes.operators.crunchy import Crunchy
+from outlast.plugins.kubernetes.operators.patroni import PlainPatroni, SelectedPods
+from outlast.plugins.kubernetes.operators.zalando import Zalando
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.variables import readable
+
+KINDS: Final[Sequence[ClusterKind]] = (CloudNativePG(), Crunchy(), Zalando(), PlainPatroni())
+"""The first that recognises a pod has it, so plain Patroni comes after the operators that run Patroni."""
+LISTED_MAX: Final = 12
+_SELECT: Final = "name one of these clusters, or select its pods with --selector LABEL=VALUE"
+
+
+async def find_group(kubectl: Kubectl, source: KubernetesSource) -> PodGroup:
+    """Return the pods and the resource of a cluster. Raises ClusterError, with what there is, unless one matches."""
+    selector = source.options.get("selector", "")
+    pods = await _lasting_pods(kubectl, selector)
+    groups = _groups(pods)
+    matches = [one for one in groups if one.name == source.cluster] or [
+        one for one in groups if _also_called(one, source.cluster)
+    ]
+    if selector and pods and not matches:
+        matches = groups or [PodGroup(SelectedPods(), source.cluster, pods)]
+    if len(matches) > 1:
+        raise ClusterError(
+            f"{selector or source.cluster} matches several clusters in {source.namespace}: {_described(matches)}",
+            hint=_SELECT,
+        )
+    if not matches:
+        raise await _no_match(kubectl, source, await _lasting_pods(kubectl, "") if selector else pods)
+    (group,) = matches
+    if not group.kind.resource_type:
+        return group
+    return replace(group, resource=await readable(kubectl, group.kind.resource_type, group.name) or {})
+
+
+async def _lasting_pods(kubectl: Kubectl, selector: str) -> list[Pod]:
+    """Return the pods without those of jobs, those that have finished, and Outlast's own."""
+    pods = sorted(
+        map(Pod.of, await kubectl.items("pods", selector)), key=lambda pod: (len(pod.name), pod.name)
+    )
+    return [
+        pod
+        for pod in pods
+        if pod.phase not in ("Succeeded", "Failed")
+        and owner_of(pod)[0] != "Job"
+        and not any(label.startswith("outlast") for label in pod.labels)
+    ]
+
+
+def _groups(pods: Sequence[Pod]) -> list[PodGroup]:
+    found: dict[tuple[ClusterKind, str, str], list[Pod]] = defaultdict(list)
+    by_owner: dict[tuple[str, str], tuple[ClusterKind, str, str]] = {}
+    others = []
+    for pod in pods:
+        key = next(((kind, name) for kind in KINDS if (name := kind.cluster_of(pod))), None)
+        if key is None:
+            others.append(pod)
+        else:  # each group of Citus has a primary of its own
+            by_owner[owner_of(pod)] = group = (*key, pod.labels.get("citus-group", ""))
+            found[group].append(pod)
+    for pod in others:  # one that has not started yet may show no sign but its StatefulSet
+        if owner_of(pod)[0] == "StatefulSet" and owner_of(pod) in by_owner:
+            found[by_owner[owner_of(pod)]].append(pod)
+    return [
+        PodGroup(kind, name, sorted(members, key=pods.index)) for (kind, name, _), members in found.items()
+    ]
+
+
+def _also_called(group: PodGroup, name: str) -> bool:
+    """Return whether a name is that of a StatefulSet of plain Patroni, or a label's value on all its pods."""
+    return not group.kind.resource_type and (
+        any(owner_of(pod)[1] == name for pod in group.pods)
+        or all(name in pod.labels.values() for pod in group.pods)
+    )
+
+
+async def _no_match(kubectl: Kubectl, source: KubernetesSource, pods: Sequence[Pod]) -> ClusterError:
+    async def resources(kind: ClusterKind) -> list[PodGroup]:
+        with contextlib.suppress(KubectlError):  # the operator is not installed, or its resources are denied
+            return [
+                PodGroup(kind, one["metadata"]["name"], ()) for one in await kubectl.items(kind.resource_type)
+            ]
+        return []
+
+    groups = _groups(pods)
+    running = {(one.kind, one.name) for one in groups}
+    for listed in await asyncio.gather(*(resources(kind) for kind in KINDS if kind.resource_type)):
+        groups += [one for one in listed if (one.kind, one.name) not in running]
+    selector = source.options.get("selector")
+    wanted = f"that matches {selector}" if selector else f"of a cluster {source.cluster}"
+    missing = f"the namespace {source.namespace} (context {kubectl.context}) has no PostgreSQL pod {wanted}"
+    if groups:
+        return ClusterError(f"{missing}; it has {_described(groups)}", hint=_SELECT)
+    if pods:
+        return ClusterError(
+            f"{missing}; its pods are {listed_names([pod.name for pod in pods])}",
+            hint="select the database's pods with --selector LABEL=VALUE",
+        )
+    return ClusterError(f"{missing}, and no other pod", hint="check the namespace, and --context")
+
+
+def _described(groups: Sequence[PodGroup]) -> str:
+    return listed_names(
+        [
+            f"{one.name} ({one.kind.title}: {listed_names([pod.name for pod in one.pods]) or 'no pods'})"
+            for one in groups
+        ]
+    )
+
+
+def listed_names(names: Sequence[str]) -> str:
+    """Return names for a message, the first few if there are many."""
+    more = [f"and {len(names) - LISTED_MAX} more"] if len(names) > LISTED_MAX else []
+    return ", ".join([*names[:LISTED_MAX], *more])

@@ -1,0 +1,83 @@
+"""Chooses the Service that leads to the primary."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from outlast.errors import ConfigError
+from outlast.plugins.kubernetes.discovery.pod_groups import listed_names
+from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast.plugins.kubernetes.operators.base import Layout, dig
+from outlast.plugins.kubernetes.operators.patroni import PRIMARY_ROLES
+from outlast.plugins.kubernetes.pod import Pod
+
+LOG: Final = logging.getLogger(__name__)
+
+Service = Mapping[str, Any]
+
+
+async def choose_service(kubectl: Kubectl, layout: Layout, pod: Pod, stated: str | None) -> tuple[str, int]:
+    """Return a Service's name and port; the name is "" if there is none. Raises ConfigError for a stated one."""
+    if stated == "":
+        return "", layout.port
+    services = {one["metadata"]["name"]: one for one in await kubectl.items("services")}
+    if stated is not None:
+        return _stated(services, stated, layout.port)
+    usual = [name for name in layout.services if name in services]
+    for name in (*usual, *services):
+        service = services[name]
+        # Patroni and Crunchy write the endpoints of a Service that has no selector.
+        leads = _selects_primary(service, layout, pod) if dig(service, "spec.selector") else name in usual
+        if leads and _has_address(service) and (port := _port(service, layout.port)):
+            return name, port
+    LOG.warning("note: no Service leads to the primary, so clients will try each pod; --service names one")
+    return "", layout.port
+
+
+def _stated(services: Mapping[str, Service], stated: str, server_port: int) -> tuple[str, int]:
+    name, _, wanted = stated.partition(":")
+    if name not in services:
+        raise ConfigError(
+            f"there is no Service {name}; the namespace has {listed_names(list(services)) or 'none'}",
+            key="--service",
+        )
+    if not _has_address(services[name]):
+        raise ConfigError(
+            f"the Service {name} has no cluster IP", key="--service", hint="name one that is not headless"
+        )
+    ports = [one["port"] for one in _ports(services[name])]
+    port = (
+        int(wanted) if wanted else _port(services[name], server_port) or (ports[0] if len(ports) == 1 else 0)
+    )
+    if port not in ports:
+        raise ConfigError(
+            f"the Service {name} has the ports {', '.join(map(str, ports))}",
+            key="--service",
+            hint=f"name one of them: --service {name}:PORT",
+        )
+    return name, port
+
+
+def _selects_primary(service: Service, layout: Layout, pod: Pod) -> bool:
+    selector: Mapping[str, str] = service["spec"]["selector"]
+    roles = {key for key, value in selector.items() if value in (*PRIMARY_ROLES, *layout.primary_roles)}
+    others = {key: value for key, value in selector.items() if key not in roles}
+    return bool(roles) and others.items() <= pod.labels.items()
+
+
+def _has_address(service: Service) -> bool:
+    return dig(service, "spec.clusterIP", "None") not in ("", "None")
+
+
+def _ports(service: Service) -> Sequence[Mapping[str, Any]]:
+    return list(dig(service, "spec.ports", ()))
+
+
+def _port(service: Service, server_port: int) -> int | None:
+    """Return the port of a Service that leads to PostgreSQL's."""
+    ports = _ports(service)
+    by_number = (one for one in ports if server_port in (one.get("targetPort"), one["port"]))
+    by_name = (one for one in ports if f"{one.get('targetPort')}".startswith(("postgres", "pg")))
+    return (next(by_number, None) or next(by_name, {})).get("port")

@@ -1,0 +1,65 @@
+"""What the user says of a cluster in Kubernetes: the URL, and the options in its query or on the command line."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+from urllib.parse import unquote
+
+from outlast.errors import ConfigError
+from outlast.plugins.kubernetes.kubectl import Kubectl
+
+KUBERNETES: Final = "k8s://"
+_NAME: Final = r"[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?"
+_TEXT: Final = (r"[^\x00-\x1f]*\S[^\x00-\x1f]*", "one line of text")
+_OPTIONS: Final[Mapping[str, tuple[str, str]]] = {
+    "context": _TEXT,
+    "selector": (r"[\w./!=,() -]*\w[\w./!=,() -]*", "a label selector, as in app=patroni"),
+    "secret": (rf"({_NAME}(/[\w.-]+)?)?", "NAME or NAME/KEY, or empty for libpq's own passwords"),
+    "user": _TEXT,
+    "database": _TEXT,
+    "service": (rf"({_NAME}(:\d{{1,5}})?)?", "NAME or NAME:PORT, or empty for none"),
+    "container": (_NAME, "the name of a container"),
+    "relay-image": (r"\w[\w.:/@+-]*", "an image, as in registry.example.com/python:3"),
+}
+"""By name, the pattern of each option's value and its description."""
+
+
+@dataclass(frozen=True, slots=True)
+class KubernetesSource:
+    """A cluster as the user names it. options: those that were given, by their names without dashes in front."""
+
+    namespace: str
+    cluster: str
+    options: Mapping[str, str]
+
+    async def kubectl(self) -> Kubectl:
+        """Return a client that is pinned to the stated context, or else to the current one. Raises KubectlError."""
+        context = self.options.get("context") or await Kubectl("", "").run("config", "current-context")
+        return Kubectl(context.rstrip("\n"), self.namespace)
+
+
+def parse_source(url: str, flags: Mapping[str, str]) -> KubernetesSource:
+    """Return what a URL and the command line's options say. Raises ConfigError."""
+    path, _, query = url.removeprefix(KUBERNETES).partition("?")
+    named = re.fullmatch(rf"([a-z0-9](?:[a-z0-9-]{{0,61}}[a-z0-9])?)/({_NAME})/?", path)
+    if named is None:
+        raise ConfigError(
+            f"a cluster in Kubernetes is named as {KUBERNETES}NAMESPACE/CLUSTER, in lower case",
+            hint="name another context than the current one with --context",
+        )
+    options = dict(flags)
+    for pair in filter(None, query.split("&")):
+        key, _, value = map(unquote, pair.partition("="))
+        key = key.replace("_", "-")
+        if options.setdefault(key, value) != value:
+            raise ConfigError("is given twice, with different values", key=f"--{key}")
+    for key, value in options.items():
+        if key not in _OPTIONS:
+            raise ConfigError(f"{KUBERNETES} has no option {key!r}", hint=f"it has {', '.join(_OPTIONS)}")
+        pattern, description = _OPTIONS[key]
+        if not re.fullmatch(pattern, value):
+            raise ConfigError(f"must be {description}", key=f"--{key}")
+    return KubernetesSource(named[1], named[2], options)

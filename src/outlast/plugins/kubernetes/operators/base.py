@@ -1,0 +1,109 @@
+"""What discovery asks of each kind of cluster."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from outlast.plugins.attached.managers import Discovered
+from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.spec import Operator
+
+
+@dataclass(frozen=True, slots=True)
+class Login:
+    """A way to log in. An empty user or database is taken from the Secret, if that has one.
+
+    Attributes:
+        secret: The Secret that holds the password under ``key``.
+        variable: The variable of the pod's spec that holds the password, if no Secret does.
+        optional: Whether the Secret may well not exist, so that the next login is tried.
+    """
+
+    user: str = ""
+    database: str = ""
+    secret: str = ""
+    key: str = "password"
+    variable: str = ""
+    optional: bool = False
+
+
+@dataclass(slots=True, kw_only=True)
+class Layout:
+    """How a cluster is set up.
+
+    Attributes:
+        logins: The most privileged first.
+        services: The usual names of the Service that leads to the primary.
+        primary_roles: Further values of the role label that mark the primary.
+        api: The URL of the manager's API with ``{pod}`` for the host, or "" if Outlast does not use one.
+        managed: The manager, the synchronous mode and the outage that the timeouts allow.
+    """
+
+    selector: Mapping[str, str]
+    role_label: str = ""
+    port: int = 5432
+    logins: Sequence[Login] = ()
+    services: Sequence[str] = ()
+    primary_roles: Sequence[str] = ()
+    api: str = ""
+    managed: Discovered = field(default_factory=Discovered)
+
+
+@dataclass(frozen=True, slots=True)
+class PodGroup:
+    """The database pods of one cluster. resource: the operator's, or empty if it cannot be read."""
+
+    kind: ClusterKind
+    name: str
+    pods: Sequence[Pod]
+    resource: Mapping[str, Any] = field(default_factory=dict)
+
+
+class ClusterKind(ABC):
+    """One way to run PostgreSQL in Kubernetes.
+
+    Attributes:
+        operator: The value of the key ``operator``.
+        title: Its name in messages.
+        resource_type: Its custom resource as kubectl names it, or "".
+    """
+
+    operator: Operator = "none"
+    title: str
+    resource_type = ""
+
+    @abstractmethod
+    def cluster_of(self, pod: Pod) -> str:
+        """Return the name of the cluster in which a pod runs PostgreSQL, or "" if it is not such a pod."""
+
+    @abstractmethod
+    def container_of(self, pod: Pod) -> str:
+        """Return the name of the container that runs PostgreSQL."""
+
+    @abstractmethod
+    async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
+        """Return how a cluster is set up. user: the one that was asked for, or ""."""
+
+
+def dig(document: Mapping[str, Any], path: str, default: Any = None) -> Any:
+    """Return the value at a dotted path."""
+    value: Any = document
+    for key in path.split("."):
+        value = value.get(key) if isinstance(value, Mapping) else None
+    return default if value is None else value
+
+
+def named_port(container: Mapping[str, Any], *names: str) -> int | None:
+    """Return the number of a container's port that has one of these names."""
+    ports = container.get("ports") or ()
+    return next((one["containerPort"] for one in ports if one.get("name") in names), None)
+
+
+def owner_of(pod: Pod) -> tuple[str, str]:
+    """Return the kind and the name of a pod's controller; both are empty if it has none."""
+    owners = pod.document["metadata"].get("ownerReferences") or ()
+    return next(((one["kind"], one["name"]) for one in owners if one.get("controller")), ("", ""))

@@ -1,0 +1,105 @@
+"""The part of a manager's client that is the same for operators which are asked through their resource."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, Final
+
+from outlast.errors import ClusterError, UnavailableError
+from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
+from outlast.plugins.attached.managers import WantedLeader
+from outlast.plugins.kubernetes.kubectl import Failure, Kubectl, KubectlError
+from outlast.plugins.kubernetes.operators.base import ClusterKind, dig
+from outlast.plugins.kubernetes.operators.patroni import PRIMARY_ROLES
+from outlast.plugins.kubernetes.pod import Pod
+
+PATCH_ATTEMPTS: Final = 5
+"""The operator writes the status too, so a patch may find that the resource has changed."""
+
+
+class ResourceManager(ABC):
+    """A ``PrimaryManager``. The leader is read from the pods' labels, which needs no right to the resource.
+
+    Args:
+        resource: The name of the cluster's resource.
+        pods: Returns the pods of the attached nodes, by node.
+
+    Attributes:
+        subresource: What a switchover patches, or "" for the resource itself.
+        system_id_path: Where the resource shows PostgreSQL's system identifier.
+    """
+
+    kind: ClusterKind
+    subresource = ""
+    system_id_path: str
+
+    def __init__(
+        self, kubectl: Kubectl, resource: str, pods: Callable[[], Awaitable[Mapping[str, Pod]]]
+    ) -> None:
+        self._kubectl, self._resource, self._pods = kubectl, resource, pods
+        self._system_ids: set[str] = set()
+
+    async def leadership(self) -> WantedLeader:
+        """Return the node whose pod is labelled as the primary. Raises OSError when Kubernetes does not answer."""
+        try:
+            pods = await self._pods()
+        except KubectlError as error:
+            raise ConnectionError(error.message) from error
+        leaders = [node for node, pod in pods.items() if pod.role in PRIMARY_ROLES]
+        return WantedLeader(leaders[0] if len(leaders) == 1 else None)
+
+    async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
+        """Note the servers' identifier. Only a switchover touches the resource, and it compares them then."""
+        self._system_ids = {server.system_id for server in servers.values()} - {""}
+
+    async def switchover(self, leader: str, target: str | None) -> None:
+        """Ask the operator for another primary. Raises ClusterError, and UnavailableError if that is denied."""
+        pods = await self._pods()
+        ready = {
+            node: pod for node, pod in pods.items() if node != leader and pod.ready and not pod.terminating
+        }
+        if not ready or (target is not None and target not in ready):
+            raise ClusterError(f"{target} has no ready pod" if target else "no standby has a ready pod")
+        for pod in pods.values():
+            if self.kind.cluster_of(pod) != self._resource:
+                raise WrongTargetError(f"the pod {pod.name} does not belong to the resource {self._resource}")
+        try:
+            await self._request(pods[leader], ready[target] if target else None, list(ready.values()))
+        except KubectlError as error:
+            if error.failure is not Failure.FORBIDDEN:
+                raise
+            plural, _, group = self.kind.resource_type.partition(".")
+            patched = "/".join(filter(None, (plural, self.subresource)))
+            raise UnavailableError(
+                f"Kubernetes denies the switchover: {error.detail}",
+                hint=f"it needs a Role with get on {plural} and patch on {patched}, in the API group {group}",
+            ) from error
+
+    @abstractmethod
+    async def _request(self, leader: Pod, target: Pod | None, standbys: list[Pod]) -> None:
+        """Ask for the switchover. standbys: those that are ready."""
+
+    async def _read(self) -> dict[str, Any]:
+        """Return the resource. Raises WrongTargetError if it is that of other servers."""
+        resource = await self._kubectl.get(self.kind.resource_type, self._resource)
+        shown = dig(resource, self.system_id_path)
+        if shown and self._system_ids - {shown}:
+            raise WrongTargetError(f"the resource {self._resource} has another system identifier: {shown}")
+        return resource
+
+    async def _patch(self, read: Mapping[str, Any], patch: Mapping[str, Any]) -> bool:
+        """Patch the resource unless it has changed since it was read. Return whether it was patched."""
+        metadata = {**patch.get("metadata", {}), "resourceVersion": read["metadata"]["resourceVersion"]}
+        try:
+            await self._kubectl.patch(
+                self.kind.resource_type,
+                self._resource,
+                {**patch, "metadata": metadata},
+                subresource=self.subresource,
+            )
+        except KubectlError as error:
+            if error.failure is Failure.CONFLICT:
+                return False
+            raise
+        return True

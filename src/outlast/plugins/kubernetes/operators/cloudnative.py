@@ -1,0 +1,134 @@
+"""CloudNativePG. It runs no Patroni: the operator decides, and records the primary in the resource's status.
+
+Sources: its documentation, "Automated failover", "Postgres instance manager" and "Replication", and its command
+``kubectl cnpg promote``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from typing import Any, Final
+
+from outlast.errors import ClusterError
+from outlast.plugins.attached.managers import Discovered
+from outlast.plugins.attached.sync_mode import SyncPolicy
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
+from outlast.plugins.kubernetes.operators.base import ClusterKind, Layout, Login, PodGroup, dig
+from outlast.plugins.kubernetes.operators.by_resource import PATCH_ATTEMPTS, ResourceManager
+from outlast.plugins.kubernetes.pod import Pod
+
+_CLUSTER: Final = "cnpg.io/cluster"
+_ROLE: Final = "cnpg.io/instanceRole"
+_INSTANCE: Final = {"cnpg.io/podRole": "instance"}
+NODE_LOSS_S: Final = 55
+"""How long Kubernetes takes by default to mark the pods of a lost node as not ready."""
+PROMOTION_S: Final = 10
+
+
+class CloudNativePG(ClusterKind):
+    """Without ``enableSuperuserAccess`` there is only the Secret of the application's user."""
+
+    operator = "cloudnative-pg"
+    title = "CloudNativePG"
+    resource_type = "clusters.postgresql.cnpg.io"
+
+    def cluster_of(self, pod: Pod) -> str:
+        """Return the cluster of an instance. Poolers and jobs have the cluster's label too."""
+        return pod.labels.get(_CLUSTER, "") if _INSTANCE.items() <= pod.labels.items() else ""
+
+    def container_of(self, pod: Pod) -> str:
+        """Return the container postgres."""
+        return "postgres"
+
+    async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
+        """Return what the resource states, or else the operator's defaults."""
+        spec = dig(group.resource, "spec", {})
+        is_old = any("role" in pod.labels and _ROLE not in pod.labels for pod in group.pods)
+        return Layout(
+            selector={_CLUSTER: group.name, **_INSTANCE},
+            role_label="role" if is_old else _ROLE,
+            logins=_logins(group.name, spec),
+            services=(dig(group.resource, "status.writeService", f"{group.name}-rw"),),
+            managed=Discovered(sync=_sync_policy(spec) if spec else None, outage_s=_outage_s(spec)),
+        )
+
+
+def _logins(name: str, spec: Mapping[str, Any]) -> list[Login]:
+    bootstraps = [one for one in dig(spec, "bootstrap", {}).values() if isinstance(one, Mapping)]
+    bootstrap = bootstraps[0] if bootstraps else {}
+    database = bootstrap.get("database", "")
+    logins = [Login("", database, dig(bootstrap, "secret.name", f"{name}-app"))]
+    if spec.get("enableSuperuserAccess") or not spec:
+        secret = dig(spec, "superuserSecret.name", f"{name}-superuser")
+        logins.insert(0, Login("postgres", "postgres", secret, optional=not spec))
+    roles = [role for role in dig(spec, "managed.roles", ()) if dig(role, "passwordSecret.name")]
+    return [*logins, *(Login(role["name"], database, role["passwordSecret"]["name"]) for role in roles)]
+
+
+def _sync_policy(spec: Mapping[str, Any]) -> SyncPolicy:
+    if stated := dig(spec, "postgresql.synchronous"):
+        is_strict = stated.get("dataDurability", "required") == "required"
+        if stated.get("method") == "any":
+            return SyncPolicy("quorum", stated.get("number", 1), is_strict)
+        return SyncPolicy("strict" if is_strict else "on", stated.get("number", 1), is_strict)
+    if standbys := spec.get("maxSyncReplicas"):  # the older keys give way when too few standbys are ready
+        return SyncPolicy("quorum", standbys, False)
+    return SyncPolicy("off", 0, False)
+
+
+def _outage_s(spec: Mapping[str, Any]) -> float:
+    """A deleted primary refuses new connections during its smart shutdown; a lost node must first be noticed."""
+    shutdown_s = min(spec.get("smartShutdownTimeout", 180), spec.get("stopDelay", 1800))
+    waits_s = spec.get("failoverDelay", 0) + dig(spec, "primaryLease.leaseDurationSeconds", 15)
+    return float(max(shutdown_s, NODE_LOSS_S) + waits_s + PROMOTION_S)
+
+
+class CloudNativeManager(ResourceManager):
+    """Names another primary in the resource's status. The spec is not changed, so there is nothing to undo."""
+
+    kind = CloudNativePG()
+    subresource = "status"
+    system_id_path = "status.systemID"
+
+    async def sync_policy(self) -> SyncPolicy:
+        """Return what the resource states. Raises OSError if it cannot be read."""
+        try:
+            return _sync_policy((await self._kubectl.get(self.kind.resource_type, self._resource))["spec"])
+        except KubectlError as error:
+            raise ConnectionError(error.message) from error
+
+    async def _request(self, leader: Pod, target: Pod | None, standbys: list[Pod]) -> None:
+        for _ in range(PATCH_ATTEMPTS):
+            resource = await self._read()
+            status = dig(resource, "status", {})
+            current, wanted = status.get("currentPrimary"), status.get("targetPrimary")
+            if (current, wanted) != (leader.name, leader.name):
+                raise ClusterError(
+                    f"CloudNativePG has not settled on {leader.name}: its primary is {current}, and it wants {wanted}"
+                )
+            if await self._patch(resource, {"status": _promotion(status, (target or standbys[0]).name)}):
+                return
+        raise ClusterError(f"the resource {self._resource} keeps changing, so no switchover was requested")
+
+
+def _promotion(status: Mapping[str, Any], pod: str) -> dict[str, Any]:
+    """Return the fields of the status that start a switchover."""
+    now = datetime.now(UTC)
+    conditions = {one["type"]: one for one in status.get("conditions") or ()}
+    before = conditions.get("Ready", {})
+    since = before["lastTransitionTime"] if before.get("status") == "False" else f"{now:%Y-%m-%dT%H:%M:%SZ}"
+    conditions["Ready"] = {
+        "type": "Ready",
+        "status": "False",
+        "reason": "ClusterIsNotReady",
+        "message": "Cluster Is Not Ready",
+        "lastTransitionTime": since,
+    }
+    return {
+        "targetPrimary": pod,
+        "targetPrimaryTimestamp": f"{now:%Y-%m-%dT%H:%M:%S.%fZ}",
+        "phase": "Switchover in progress",
+        "phaseReason": f"Switching over to {pod}",
+        "conditions": list(conditions.values()),
+    }

@@ -1,0 +1,177 @@
+"""Crunchy Data's operator. Its pods run Patroni, and the operator asks that for a switchover when it is told to.
+
+Sources: its documentation, "Administrative Tasks" and "User Management", and its CRD reference.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import logging
+import re
+import secrets
+from collections.abc import Mapping
+from typing import Any, Final
+
+from outlast.errors import ClusterError
+from outlast.plugins.attached.managers import MOVE_TIMEOUT_S
+from outlast.plugins.attached.sync_mode import SyncPolicy
+from outlast.plugins.kubernetes import janitor
+from outlast.plugins.kubernetes.kubectl import Failure, Kubectl, KubectlError
+from outlast.plugins.kubernetes.operators.base import ClusterKind, Layout, Login, PodGroup, dig, named_port
+from outlast.plugins.kubernetes.operators.by_resource import PATCH_ATTEMPTS, ResourceManager
+from outlast.plugins.kubernetes.operators.patroni import patroni_settings, stored_settings
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.systems.wait import wait_for
+
+LOG: Final = logging.getLogger(__name__)
+
+PREFIX: Final = "postgres-operator.crunchydata.com"
+TRIGGER: Final = f"{PREFIX}/trigger-switchover"
+POLL_S: Final = 1.0
+_NOT_OURS: Final = r"[Tt]he request is invalid|rejected our request|test(ing value)? .*failed|NotFound"
+"""What kubectl prints when the test of a JSON patch fails."""
+_CLUSTER: Final = f"{PREFIX}/cluster"
+_DATABASE: Final = {f"{PREFIX}/data": "postgres"}
+
+
+class Crunchy(ClusterKind):
+    """Each user in the resource has a Secret; without any there is one that is named after the cluster."""
+
+    operator = "crunchy"
+    title = "Crunchy"
+    resource_type = f"postgresclusters.{PREFIX}"
+
+    def cluster_of(self, pod: Pod) -> str:
+        """Return the cluster of an instance. PgBouncer and pgBackRest have the cluster's label too."""
+        return pod.labels.get(_CLUSTER, "") if _DATABASE.items() <= pod.labels.items() else ""
+
+    def container_of(self, pod: Pod) -> str:
+        """Return the container database."""
+        return "database"
+
+    async def layout(self, kubectl: Kubectl, group: PodGroup, container: str, user: str) -> Layout:
+        """Return what the resource states, or else what the pods and Patroni's configuration show."""
+        listed = sorted(dig(group.resource, "spec.users", ()), key=_lacks_superuser)
+        names = [one["name"] for one in listed] or (
+            [group.name] if group.resource else ["postgres", group.name]
+        )
+        scope = f"{group.name}-ha"
+        return Layout(
+            selector={_CLUSTER: group.name, **_DATABASE},
+            role_label=f"{PREFIX}/role",
+            port=named_port(group.pods[0].container(container), "postgres")
+            or dig(group.resource, "spec.port", 5432),
+            logins=[
+                Login(name, "", f"{group.name}-pguser-{name}", optional=name != names[-1] and not listed)
+                for name in (*names, *filter(None, [user]))
+            ],
+            services=(scope,),  # NAME-primary is headless, and leads to this one
+            managed=patroni_settings(await stored_settings(kubectl, scope) or _settings(group.resource)),
+        )
+
+
+def _lacks_superuser(user: Mapping[str, Any]) -> bool:
+    return user["name"] != "postgres" and "SUPERUSER" not in user.get("options", "").upper().split()
+
+
+def _settings(resource: Mapping[str, Any]) -> Mapping[str, Any] | None:
+    if not resource:
+        return None
+    return {
+        **dig(resource, "spec.patroni.dynamicConfiguration", {}),
+        "ttl": dig(resource, "spec.patroni.leaderLeaseDurationSeconds", 30),
+        "loop_wait": dig(resource, "spec.patroni.syncPeriodSeconds", 10),
+    }
+
+
+class CrunchyManager(ResourceManager):
+    """Enables switchovers in the spec and sets the annotation, then takes both back, also if Outlast dies."""
+
+    kind = Crunchy()
+    system_id_path = "status.patroni.systemIdentifier"
+
+    async def sync_policy(self) -> SyncPolicy:
+        """Return what Patroni's configuration states. Raises OSError if it cannot be read."""
+        try:
+            policy = patroni_settings(await stored_settings(self._kubectl, f"{self._resource}-ha")).sync
+        except KubectlError as error:
+            raise ConnectionError(error.message) from error
+        if policy is None:
+            raise ConnectionError("Patroni's configuration cannot be read")
+        return policy
+
+    async def _request(self, leader: Pod, target: Pod | None, standbys: list[Pod]) -> None:
+        trigger = f"outlast-{secrets.token_hex(6)}"
+        instance = target.labels[f"{PREFIX}/instance"] if target else None
+        wanted = {"enabled": True, "type": "Switchover", "targetInstance": instance}
+        request = {
+            "metadata": {"annotations": {TRIGGER: trigger}},
+            "spec": {"patroni": {"switchover": wanted}},
+        }
+        for _ in range(PATCH_ATTEMPTS):
+            resource = await self._read()
+            arguments = self._undo_arguments(resource, trigger)
+            undo = janitor.register(
+                f"restore the spec of {self._resource}", self._kubectl.argv(*arguments), done_if=_NOT_OURS
+            )
+            try:
+                if await self._patch(resource, request):
+                    return await self._wait(trigger)
+            except KubectlError as error:
+                if error.failure is Failure.FORBIDDEN:
+                    arguments = []
+                raise
+            finally:
+                await asyncio.shield(self._restore(arguments, undo))
+        raise ClusterError(f"the resource {self._resource} keeps changing, so no switchover was requested")
+
+    def _undo_arguments(self, resource: Mapping[str, Any], trigger: str) -> list[str]:
+        """Return kubectl's arguments that take a request back. They fail unless the request is still this one."""
+        before = dig(resource, "spec.patroni.switchover")
+        earlier = dig(resource, "metadata.annotations", {}).get(TRIGGER)
+        if earlier and dig(before or {}, "enabled"):
+            if earlier != dig(resource, "status.patroni.switchover"):
+                raise ClusterError(f"the operator has not finished the switchover that {TRIGGER} asks for")
+            # The status will hold our value, and the operator would take the earlier one for a new request.
+            LOG.warning("warning: the annotation %s of %s will be removed", TRIGGER, self._resource)
+            earlier = None
+        annotation = "/metadata/annotations/" + TRIGGER.replace("/", "~1")
+        section = "/spec/patroni" + ("" if dig(resource, "spec.patroni") is None else "/switchover")
+        steps = [{"op": "test", "path": annotation, "value": trigger}]
+        for path, value in ((annotation, earlier), (section, before)):
+            steps.append(
+                {"op": "remove", "path": path}
+                if value is None
+                else {"op": "add", "path": path, "value": value}
+            )
+        return [
+            "patch",
+            self.kind.resource_type,
+            self._resource,
+            "--type=json",
+            f"--patch={json.dumps(steps)}",
+        ]
+
+    async def _restore(self, arguments: list[str], undo: janitor.Undo) -> None:
+        """Take the request back. If Kubernetes does not answer, the janitor goes on trying when Outlast ends."""
+        try:
+            if arguments:
+                await self._kubectl.run(*arguments)
+        except KubectlError as error:
+            if not re.search(_NOT_OURS, error.detail):
+                LOG.warning(
+                    "warning: spec.patroni.switchover of %s is not restored yet: %s",
+                    self._resource,
+                    error.message,
+                )
+                return
+        undo.dismiss()
+
+    async def _wait(self, trigger: str) -> None:
+        async def unmet() -> str:
+            await asyncio.sleep(POLL_S)
+            done = dig(await self._read(), "status.patroni.switchover") == trigger
+            return "" if done else "its status does not show the request: see the operator's log"
+
+        await wait_for(unmet, MOVE_TIMEOUT_S, "the operator's switchover")

@@ -1,0 +1,104 @@
+"""The password and the certificates of Patroni's API, as its pods have them. They stay in this process's memory."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import ssl
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.errors import ConfigError, UnavailableError
+from outlast.plugins.attached.api_tls import CA_OPTION, ApiTls
+from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.variables import Variables, read_variables
+
+_WANTED: Final = r"(PATRONI_CTL|PATRONI_RESTAPI|SSL_RESTAPI)_.*"
+_OWN_CA: Final = ("PATRONI_RESTAPI_CAFILE", "SSL_RESTAPI_CA_FILE")
+_OWN_CERT: Final = ("PATRONI_RESTAPI_CERTFILE", "SSL_RESTAPI_CERTIFICATE_FILE")
+_OWN_KEY: Final = ("PATRONI_RESTAPI_KEYFILE", "SSL_RESTAPI_PRIVATE_KEY_FILE")
+
+
+@dataclass(frozen=True, slots=True)
+class PodApiSecrets:
+    """See ``ApiSecrets``. given: the user's own files, which come before the pod's."""
+
+    kubectl: Kubectl
+    container: str
+    pods: Callable[[], Awaitable[Mapping[str, Pod]]]
+    given: ApiTls
+
+    async def login(self) -> tuple[str, str] | None:
+        """Return the user and the password in the pods' variables."""
+        variables = (await self._variables())[1]
+        for prefix in ("PATRONI_CTL", "PATRONI_RESTAPI"):
+            user, password = (variables.text(f"{prefix}_{part}") for part in ("USERNAME", "PASSWORD"))
+            if user and password:
+                return user, password
+        return None
+
+    async def context(self) -> ssl.SSLContext:
+        """Return a context that trusts what the pods trust, and shows the client certificate that patronictl would.
+
+        The certificate's name is not checked: the relay connects to the address that Kubernetes has for the pod.
+        """
+        try:
+            pod, variables = await self._variables()
+            with contextlib.ExitStack() as stack:
+
+                async def copied(*paths: str) -> str:
+                    if not (stated := [path for path in dict.fromkeys(paths) if path]):
+                        return ""
+                    # A file may lack its last newline.
+                    script = 'for file; do cat "$file" || exit; echo; done'
+                    command = ("sh", "-c", script, "sh", *stated)
+                    text = await self.kubectl.run("exec", pod.name, "-c", self.container, "--", *command)
+                    return stack.enter_context(_in_memory(text))
+
+                own = variables.text(*_OWN_CERT)
+                ca = self.given.ca or await copied(variables.text("PATRONI_CTL_CACERT", *_OWN_CA) or own)
+                if not ca:
+                    raise UnavailableError(
+                        f"the pod {pod.name} has no variable that names its CA: give {CA_OPTION}"
+                    )
+                paths, password = _client_certificate(variables)
+                if self.given.cert:
+                    files = ApiTls(ca, self.given.cert, self.given.key)
+                    password = os.environ.get("PATRONI_CTL_KEYFILE_PASSWORD", "")
+                else:
+                    files = ApiTls(ca, await copied(*paths))
+                context = files.context(password)
+        except (UnavailableError, ConfigError) as error:
+            raise ConnectionError(f"cannot get the certificates of its API: {error.message}") from None
+        context.check_hostname = False
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+        return context
+
+    async def _variables(self) -> tuple[Pod, Variables]:
+        pods = sorted((await self.pods()).values(), key=lambda pod: not pod.ready)
+        if not pods:
+            raise UnavailableError("the cluster has no pod")
+        return pods[0], await read_variables(self.kubectl, pods[0], self.container, _WANTED)
+
+
+def _client_certificate(variables: Variables) -> tuple[tuple[str, ...], str]:
+    """Return the paths of a certificate and its key, and the key's password. No key is read unless it is needed."""
+    if certificate := variables.text("PATRONI_CTL_CERTFILE"):
+        return (certificate, variables.text("PATRONI_CTL_KEYFILE")), variables.text(
+            "PATRONI_CTL_KEYFILE_PASSWORD"
+        )
+    if variables.text("PATRONI_RESTAPI_VERIFY_CLIENT") in ("required", "optional"):
+        paths = variables.text(*_OWN_CERT), variables.text(*_OWN_KEY)
+        return paths, variables.text("PATRONI_RESTAPI_KEYFILE_PASSWORD")
+    return (), ""
+
+
+@contextlib.contextmanager
+def _in_memory(text: str) -> Iterator[str]:
+    """Yield the path of a file that is on no disk: OpenSSL loads keys only from files."""
+    with os.fdopen(os.memfd_create("outlast-pem"), "w", encoding="utf-8") as file:
+        file.write(text)
+        file.flush()
+        yield f"/proc/self/fd/{file.fileno()}"

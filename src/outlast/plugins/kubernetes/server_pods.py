@@ -1,0 +1,46 @@
+"""A cluster's pods with their present addresses, for callers that reach the pod network themselves."""
+
+from __future__ import annotations
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.errors import ClusterError
+from outlast.plugins.kubernetes.discovery.pod_groups import find_group
+from outlast.plugins.kubernetes.discovery.source import KUBERNETES, KubernetesSource, parse_source
+from outlast.plugins.kubernetes.kubectl import TIMEOUT_S
+
+__all__ = ["KUBECTL_TIMEOUT_S", "KUBERNETES", "ServerPod", "server_pods"]
+
+KUBECTL_TIMEOUT_S: Final = TIMEOUT_S
+
+
+@dataclass(frozen=True, slots=True)
+class ServerPod:
+    """A pod that runs PostgreSQL. via: the argv prefix that runs a command in it."""
+
+    name: str
+    address: str
+    via: tuple[str, ...]
+
+
+def server_pods(source: str) -> list[ServerPod]:
+    """Return the servers of ``k8s://NAMESPACE/CLUSTER`` in kubectl's current context, which each ``via`` then names.
+
+    Raises ConfigError for another form, UnavailableError when kubectl fails, ClusterError for pods that are missing.
+    """
+    with ThreadPoolExecutor(1) as thread:  # the caller may have an event loop of its own
+        return thread.submit(asyncio.run, _server_pods(parse_source(source, {}))).result()
+
+
+async def _server_pods(source: KubernetesSource) -> list[ServerPod]:
+    kubectl = await source.kubectl()
+    group = await find_group(kubectl, source)
+    if waiting := [pod.name for pod in group.pods if not pod.address]:
+        raise ClusterError(f"the pod {waiting[0]} has no address yet", hint="attach once it is running")
+    return [
+        ServerPod(pod.name, pod.address, tuple(kubectl.exec_argv(pod.name, group.kind.container_of(pod))))
+        for pod in group.pods
+    ]

@@ -1,0 +1,129 @@
+"""The environment variables of a container, as its pod's spec defines them, and the content of Secrets."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from outlast.errors import UnavailableError
+from outlast.plugins.kubernetes.kubectl import Failure, Kubectl, KubectlError
+from outlast.plugins.kubernetes.pod import Pod
+
+
+@dataclass(frozen=True, slots=True)
+class Variable:
+    """One variable. secret, key: where its value is kept, if in a Secret. value: None if it has not been read."""
+
+    name: str
+    value: str | None = field(default=None, repr=False)
+    secret: str = ""
+    key: str = ""
+
+
+class Variables(dict[str, Variable]):
+    """The variables of a container, by their names in upper case."""
+
+    def first(self, *names: str) -> Variable | None:
+        """Return the first of these that is defined."""
+        return next((self[name] for name in names if name in self), None)
+
+    def text(self, *names: str) -> str:
+        """Return the value of the first of these that is defined, or ""."""
+        found = self.first(*names)
+        return (found.value or "") if found else ""
+
+
+def stated_variables(
+    pod: Pod, container: Mapping[str, Any], sources: Mapping[tuple[str, str], Mapping[str, str]] | None = None
+) -> Variables:
+    """Return a container's variables. sources: the content of Secrets and ConfigMaps, by kind and name."""
+    found, sources = Variables(), sources or {}
+    for entry in container.get("envFrom") or ():
+        for kind, name in _references(entry, "Ref"):
+            for key, value in sources.get((kind, name), {}).items():
+                variable = Variable(
+                    entry.get("prefix", "") + key, value, name if kind == "secret" else "", key
+                )
+                found[variable.name.upper()] = variable
+
+    def expanded(reference: re.Match[str]) -> str:
+        earlier = found.get((reference[1] or "").upper())
+        return "$" if reference[0] == "$$" else (earlier and earlier.value) or reference[0]
+
+    for entry in container.get("env") or ():
+        origin = entry.get("valueFrom") or {}
+        variable = Variable(entry["name"], re.sub(r"\$\$|\$\(([^)]+)\)", expanded, entry.get("value", "")))
+        if origin:
+            variable = Variable(entry["name"], _field(pod, origin.get("fieldRef", {}).get("fieldPath", "")))
+        for kind, name in _references(origin, "KeyRef"):
+            key = origin[f"{kind}KeyRef"]["key"]
+            variable = Variable(
+                entry["name"], sources.get((kind, name), {}).get(key), name if kind == "secret" else "", key
+            )
+        found[variable.name.upper()] = variable
+    return found
+
+
+async def read_variables(kubectl: Kubectl, pod: Pod, container: str, wanted: str) -> Variables:
+    """Return a container's variables with the values that Secrets and ConfigMaps give, as far as they can be read.
+
+    Args:
+        wanted: A regular expression for the names that matter. No Secret is read only for another variable.
+    """
+    spec = pod.container(container)
+    references = {one for entry in spec.get("envFrom") or () for one in _references(entry, "Ref")}
+    for entry in spec.get("env") or ():
+        if re.fullmatch(wanted, entry["name"], re.IGNORECASE):
+            references.update(_references(entry.get("valueFrom") or {}, "KeyRef"))
+    objects = await asyncio.gather(*(readable(kubectl, kind.lower(), name) for kind, name in references))
+    return stated_variables(
+        pod, spec, {key: content(one) for key, one in zip(references, objects, strict=True) if one}
+    )
+
+
+async def readable(kubectl: Kubectl, kind: str, name: str) -> dict[str, Any] | None:
+    """Return an object, or None if it does not exist or the user may not read it."""
+    try:
+        return await kubectl.find(kind, name)
+    except KubectlError as error:
+        if error.failure is Failure.FORBIDDEN:
+            return None
+        raise
+
+
+async def read_secret(kubectl: Kubectl, name: str, hint: str) -> dict[str, str]:
+    """Return a Secret's values by key. Raises UnavailableError with the hint if it is missing or denied."""
+    try:
+        return content(await kubectl.get("secret", name))
+    except KubectlError as error:
+        if error.failure is Failure.NOT_FOUND:
+            raise UnavailableError(
+                f"the namespace {kubectl.namespace} has no Secret {name}", hint=hint
+            ) from None
+        if error.failure is Failure.FORBIDDEN:
+            raise UnavailableError(f"cannot read the Secret {name}: {error.detail}", hint=hint) from None
+        raise
+
+
+def content(document: Mapping[str, Any]) -> dict[str, str]:
+    """Return the values of a Secret or a ConfigMap."""
+    data: dict[str, str] = document.get("data") or {}
+    if document["kind"] != "Secret":
+        return data
+    return {key: base64.b64decode(value or "").decode(errors="replace") for key, value in data.items()}
+
+
+def _references(entry: Mapping[str, Any], suffix: str) -> list[tuple[str, str]]:
+    return [
+        (kind, entry[kind + suffix]["name"]) for kind in ("secret", "configMap") if kind + suffix in entry
+    ]
+
+
+def _field(pod: Pod, path: str) -> str | None:
+    if label := re.fullmatch(r"metadata\.labels\['(.+)'\]", path):
+        return pod.labels.get(label[1])
+    return {"metadata.name": pod.name, "status.podIP": pod.address}.get(path)
