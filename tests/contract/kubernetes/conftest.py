@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 from kubernetes.api import Api, resource
+from kubernetes.operator_objects import Objects, install_crds
 from skips import require
 
 from kubernetes import loopback, programs
@@ -29,3 +30,14 @@ def namespace(api_server: Api, monkeypatch: pytest.MonkeyPatch) -> str:
     for variable, value in programs.environment(api_server.add_user(name, name)).items():
         monkeypatch.setenv(variable, value)
     return name
+
+
+@pytest.fixture(scope="session")
+def operator_crds(api_server: Api) -> None:
+    install_crds(api_server)
+
+
+@pytest.fixture
+def objects(api_server: Api, namespace: str, operator_crds: None) -> Objects:
+    """Creates the objects of operators in the namespace."""
+    return Objects(api_server, namespace)
