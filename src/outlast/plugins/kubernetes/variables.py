@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from outlast.errors import UnavailableError
-from outlast.plugins.kubernetes.kubectl import Failure, Kubectl, KubectlError
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
 
 
@@ -90,7 +90,7 @@ async def readable(kubectl: Kubectl, kind: str, name: str) -> dict[str, Any] | N
     try:
         return await kubectl.find(kind, name)
     except KubectlError as error:
-        if error.failure is Failure.FORBIDDEN:
+        if error.failure is KubectlFailure.FORBIDDEN:
             return None
         raise
 
@@ -100,11 +100,11 @@ async def read_secret(kubectl: Kubectl, name: str, hint: str) -> dict[str, str]:
     try:
         return content(await kubectl.get("secret", name))
     except KubectlError as error:
-        if error.failure is Failure.NOT_FOUND:
+        if error.failure is KubectlFailure.NOT_FOUND:
             raise UnavailableError(
                 f"the namespace {kubectl.namespace} has no Secret {name}", hint=hint
             ) from None
-        if error.failure is Failure.FORBIDDEN:
+        if error.failure is KubectlFailure.FORBIDDEN:
             raise UnavailableError(f"cannot read the Secret {name}: {error.detail}", hint=hint) from None
         raise
 

@@ -9,7 +9,7 @@ from typing import Any, Final
 from outlast.errors import ClusterError, UnavailableError
 from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
 from outlast.plugins.attached.managers import WantedLeader
-from outlast.plugins.kubernetes.kubectl import Failure, Kubectl, KubectlError
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.operators.base import ClusterKind, dig
 from outlast.plugins.kubernetes.operators.patroni import PRIMARY_ROLES
 from outlast.plugins.kubernetes.pod import Pod
@@ -67,7 +67,7 @@ class ResourceManager(ABC):
         try:
             await self._request(pods[leader], ready[target] if target else None, list(ready.values()))
         except KubectlError as error:
-            if error.failure is not Failure.FORBIDDEN:
+            if error.failure is not KubectlFailure.FORBIDDEN:
                 raise
             plural, _, group = self.kind.resource_type.partition(".")
             patched = "/".join(filter(None, (plural, self.subresource)))
@@ -99,7 +99,7 @@ class ResourceManager(ABC):
                 subresource=self.subresource,
             )
         except KubectlError as error:
-            if error.failure is Failure.CONFLICT:
+            if error.failure is KubectlFailure.CONFLICT:
                 return False
             raise
         return True

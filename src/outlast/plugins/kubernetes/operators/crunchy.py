@@ -17,7 +17,7 @@ from outlast.errors import ClusterError
 from outlast.plugins.attached.managers import MOVE_TIMEOUT_S
 from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.kubernetes import janitor
-from outlast.plugins.kubernetes.kubectl import Failure, Kubectl, KubectlError
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.operators.base import ClusterKind, Layout, Login, PodGroup, dig, named_port
 from outlast.plugins.kubernetes.operators.by_resource import PATCH_ATTEMPTS, ResourceManager
 from outlast.plugins.kubernetes.operators.patroni import patroni_settings, stored_settings
@@ -119,7 +119,7 @@ class CrunchyManager(ResourceManager):
                 if await self._patch(resource, request):
                     return await self._wait(trigger)
             except KubectlError as error:
-                if error.failure is Failure.FORBIDDEN:
+                if error.failure is KubectlFailure.FORBIDDEN:
                     arguments = []
                 raise
             finally:
