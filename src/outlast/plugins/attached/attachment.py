@@ -25,7 +25,7 @@ from outlast.plugins.attached.guarded import AttachedCluster, ManagedCluster, at
 from outlast.plugins.attached.identity import WrongTargetError
 from outlast.plugins.attached.machines import HERE
 from outlast.plugins.attached.managers import HasOutageBound
-from outlast.plugins.attached.session import SCHEMA_NOTE, remove_schema, reserved
+from outlast.plugins.attached.session import SCHEMA_NOTE, remove_leftovers, remove_schema, reserved
 from outlast.plugins.attached.spec import ATTACHED_NAME, GRANTS, LOAD_NAME, AttachedSpec, validated
 from outlast.plugins.postgres.servers.sighting import ServerSighting, servers_of
 
@@ -163,7 +163,7 @@ async def detach(cluster: AttachedCluster, *, force: bool) -> tuple[list[str], l
             await machines.close()
         if HERE in machines.problems and not force:  # its journal would go with the lab
             raise ClusterError(f"a hook is not healed: {machines.problems[HERE]}", hint=_FORCE)
-        removed += machines.recovered
+        removed += machines.recovered + await remove_leftovers(cluster)
         unchecked += machines.problems.values()
         try:
             removed += await remove_schema(cluster, 0)
