@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
@@ -16,6 +17,8 @@ from outlast.plugins.attached.attachment import read_file, write_file
 from outlast.plugins.attached.file_update import StatedOptions, update_file
 from outlast.plugins.attached.platforms import PlatformRequest
 from outlast.plugins.kubernetes.discovery.cluster_file import locate
+from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast.plugins.kubernetes.secret_passfile import variable_passfile
 from outlast.plugins.kubernetes.spec import KubernetesSpec
 
 
@@ -55,6 +58,15 @@ async def test_patronis_example_is_found_and_its_password_is_not_stored(
     write_file(tmp_path / "orders.yaml", found)
     assert read_file(tmp_path / "orders.yaml") == found
     assert PASSWORD not in (tmp_path / "orders.yaml").read_text()
+
+
+async def test_a_password_in_the_pods_spec_is_read_when_it_is_needed(objects: Objects) -> None:
+    objects.patroni(password="$(PATRONI_SCOPE):$$1")
+    found = await find(objects)
+    assert section(found, "secret", "password_variable") == ["", "PATRONI_SUPERUSER_PASSWORD"]
+    passfile = variable_passfile(found.kubernetes, found.user)
+    await passfile.read(Kubectl(CONTEXT, objects.namespace))
+    assert await asyncio.to_thread(Path(passfile.path).read_text) == "*:*:*:admin:orders\\:$1\n"
 
 
 async def test_patroni_with_labels_and_ports_of_its_own_is_found(objects: Objects) -> None:

@@ -124,10 +124,11 @@ async def prepare_load(cluster: AttachedServers) -> None:
         async with await _primary(cluster, 0) as primary:
             await _wait_until_unused(primary)
             standbys = await within(primary, standby_views(primary), scaled(SQL_TIMEOUT_S))
-            if cluster.attached.abort_when.lag_s is not None and len(cluster.spec.nodes) > 1 and not standbys:
+            is_shown = any(standby.state for standby in standbys)
+            if cluster.attached.abort_when.lag_s is not None and len(cluster.spec.nodes) > 1 and not is_shown:
                 raise UnavailableError(
                     "abort_when.lag cannot be watched: the primary shows no standby in pg_stat_replication",
-                    hint="remove it from the cluster's file, or use abort_when.prometheus",
+                    hint="grant pg_monitor, remove it from the cluster's file, or use abort_when.prometheus",
                 )
             if (unlisted := len(standbys) + 1 - len(cluster.spec.nodes)) > 0:
                 LOG.warning(

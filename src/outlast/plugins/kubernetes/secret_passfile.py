@@ -5,10 +5,13 @@ from __future__ import annotations
 import base64
 import os
 import re
-from functools import cached_property
+from functools import cache, cached_property
 
 from outlast.errors import UnavailableError
 from outlast.plugins.kubernetes.kubectl import Kubectl
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.spec import KubernetesSection
+from outlast.plugins.kubernetes.variables import read_variables
 
 
 class SecretPassfile:
@@ -39,11 +42,12 @@ class SecretPassfile:
                 f"the Secret {where} has no key {self._key}; it has {', '.join(sorted(data)) or 'none'}",
                 hint="correct kubernetes.password_key in the cluster's file, and attach that again",
             )
-        password = base64.b64decode(data[self._key]).rstrip(b"\r\n")
+        self._store(base64.b64decode(data[self._key]), f"the key {self._key} of the Secret {where}")
+
+    def _store(self, value: bytes, where: str) -> None:
+        password = value.rstrip(b"\r\n")
         if re.search(rb"[\n\0]", password):
-            raise UnavailableError(
-                f"the key {self._key} of the Secret {where} has several lines, so is not a password"
-            )
+            raise UnavailableError(f"{where} has several lines, so is not a password")
         self.password = password.decode(errors="replace")
         user, password = (re.sub(rb"[:\\]", rb"\\\g<0>", field) for field in (self._user.encode(), password))
         line = b"*:*:*:%b:%b\n" % (user or b"*", password)
@@ -60,3 +64,30 @@ class SecretPassfile:
         descriptor = os.memfd_create("outlast-passfile")
         os.fchmod(descriptor, 0o600)
         return descriptor
+
+
+class _VariablePassfile(SecretPassfile):
+    """For a password that the pods' spec has in plain text."""
+
+    def __init__(self, section: KubernetesSection, user: str) -> None:
+        super().__init__("", section.password_variable, user)
+        self._section = section
+
+    async def read(self, kubectl: Kubectl) -> None:
+        """Fill it from the first pod that has the variable. Raises UnavailableError."""
+        for document in await kubectl.items("pods", self._section.selector):
+            variables = await read_variables(
+                kubectl, Pod.of(document), self._section.container, re.escape(self._key)
+            )
+            if password := variables.text(self._key.upper()):
+                return self._store(password.encode(), f"the variable {self._key}")
+        raise UnavailableError(
+            f"no pod with the labels {self._section.selector} has a password in the variable {self._key}",
+            hint="attach the cluster again by its k8s:// URL, which finds where the password is now",
+        )
+
+
+@cache
+def variable_passfile(section: KubernetesSection, user: str) -> SecretPassfile:
+    """Return this process's file for the section's ``password_variable``."""
+    return _VariablePassfile(section, user)

@@ -46,6 +46,7 @@ class KubernetesSection:
         role_label: The label that holds a pod's role.
         service: The Service that leads to the primary.
         secret: The Secret that holds the password of ``user`` under ``password_key``.
+        password_variable: Without a Secret, the variable of the pods' spec that holds the password.
         relay_image: An image with Python 3.9 or newer; by default the cluster's own if that has it.
     """
 
@@ -61,12 +62,15 @@ class KubernetesSection:
     service_port: Port = 5432
     secret: ObjectName = ""
     password_key: Line = "password"
+    password_variable: Line = ""
     relay_image: Annotated[str, PlainValidator(_image)] = ""
 
     def __post_init__(self) -> None:
         for key in ("context", "namespace", "selector"):
             if not getattr(self, key).strip():
                 raise problem("must not be empty", key)
+        if self.secret and self.password_variable:
+            raise problem("cannot be set together with secret", "password_variable")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
@@ -94,6 +98,11 @@ class KubernetesSpec(AttachedSpec):
         if not self.clients and set(self.client_machines) - {LOCAL}:
             raise problem("needs `clients`: only this machine can use the relay", "client_machines")
         AttachedSpec.__post_init__(self)
+
+    @property
+    def manager_name(self) -> str:
+        """Its manager, or else the operator that moves its primary."""
+        return self.manager if self.attachment else self.kubernetes.operator
 
     @property
     def offered_faults(self) -> tuple[str, ...]:

@@ -112,6 +112,7 @@ async def _examine(
         "service_port": service_port,
         "secret": login.secret,
         "password_key": login.key,
+        "password_variable": login.variable,
         "relay_image": options.get("relay-image", ""),
     }
     return layout, login, section
