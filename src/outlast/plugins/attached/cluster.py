@@ -90,6 +90,10 @@ class AttachedServers(ProbedServers):
     async def make_way(self, targets: Sequence[str]) -> None:
         """Get Outlast's own connection off the machines of some nodes, before a fault that may hit those machines."""
 
+    def denied(self, action: str) -> str | None:
+        """Return why the cluster's platform does not permit a fault or a switchover, if that is known."""
+        return None
+
     def own_fault(self, kind: Fault) -> Fault | None:
         """Return what injects a fault by the means of the cluster's platform, if it has such means."""
         return None

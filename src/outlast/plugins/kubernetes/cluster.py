@@ -17,6 +17,7 @@ from outlast.errors import UnavailableError
 from outlast.hosts.base import Lab
 from outlast.plugins.attached.guarded import AttachedCluster, ManagedCluster
 from outlast.plugins.attached.spec import AttachedNode
+from outlast.plugins.kubernetes import rbac
 from outlast.plugins.kubernetes.ephemeral import USES, EphemeralAgents
 from outlast.plugins.kubernetes.fault_table import FAULTS
 from outlast.plugins.kubernetes.kubectl import Kubectl
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
 
+    from outlast.clusters.diagnosis import Diagnosis
     from outlast.config import DrillSpec, WorkloadSpec
     from outlast.faults.base import Fault
     from outlast.plugins.attached.managers import PrimaryManager
@@ -72,6 +74,7 @@ class KubernetesCluster(AttachedCluster):
             )
         )
         self.witnesses.append(PodWitness(attached, self.link.watch))
+        self.denials: Mapping[str, rbac.Denial] = {}
         self._has_warned = False
 
     @cached_property
@@ -140,6 +143,7 @@ class KubernetesCluster(AttachedCluster):
     @contextlib.asynccontextmanager
     async def reserve(self, *, faults: bool) -> AsyncIterator[None]:
         """Reserve it for a with block. The relay is removed last."""
+        await self.check_access()
         async with self.link.held(self._needs), super().reserve(faults=faults):
             if faults:
                 own = USES.keys() - self.attached.hooks.keys()
@@ -149,6 +153,24 @@ class KubernetesCluster(AttachedCluster):
                     yield
             finally:
                 await asyncio.shield(self.ephemeral.close())
+
+    async def check_access(self) -> None:
+        """Ask what RBAC denies. Raises UnavailableError if Kubernetes cannot be asked, or no relay could be used."""
+        await self.link.check_server()
+        self.denials = await rbac.denials(self.kubectl, self.section)
+        if denial := self.denials.get(rbac.CONNECT):
+            raise UnavailableError(denial.reason, hint=denial.remedy)
+
+    def denied(self, action: str) -> str | None:
+        """Return which verbs of a fault RBAC denies, once ``check_access`` has asked."""
+        denial = self.denials.get(action)
+        return f"{denial.reason} ({denial.remedy})" if denial else None
+
+    async def examine(self) -> list[Diagnosis]:
+        """Return what doctor finds, and which actions are possible."""
+        from outlast.plugins.kubernetes.doctor import examine_in_kubernetes
+
+        return await examine_in_kubernetes(self)
 
     def log_files(self, node: str) -> Mapping[str, Path]:
         """Return the copy of a pod's log, which exists only during a reservation."""

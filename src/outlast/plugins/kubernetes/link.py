@@ -157,13 +157,14 @@ class Link:
     async def _pods(self) -> Mapping[str, Pod]:
         async with self._closing:
             if self._following is None:
-                await self._check_server()
+                await self.check_server()
                 self._following = self._spawn(self.watch.follow(self._note))
                 self._spawn(self._supervise())
                 atexit.register(self._close_at_exit)
         return await self.watch.current()
 
-    async def _check_server(self) -> None:
+    async def check_server(self) -> None:
+        """Raise UnavailableError if the context no longer leads to the same API server. Nothing is contacted."""
         expected = self._settings.server
         if expected and (server := await self._kubectl.server()) != expected:
             raise UnavailableError(

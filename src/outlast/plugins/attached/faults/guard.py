@@ -36,10 +36,12 @@ class GuardedFault(Fault):
         """Return why it is not offered, not allowed or not possible here."""
         attached = self._cluster.attached
         if self.name not in ("switchover", *attached.offered_faults, *attached.hooks):
-            return "it is not offered on attached clusters without a hook"
+            offered = ", ".join(sorted(attached.offered_faults))
+            return f"it is not offered on attached clusters without a hook; this one has {offered}"
         if refusal := attached.refusal(self.name if self.name == "switchover" else f"faults={self.name}"):
             return f"it is not allowed ({refusal.hint})"
-        return self._inner.unavailable_reason(cluster)
+        denied = None if self.name in attached.hooks else self._cluster.denied(self.name)
+        return denied or self._inner.unavailable_reason(cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """It takes the values that it takes in a lab."""

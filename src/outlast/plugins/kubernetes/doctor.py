@@ -1,0 +1,132 @@
+"""``outlast doctor --lab`` in Kubernetes: the way in, the pods, the servers, and which actions are possible."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Final
+
+from outlast.clusters.diagnosis import CheckState, Diagnosis
+from outlast.errors import OutlastError
+from outlast.faults.registry import fault
+from outlast.plugins.attached.checks import examine_attached
+from outlast.plugins.attached.guarded import ManagedCluster
+from outlast.plugins.attached.spec import GRANTS
+from outlast.plugins.kubernetes import rbac
+from outlast.plugins.kubernetes.ephemeral import USES, ContainerUse, container_document
+from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
+from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.policy_cut import PolicyCut
+
+if TYPE_CHECKING:
+    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+
+_ACCESS: Final = "kubernetes"
+_NOT_PRIVILEGED: Final = "the namespace's Pod Security level is not privileged"
+
+
+async def examine_in_kubernetes(cluster: KubernetesCluster) -> list[Diagnosis]:
+    """Return what was found. Apart from the relay's pod, nothing is created or changed."""
+    section = cluster.section
+    try:
+        await cluster.check_access()
+        pods = await cluster.pods()
+        actions = await _actions(cluster, pods)
+    except OutlastError as error:
+        state = CheckState.BAD if rbac.CONNECT in cluster.denials else CheckState.UNSEEN
+        return [Diagnosis(_ACCESS, state, error.message, error.hint)]
+    found = [
+        Diagnosis(_ACCESS, CheckState.OK, f"context {section.context}, namespace {section.namespace}"),
+        *_pods(cluster, pods),
+    ]
+    if denial := cluster.denials.get(rbac.REPORTS):
+        said = f"pod logs or Events will be missing: {denial.reason}"
+        found.append(Diagnosis(rbac.REPORTS, CheckState.NOTE, said, denial.remedy))
+    try:
+        found += await examine_attached(cluster)
+    except OutlastError as error:
+        found.append(Diagnosis("servers answer", CheckState.UNSEEN, error.message, error.hint))
+    return found + actions
+
+
+def _pods(cluster: KubernetesCluster, pods: Mapping[str, Pod]) -> list[Diagnosis]:
+    kubectl, wrong = f"kubectl -n {cluster.section.namespace}", []
+    for node in cluster.attached.nodes:
+        pod = pods.get(node.name)
+        if pod is None:
+            remedy = (
+                f"{kubectl} get pods -l '{cluster.section.selector}'; attach again if it has another name"
+            )
+            wrong.append(Diagnosis("pods", CheckState.BAD, f"there is no pod {node.host}", remedy))
+        elif pod.terminating or not pod.ready:
+            state = "Terminating" if pod.terminating else "not ready" if pod.phase == "Running" else pod.phase
+            said = ": ".join(filter(None, (f"{pod.name} is {state}", pod.waiting_reason)))
+            wrong.append(Diagnosis("pods", CheckState.BAD, said, f"{kubectl} describe pod {pod.name}"))
+    if wrong:
+        return wrong
+    machines = sorted({pod.node for pod in pods.values()})
+    said = f"all {len(pods)} are ready, on {', '.join(machines)}"
+    if len(machines) < len(pods):
+        return [Diagnosis("pods", CheckState.NOTE, f"{said}, so some share a node", "use podAntiAffinity")]
+    return [Diagnosis("pods", CheckState.OK, said)]
+
+
+async def _actions(cluster: KubernetesCluster, pods: Mapping[str, Pod]) -> list[Diagnosis]:
+    """Return for each action whether it is possible and whether it is allowed."""
+    attached, containers = cluster.attached, cluster.denials.get(rbac.CONTAINERS)
+    await cluster.ephemeral.survey(*ContainerUse)
+    is_restricted = bool(containers and pods) and await _is_restricted(cluster, next(iter(pods.values())))
+    found = []
+    for name in dict.fromkeys((*GRANTS, *attached.offered_faults, *attached.hooks)):
+        if name in attached.hooks:
+            found.append(_action(cluster, name))
+        elif denial := cluster.denials.get(name):
+            found.append(_action(cluster, name, denial.reason, denial.remedy))
+        elif name == "switchover" and not isinstance(cluster, ManagedCluster):
+            found.append(_action(cluster, name, "Outlast knows no manager or operator of this cluster"))
+        elif name in USES and (reason := cluster.ephemeral.refusals.get(USES[name])):
+            reason += f"; {_NOT_PRIVILEGED} either" if is_restricted else ""
+            remedy = containers.remedy if containers else None
+            if isinstance(cluster.own_fault(fault(name)), PolicyCut):
+                said = f"possible only by NetworkPolicy, which a drill probes first; otherwise {reason}"
+                found.append(Diagnosis(f"fault {name}", CheckState.NOTE, said, remedy))
+            else:
+                found.append(_action(cluster, name, reason, remedy))
+        else:
+            own = None if name in GRANTS else cluster.own_fault(fault(name))
+            found.append(_action(cluster, name, own.unavailable_reason(cluster) if own else None))
+    return found
+
+
+def _action(
+    cluster: KubernetesCluster, name: str, reason: str | None = None, remedy: str | None = None
+) -> Diagnosis:
+    """An action that is not possible is a problem only if the user has allowed it, and so means to use it."""
+    grant, check = (name, name) if name in GRANTS else (f"faults={name}", f"fault {name}")
+    is_allowed = grant in cluster.attached.allow
+    if reason and is_allowed:
+        return Diagnosis(check, CheckState.BAD, f"allowed, but not possible: {reason}", remedy)
+    if reason:
+        return Diagnosis(check, CheckState.MISSING, f"not possible: {reason}", remedy)
+    if is_allowed:
+        return Diagnosis(check, CheckState.OK, "possible and allowed")
+    return Diagnosis(check, CheckState.OK, f"possible; --allow {grant} allows it")
+
+
+async def _is_restricted(cluster: KubernetesCluster, pod: Pod) -> bool:
+    """Return whether Pod Security would refuse the ephemeral container to a user who may not even try to add one.
+
+    The namespace's labels would not show a cluster-wide default, so this is a dry run of a pod with that container.
+    """
+    database = pod.container(cluster.section.container)
+    container = container_document(ContainerUse.NETWORK, database["image"], cluster.attached.python, database)
+    probe = {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"generateName": "outlast-probe-"},
+        "spec": {"containers": [container]},
+    }
+    try:
+        await cluster.kubectl.create(probe, "--dry-run=server")
+    except KubectlError as error:
+        return error.failure is KubectlFailure.POD_SECURITY
+    return False

@@ -1,0 +1,122 @@
+"""The verbs that each action needs, and which of them Kubernetes denies. This is ``kubectl auth can-i``, in one call."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
+from outlast.plugins.kubernetes.spec import KubernetesSection
+
+CONNECT: Final = "connect"
+"""What every command does: follow the pods, read the password and start the relay."""
+CONTAINERS: Final = "containers"
+"""Adding ephemeral containers. The faults that use them ask for themselves, by a dry run that admission sees too."""
+REPORTS: Final = "reports"
+"""Adding pod logs and Events to a run."""
+
+
+@dataclass(frozen=True, slots=True)
+class Permission:
+    """One verb on a resource, as a Role names them. name: of the only object that it is needed for."""
+
+    verb: str
+    resource: str
+    group: str = ""
+    name: str = ""
+
+    def __str__(self) -> str:
+        resource, slash, subresource = self.resource.partition("/")
+        kind = f"{resource}.{self.group}" if self.group else resource
+        return f"{self.verb} {kind}{slash}{subresource} {self.name}".strip()
+
+    @property
+    def is_cluster_wide(self) -> bool:
+        """Whether only a ClusterRole can grant it."""
+        return self.resource == "nodes"
+
+    def review(self, namespace: str) -> dict[str, Any]:
+        """Return the request that asks whether the user has it."""
+        resource, _, subresource = self.resource.partition("/")
+        attributes = {
+            "verb": self.verb,
+            "group": self.group,
+            "resource": resource,
+            "subresource": subresource,
+            "name": self.name,
+            "namespace": "" if self.is_cluster_wide else namespace,
+        }
+        return {
+            "apiVersion": "authorization.k8s.io/v1",
+            "kind": "SelfSubjectAccessReview",
+            "spec": {"resourceAttributes": attributes},
+        }
+
+
+@dataclass(frozen=True, slots=True)
+class Denial:
+    """Why RBAC does not permit an action, and what to do about it."""
+
+    reason: str
+    remedy: str
+
+
+_LIST_PODS: Final = Permission("list", "pods")
+_EVICT: Final = Permission("create", "pods/eviction")
+
+
+def needs(section: KubernetesSection) -> Mapping[str, tuple[Permission, ...]]:
+    """Return what CONNECT needs, and what each action and fault needs on top of that."""
+    secret = (Permission("get", "secrets", name=section.secret),) if section.secret else ()
+    service = (Permission("get", "services", name=section.service),) if section.service else ()
+    pods = (Permission(verb, "pods") for verb in ("get", "list", "watch", "create", "delete"))
+    switchover = {
+        "cloudnative-pg": (Permission("patch", "clusters/status", "postgresql.cnpg.io", section.resource),),
+        "crunchy": (
+            Permission("patch", "postgresclusters", "postgres-operator.crunchydata.com", section.resource),
+        ),
+    }
+    return {
+        CONNECT: (*pods, Permission("create", "pods/exec"), *secret),
+        REPORTS: (Permission("get", "pods/log"), Permission("list", "events")),
+        "load": service,
+        "switchover": switchover.get(section.operator, ()),
+        "pod_evict": (_EVICT,),
+        "node_drain": (_EVICT, *(Permission(verb, "nodes") for verb in ("get", "list", "patch"))),
+        **dict.fromkeys(("net_partition", "net_blackhole"), (Permission("list", "services"),)),
+        CONTAINERS: tuple(Permission(verb, "pods/ephemeralcontainers") for verb in ("get", "patch")),
+    }
+
+
+async def denials(kubectl: Kubectl, section: KubernetesSection) -> dict[str, Denial]:
+    """Return the keys of ``needs`` that RBAC does not permit, with the reasons. Raises KubectlError."""
+    wanted, found = needs(section), {}
+    lacking = await _denied(kubectl, [one for needed in wanted.values() for one in needed])
+    for action, needed in wanted.items():
+        if missing := [one for one in needed if one in lacking]:
+            is_wide = any(one.is_cluster_wide for one in missing)
+            reason = f"Kubernetes does not permit you to {', '.join(map(str, missing))}"
+            ask = "check the namespace's name, or ask" if _LIST_PODS in missing else "ask"
+            found[action] = Denial(
+                reason if is_wide else f"{reason} in the namespace {section.namespace}",
+                f"{ask} for the {'ClusterRole' if is_wide else 'Role'} in docs/kubernetes.md",
+            )
+    return found
+
+
+async def _denied(kubectl: Kubectl, wanted: Collection[Permission]) -> set[Permission]:
+    """Return the permissions that the user lacks. Raises KubectlError."""
+    asked = list(dict.fromkeys(wanted))
+    reviews = {"apiVersion": "v1", "kind": "List", "items": [one.review(kubectl.namespace) for one in asked]}
+    arguments = ("create", "--filename=-", "--validate=false", '--output=jsonpath={.status.allowed}{"\\n"}')
+    try:
+        answers = (await kubectl.run(*arguments, stdin=json.dumps(reviews).encode())).split()
+    except KubectlError as error:
+        if error.failure is KubectlFailure.FORBIDDEN:  # a proxy may refuse the question and pass the requests
+            return set()
+        raise
+    if len(answers) != len(asked):
+        raise kubectl.error(("auth", "can-i"), f"{len(answers)} answers to {len(asked)} questions")
+    return {one for one, answer in zip(asked, answers, strict=True) if answer != "true"}
