@@ -1,4 +1,4 @@
-"""The verbs that each action needs, and which of them Kubernetes denies. This is ``kubectl auth can-i``, in one call."""
+"""The verbs that each action needs, and which of them Kubernetes denies: ``kubectl auth can-i`` in one call."""
 
 from __future__ import annotations
 
