@@ -180,6 +180,19 @@ class KubernetesCluster(AttachedCluster):
         """Return the Events of its pods since a monotonic time, and notes for the report."""
         return await watch.collect(since_ns) if (watch := WATCHES.get(self.lab.folder)) else CollectedLogs()
 
+    def guarded_by_janitor(self) -> contextlib.AbstractAsyncContextManager[None]:
+        """Have the load's schema dropped if this process dies within a with block."""
+        from outlast.plugins.kubernetes.schema_janitor import schema_guarded
+
+        return schema_guarded(self)
+
+    async def remove_leftovers(self) -> list[str]:
+        """Remove the cordons and pods that a dead Outlast left, and name them."""
+        from outlast.plugins.kubernetes.leftovers import remove_leftovers
+
+        await self.reach()
+        return await remove_leftovers(self.kubectl)
+
     def restrict(self, drill: DrillSpec) -> DrillSpec:
         """Return the drill within ``limits``, and within the relay's deadline."""
         if self.attached.limits.duration_s is None and drill.duration_s > RUN_MAX_S:
