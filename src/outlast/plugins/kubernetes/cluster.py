@@ -252,6 +252,7 @@ class KubernetesCluster(AttachedCluster):
         return replace(
             attached,
             nodes=tuple(map(relayed, attached.nodes)),
+            kubernetes=replace(self.section, secret=""),  # the password file stands for it
             clients=f"host={LOOPBACK} port={port(self._service)}" if self._service else attached.clients,
             connection={
                 **attached.connection,
