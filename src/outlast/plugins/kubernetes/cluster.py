@@ -25,7 +25,7 @@ from outlast.plugins.kubernetes.link import LOOPBACK, Destination, LinkSettings,
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_witness import PodWitness, renamed_pods
 from outlast.plugins.kubernetes.run_watch import WATCHES, RunWatch
-from outlast.plugins.kubernetes.secret_passfile import SecretPassfile
+from outlast.plugins.kubernetes.secret_passfile import SecretPassfile, variable_passfile
 from outlast.plugins.kubernetes.spec import KubernetesSpec
 from outlast.systems.remote import CollectedLogs
 
@@ -223,6 +223,8 @@ class KubernetesCluster(AttachedCluster):
     @cached_property
     def _passfile(self) -> SecretPassfile | None:
         section = self.section
+        if section.password_variable:
+            return variable_passfile(section, self.attached.user)
         return (
             self.link.passfile(section.secret, section.password_key, self.attached.user)
             if section.secret
