@@ -72,7 +72,7 @@ async def _in_thread(work: Coroutine[Any, Any, T]) -> T:
     return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, _loop()))
 
 
-class Link:
+class RelayLink:
     """Opens when it is first needed. It closes when its last holder leaves, when it is idle, and at exit."""
 
     def __init__(self, settings: LinkSettings) -> None:
@@ -314,6 +314,6 @@ class Link:
 
 
 @cache
-def link_of(settings: LinkSettings) -> Link:
+def link_of(settings: LinkSettings) -> RelayLink:
     """Return this process's link for some settings."""
-    return Link(settings)
+    return RelayLink(settings)
