@@ -101,8 +101,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     addoption(
         "--ha-attach",
         metavar="FILE",
-        help="give ha_cluster the cluster of a file of outlast attach, with what that allows",
+        help="give ha_cluster the cluster of a file of outlast attach, with what that allows, or of a k8s:// URL",
     )
+    addoption("--ha-allow", metavar="ACTION", action="append", default=[],
+              help="with --ha-attach, also allow load, switchover or faults=NAME")  # fmt: skip
     addoption("--ha-set", metavar="KEY=VALUE", action="append", default=[],
               help="set a key of every new cluster, over its marker: --ha-set sync=off")  # fmt: skip
     addoption("--ha-keep", action="store_true", help="leave the clusters of failing tests up for a look")
@@ -266,7 +268,9 @@ def _scope(config: pytest.Config) -> Any:
 
 def _lab(config: pytest.Config) -> str | None:
     if file := config.getoption("ha_attach"):
-        return _attached_name(file)
+        return file.rpartition("/")[2] if "://" in file else _attached_name(file)
+    if config.getoption("ha_allow"):
+        raise pytest.UsageError("--ha-allow needs --ha-attach")
     if config.getoption("ha_dsn"):
         return None
     lab: str | None = config.getoption("ha_lab") or config.getini("ha_lab") or None
@@ -366,7 +370,8 @@ def _make(wanted: ClusterRequest, request: pytest.FixtureRequest) -> Any:
     if file := config.getoption("ha_attach"):
         if faults.get("fast_forward") not in (None, False, "off"):
             raise ConfigError("fast-forward is never used on an attached cluster", key="--ha-attach")
-        return api.attached(config.invocation_params.dir / file, limits=limits)
+        source = file if "://" in file else config.invocation_params.dir / file
+        return api.attached(source, limits=limits, allow=config.getoption("ha_allow"))
     if (dsn := _dsn(config)) is not None:
         return api.cluster(dsn=dsn, limits=limits, **faults)
     if (lab := _lab(config)) is not None:

@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from pathlib import Path
+
+from psycopg.conninfo import conninfo_to_dict
 
 from outlast.api.base import Limits
 from outlast.api.connection_info import ConnectionInfo
 from outlast.api.lab_cluster import OwnCluster
-from outlast.plugins.attached.attachment import attach, read_file
+from outlast.errors import ConfigError
+from outlast.plugins.attached.attachment import attach, attached_briefly, read_file
 from outlast.plugins.attached.compose_lab import attach_project
+from outlast.plugins.attached.discovery import discover
+from outlast.plugins.attached.guarded import AttachedCluster
+from outlast.plugins.attached.spec import parse_grants
 from outlast.plugins.postgres.servers.sighting import defaults
 from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems.base import Cluster
@@ -18,28 +25,51 @@ from outlast.systems.wait import wait_until_ready
 
 
 class AttachedHandle(OwnCluster):
-    """The cluster of a file that ``outlast attach`` wrote. It stays attached afterwards. Raises ConfigError."""
+    """The cluster of a file that ``outlast attach`` wrote, which stays attached, or of a URL, which does not.
 
-    def __init__(self, file: Path, limits: Limits) -> None:
-        self._attached = self._reached = read_file(file)
+    allow: what may be done beyond what the file allows. Raises ConfigError.
+    """
+
+    def __init__(self, file: str | Path, limits: Limits, allow: Sequence[str] = ()) -> None:
+        self._source, self._allow = str(file), parse_grants(allow)
+        self._attached = None if "://" in self._source else read_file(Path(file))
         self._session = AsyncExitStack()
-        super().__init__(None, self._attached.name, limits, keep=True)
+        super().__init__(None, self._attached.name if self._attached else self._source, limits, keep=True)
 
     @property
     def endpoints(self) -> ConnectionInfo:
-        """Where its servers are, for the user that the file names."""
-        attached = self._reached
-        servers = {node.name: (node.host, node.port) for node in attached.nodes}
-        user = attached.user or defaults()["user"]
+        """Where its servers are, for the user that the file names. On Kubernetes the primary is its Service."""
+        running = self._running
+        if isinstance(running, AttachedCluster):
+            attached, reached = running.attached, running.reached()
+        elif self._attached is not None and not self._attached.platform:
+            attached = reached = self._attached
+        else:
+            raise ConfigError(f"{self.name} cannot be reached now", hint="use it inside its with block")
+        route = conninfo_to_dict(reached.clients) if reached.clients != attached.clients else {}
         return ConnectionInfo(
-            servers, attached.database, user, attached.connection.get("passfile"), attached.connection
+            {node.name: (node.host, node.port) for node in reached.nodes},
+            reached.database,
+            reached.user or defaults()["user"],
+            reached.connection.get("passfile"),
+            reached.connection,
+            (str(route["host"]), int(str(route["port"]))) if route else None,
         )
 
     async def _find(self) -> Cluster:
-        cluster = await (attach_project if self._attached.compose else attach)(self._attached, ())
-        self._attached, self._reached = cluster.attached, cluster.reached()
-        await wait_until_ready(cluster, self.limits.ready_s)
-        return await self._session.enter_async_context(in_use(cluster))
+        async with AsyncExitStack() as stack:
+            cluster: AttachedCluster
+            if self._attached is None:
+                # Under a name of its own, so that a lab of the same cluster keeps its permissions.
+                found = await discover([self._source], None)
+                cluster = await stack.enter_async_context(attached_briefly(found, self._allow))
+            else:
+                write_down = attach_project if self._attached.compose else attach
+                cluster = await write_down(self._attached, self._allow)
+            await wait_until_ready(cluster, self.limits.ready_s)
+            await stack.enter_async_context(in_use(cluster))
+            self._session = stack.pop_all()
+        return cluster
 
     async def _leave(self) -> None:
         async with self._session:

@@ -24,7 +24,8 @@ ATTRIBUTES: Final[Mapping[str, str]] = {
 class ConnectionInfo:
     """Servers by name, in the order in which a client tries them. passfile: None where libpq's own is meant.
 
-    others: further parameters of libpq, as a person gave them.
+    others: further parameters of libpq, as a person gave them. primary: an address that always leads to the primary,
+    such as a Service's; None where clients try each server.
     """
 
     servers: Mapping[str, tuple[str, int]]
@@ -32,6 +33,7 @@ class ConnectionInfo:
     user: str
     passfile: str | None = None
     others: Mapping[str, str] | None = None
+    primary: tuple[str, int] | None = None
 
     def of(self, role: str) -> tuple[Sequence[tuple[str, int]], str]:
         """Return the servers to try for a role, or a node's own, and the session attributes to ask for."""
@@ -40,6 +42,8 @@ class ConnectionInfo:
         if role not in ATTRIBUTES:
             there = ", ".join((*ATTRIBUTES, *self.servers))
             raise ConfigError(f"{role!r} is neither a role nor a node", hint=f"choose one of: {there}")
+        if role == "primary" and self.primary:
+            return [self.primary], ATTRIBUTES[role]
         return list(self.servers.values()), ATTRIBUTES[role]
 
     def dsn(self, role: str, **parameters: str | int) -> str:

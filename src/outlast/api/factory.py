@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import secrets
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
@@ -72,9 +73,10 @@ def _is_on(fast_forward: object) -> bool:
     return fast_forward in (True, "on")
 
 
-def attached(file: str | Path, *, limits: Limits | None = None) -> OwnCluster:
-    """Return the cluster of a file that ``outlast attach`` wrote, as a context manager.
+def attached(file: str | Path, *, limits: Limits | None = None, allow: Sequence[str] = ()) -> OwnCluster:
+    """Return the cluster of a file that ``outlast attach`` wrote, or of a ``k8s://`` URL, as a context manager.
 
-    What the file does not allow raises UnavailableError. Raises ConfigError at once for a file that makes no sense.
+    allow: what may be done beyond what the file allows, as for ``outlast attach --allow``.
+    Anything else raises UnavailableError. Raises ConfigError at once for a file that makes no sense.
     """
-    return AttachedHandle(Path(file), limits or Limits())
+    return AttachedHandle(file, limits or Limits(), allow)
