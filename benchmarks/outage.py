@@ -84,8 +84,8 @@ async def _failovers(spec: ClusterSpec, routes: tuple[str, ...], rounds: int) ->
     name = lifecycle.free_name("bench-outage")
     async with lifecycle.temporary(spec, name, lambda _words: None, keep=False) as up:
         for _ in range(rounds):
-            for route, gap_s in (await _failover(up.cluster, routes)).items():
-                gaps[route].append(gap_s)
+            for route, outage_s in (await _failover(up.cluster, routes)).items():
+                gaps[route].append(outage_s)
     return gaps
 
 
@@ -101,12 +101,12 @@ async def _failover(cluster: Cluster, routes: tuple[str, ...]) -> dict[str, floa
         await asyncio.sleep(WARM_UP_S)
         old = (await cluster.view()).primary
         assert old is not None
-        counts = {route: _acked(root / route) for route in routes}
+        counts = {route: acked(root / route) for route in routes}
         at_ns = now_ns()
         await cluster.lab.hosts[old].power_off()
 
         async def waiting() -> str:
-            back = {route for route in routes if _acked(root / route) > counts[route] + 2 * RATE_PER_S}
+            back = {route for route in routes if acked(root / route) > counts[route] + 2 * RATE_PER_S}
             return ", ".join(route for route in routes if route not in back)
 
         with contextlib.suppress(OutlastError):  # then the gap lasts to the end, and the figure says so
@@ -115,7 +115,7 @@ async def _failover(cluster: Cluster, routes: tuple[str, ...]) -> dict[str, floa
         await asyncio.sleep(AFTER_S)
         for load in loads.values():
             await load.stop()
-        return {route: _gap_s(root / route, at_ns, end_ns) for route in routes}
+        return {route: gap_s(root / route, at_ns, end_ns) for route in routes}
     finally:
         for load in loads.values():
             with contextlib.suppress(OutlastError, KeyError):
@@ -128,11 +128,12 @@ async def _failover(cluster: Cluster, routes: tuple[str, ...]) -> dict[str, floa
         shutil.rmtree(root, ignore_errors=True)
 
 
-def _acked(folder: Path) -> int:
+def acked(folder: Path) -> int:
+    """Return how many operations of a running load were acknowledged."""
     return sum(counts.ok for counts in live_counts(folder))
 
 
-def _gap_s(folder: Path, at_ns: int, end_ns: int) -> float:
+def gap_s(folder: Path, at_ns: int, end_ns: int) -> float:
     """Return the longest time without an acknowledgement that ended after at_ns, seconds."""
     ops = read_ops(folder)
     acks = np.sort(ops.complete_ns[ops.outcome_is(Outcome.OK)])

@@ -34,6 +34,7 @@ BENCHES: Final = (
     "faults",
     "healthcare",
     "idle",
+    "kubernetes",
     "linearizable",
     "list-append",
     "load",
@@ -58,8 +59,8 @@ def bench(name: str, runtime: str | None, as_json: bool) -> None:
     """Measure Outlast, beside a peer that does the same work where there is one.
 
     NAME: bringup, campaign, check, commands, dask-workers, destroy, drill, failover, faults, healthcare, idle,
-    linearizable, list-append, load, monitoring, outage, pgaf, raftlog, raftlog-shards, recorder, report, search, soak
-    or tls.
+    kubernetes, linearizable, list-append, load, monitoring, outage, pgaf, raftlog, raftlog-shards, recorder, report,
+    search, soak or tls.
     """
     with Reporter(f"bench {name}", quiet=as_json) as progress:
         progress("measuring")
