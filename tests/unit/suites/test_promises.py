@@ -21,6 +21,7 @@ CONDITIONAL = {
     "disk-slow": "nobody takes over",
     "point-in-time": "no failover",
     "node-drain": "the pod may move and stay primary",
+    "primary-pause": "the server may be restarted in place",
 }
 """Drills that have such words and promise the contrary."""
 

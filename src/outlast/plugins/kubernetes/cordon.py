@@ -77,13 +77,12 @@ async def uncordon(kubectl: Kubectl, machine: str, mark: str) -> None:
     """Undo the cordon with this mark, if the node still has it. Raises KubectlError; the janitor then tries again."""
     if mark in _HELD:
         _HELD[mark][1].cancel()
-    for node in await _marked(kubectl):
-        if node["metadata"]["name"] == machine and _annotation(node, MARK) == mark:
-            try:
-                await kubectl.run(*_patching(machine, _release(mark, uncordon=_is_by_outlast(node)), "json"))
-            except KubectlError:
-                if any(_annotation(one, MARK) == mark for one in await _marked(kubectl)):
-                    raise  # otherwise a janitor was faster
+    if node := await _with_mark(kubectl, machine, mark):
+        try:
+            await kubectl.run(*_patching(machine, _release(mark, uncordon=_is_by_outlast(node)), "json"))
+        except KubectlError:
+            if await _with_mark(kubectl, machine, mark):
+                raise  # otherwise a janitor was faster
     if mark in _HELD:
         _HELD.pop(mark)[0].dismiss()
 
@@ -113,6 +112,17 @@ async def _beat(kubectl: Kubectl, machine: str, mark: str) -> None:
         beat = {"op": "add", "path": f"/metadata/annotations/{HEARTBEAT}", "value": str(now_ns())}
         with contextlib.suppress(KubectlError):  # the node is not marked, or the next beat gets through
             await kubectl.run(*_patching(machine, [_has(mark), beat], "json"))
+
+
+async def _with_mark(kubectl: Kubectl, machine: str, mark: str) -> dict[str, Any] | None:
+    """Return a node if it has this mark. An autoscaler may have removed the node."""
+    try:
+        node = await kubectl.raw("get", f"/api/v1/nodes/{machine}")
+    except KubectlError as error:
+        if error.failure is KubectlFailure.NOT_FOUND:
+            return None
+        raise
+    return node if _annotation(node, MARK) == mark else None
 
 
 async def _marked(kubectl: Kubectl) -> list[dict[str, Any]]:
