@@ -26,12 +26,13 @@ def kubernetes_cluster() -> Iterator[Cluster]:
     if name := os.environ.get(REUSE):
         yield lifetime.find(name)
         return
-    before = host.snapshot()
-    with lifetime.owned(f"tests-{os.getpid()}") as cluster:
+    name = f"tests-{os.getpid()}"
+    before = host.snapshot(name)
+    with lifetime.owned(name) as cluster:
         cluster.start()
         Database(cluster).deploy()
         yield cluster
-    assert host.snapshot() == before
+    assert host.snapshot(name) == before
 
 
 @pytest.fixture

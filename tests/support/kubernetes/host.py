@@ -9,6 +9,7 @@ import subprocess
 from pathlib import Path
 
 from kubernetes.cgroups import Cgroup
+from kubernetes.lifetime import CGROUP_PREFIX
 from kubernetes.programs import SYSTEM_PATH
 
 _COUNTERS = re.compile(r"ns_last_pid|perf_event_max_sample_rate")
@@ -17,15 +18,20 @@ _FOLDERS = ("/etc", "/opt", "/run", "/usr/libexec", "/var/lib", "/var/log")
 _LISTINGS = ("ip -brief link", "ip route", "nft --stateless list ruleset", "uname --nodename")
 
 
-def snapshot() -> set[str]:
-    """Return one line for each sysctl, mount, link, route, firewall rule, control group and system directory."""
+def snapshot(cluster: str) -> set[str]:
+    """Return one line for each sysctl, mount, link, route, firewall rule, control group and system directory.
+
+    Only the named test cluster counts, because others may start and stop beside it.
+    """
     lines = {f"mount: {line}" for line in Path("/proc/self/mounts").read_text().splitlines()}
     for command in _LISTINGS:
         listed = subprocess.check_output(command.split(), env={"PATH": SYSTEM_PATH}, text=True)
         lines |= {f"{command}: {line}" for line in listed.splitlines()}
-    cgroup_parents = [folder.parent for folder in Cgroup.named("any").folders]
-    for folder in (*map(Path, _FOLDERS), *cgroup_parents):
-        lines |= {f"directory: {entry}" for entry in folder.glob("*") if entry.is_dir()}
+    own = Cgroup.named(CGROUP_PREFIX + cluster).folders
+    for folder in (*map(Path, _FOLDERS), *(group.parent for group in own)):
+        for entry in folder.glob("*"):
+            if entry.is_dir() and (entry in own or not entry.name.startswith(CGROUP_PREFIX)):
+                lines.add(f"directory: {entry}")
     return lines | _sysctls()
 
 

@@ -18,6 +18,7 @@ from kubernetes.machine import destroy
 
 HOME = Path("/var/tmp/outlast-kubernetes")
 """Not in /var/lib, /var/log or /run, where each node has its own files."""
+CGROUP_PREFIX = "outlast-kubernetes-"
 COMMAND = (sys.executable, str(Path(__file__).parent))
 
 
@@ -44,7 +45,7 @@ def owned(name: str) -> Iterator[Cluster]:
             folder.mkdir()
             stack.enter_context(_locked(folder))
         stack.callback(_remove_unless_kept, name)
-        groups = Cgroup.named(f"outlast-kubernetes-{name}").folders
+        groups = Cgroup.named(CGROUP_PREFIX + name).folders
         (folder / "cgroups").write_text("".join(f"{group}\n" for group in groups))
         watcher = ["setsid", "--fork", *COMMAND, "watch", name]
         quiet = subprocess.DEVNULL
