@@ -68,6 +68,8 @@ class GuardedFault(Fault):
             unhealthy = [node.name for node in (await cluster.view()).nodes if not node.healthy]
             self._hold_quorum(targets, unhealthy)
         await self._verify(targets)
+        if self.name in self._cluster.attached.hooks:
+            await self._cluster.make_way(targets)
         injection = await self._inner.prepare(cluster, targets, params, rng)
         if self._breaks and injection.targets != targets:  # it also hits the nodes that share their machine
             self._hold_quorum(injection.targets, unhealthy)
