@@ -25,7 +25,7 @@ from outlast.plugins.postgres.routes.connection import ROLES
 from outlast.plugins.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
 from outlast.plugins.postgres.servers.probed import ProbedServers
-from outlast.plugins.postgres.servers.sighting import ServerSighting, ask
+from outlast.plugins.postgres.servers.sighting import LOOK_TIMEOUT_S, ServerSighting, ask
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 from outlast.systems.base import ClusterView, OutageModel, RouteView
 from outlast.systems.credentials import Credentials
@@ -114,7 +114,9 @@ class AttachedServers(ProbedServers):
         """Return what every server shows now, all asked at once; one that does not answer says why."""
         await self.reach()
         nodes = self.attached.nodes
-        return tuple(await asyncio.gather(*(ask(self.params(node), node.name) for node in nodes)))
+        # A relay gives up on a dead server by itself, and on a busy machine it is slow to reach a healthy one.
+        wait = {} if self.relayed_timeouts is None else {"connect_timeout": str(int(LOOK_TIMEOUT_S))}
+        return tuple(await asyncio.gather(*(ask(wait | self.params(node), node.name) for node in nodes)))
 
     async def refresh_sync(self, seen: Sequence[ServerSighting] | None = None) -> None:
         """Read the synchronous mode into ``sync`` and the specs. seen: what the servers have just shown."""
