@@ -121,9 +121,7 @@ async def attach(attached: AttachedSpec, allow: Sequence[str]) -> AttachedCluste
     seen = await cluster.look()
     if all(one.survey is None for one in seen):
         said = "; ".join(f"{one.name} at {one.place}: {one.error}" for one in seen)
-        raise ClusterError(
-            f"no server answers: {said}", hint="outlast attach FILE, once host, port and user are right"
-        )
+        raise ClusterError(f"no server answers: {said}", hint=attached.no_answer_hint)
     attached = replace(attached, system_id=_system_id(attached, seen))
     attached = await _with_scope(attached_cluster(cluster.lab, cluster.spec, attached))
     cluster = attached_cluster(cluster.lab, cluster.spec, attached)

@@ -29,7 +29,7 @@ class WrongTargetError(UnavailableError):
     """An address leads to another cluster or node, or that cannot be ruled out. The action was not started."""
 
     def __init__(self, message: str, *, hint: str | None = None) -> None:
-        usual = "correct the address in the cluster's file, or attach the cluster again by its DSN"
+        usual = "correct the address in the cluster's file, or attach the cluster again as you first did"
         super().__init__(message, hint=hint or usual)
 
 

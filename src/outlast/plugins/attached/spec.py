@@ -249,6 +249,7 @@ class AttachedSpec:
 
     platform: ClassVar[str] = ""
     """The name of the ``Platform`` whose subclass this is."""
+    no_answer_hint: ClassVar[str] = "outlast attach FILE, once host, port and user are right"
 
     name: Name
     manager: Manager = NO_MANAGER

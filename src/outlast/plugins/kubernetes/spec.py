@@ -15,6 +15,7 @@ from outlast.plugins.kubernetes.fault_table import FAULTS
 
 Operator = Literal["cloudnative-pg", "zalando", "crunchy", "none"]
 
+_NO_MACHINES: Final = "does not apply in Kubernetes, where Outlast finds and enters the pods with kubectl"
 _OBJECT_NAME: Final = re.compile(r"([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?)?")
 
 
@@ -82,10 +83,19 @@ class KubernetesSpec(AttachedSpec):
     """
 
     platform: ClassVar[str] = "kubernetes"
+    no_answer_hint: ClassVar[str] = (
+        "check the pods with kubectl get pods, and user, database and kubernetes.secret in the cluster's file"
+    )
     kubernetes: KubernetesSection
 
     def __post_init__(self) -> None:
+        for key in ("sudo", "start"):
+            if getattr(self, key):
+                raise problem(_NO_MACHINES, key, hint="remove it")
         for at, node in enumerate(self.nodes):
+            for key in ("via", "address"):
+                if getattr(node, key):
+                    raise problem(_NO_MACHINES, "nodes", at, key, hint="remove it")
             if node.api and not re.fullmatch(
                 r"https?://[\w.-]+(:(6[0-4]\d{3}|[1-5]\d{4}|[1-9]\d{0,3}))?(/\S*)?", node.api
             ):

@@ -24,7 +24,18 @@ from outlast.plugins.kubernetes.spec import KubernetesSpec
 
 LOG: Final = logging.getLogger(__name__)
 
-_DISCOVERED: Final = ("name", "manager", "nodes", "database", "user", "sync", "outage_s", "system_id")
+_DISCOVERED: Final = (
+    "name",
+    "manager",
+    "nodes",
+    "database",
+    "user",
+    "sync",
+    "outage_s",
+    "system_id",
+    "sudo",
+    "start",
+)
 """The keys that attaching again does not take from the earlier file."""
 
 FirstT = TypeVar("FirstT")
