@@ -37,7 +37,10 @@ class KubectlFailure(StrEnum):
 
 
 _SIGNS: Final = (
-    (KubectlFailure.NO_CONTEXT, r"context .*does not exist|context was not found|current-context is not set"),
+    (
+        KubectlFailure.NO_CONTEXT,
+        r"context .*does not exist|context was not found|cannot locate context|current-context (is not set|must exist)",
+    ),
     (
         KubectlFailure.UNAUTHORIZED,
         r"\(Unauthorized\)|must be logged in|provide credentials|getting credentials",
@@ -50,7 +53,8 @@ _SIGNS: Final = (
     (KubectlFailure.THROTTLED, r"\(TooManyRequests\)"),
     (
         KubectlFailure.UNREACHABLE,
-        r"connection to the server|Unable to connect|dial tcp|\(ServiceUnavailable\)|\(Timeout\)",
+        r"connection to the server|Unable to connect|dial tcp|\(ServiceUnavailable\)|\(Timeout\)"
+        r"|client connection lost|connection reset by peer|TLS handshake timeout",
     ),
 )
 _ADVICE: Final = {
