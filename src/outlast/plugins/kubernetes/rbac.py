@@ -73,9 +73,13 @@ def needs(section: KubernetesSection) -> Mapping[str, tuple[Permission, ...]]:
     service = (Permission("get", "services", name=section.service),) if section.service else ()
     pods = (Permission(verb, "pods") for verb in ("get", "list", "watch", "create", "delete"))
     switchover = {
-        "cloudnative-pg": (Permission("patch", "clusters/status", "postgresql.cnpg.io", section.resource),),
-        "crunchy": (
-            Permission("patch", "postgresclusters", "postgres-operator.crunchydata.com", section.resource),
+        "cloudnative-pg": tuple(
+            Permission(verb, resource, "postgresql.cnpg.io", section.resource)
+            for verb, resource in (("get", "clusters"), ("patch", "clusters/status"))
+        ),
+        "crunchy": tuple(
+            Permission(verb, "postgresclusters", "postgres-operator.crunchydata.com", section.resource)
+            for verb in ("get", "patch")
         ),
     }
     return {

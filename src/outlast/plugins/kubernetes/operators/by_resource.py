@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
@@ -91,12 +92,15 @@ class ResourceManager(ABC):
     async def _patch(self, read: Mapping[str, Any], patch: Mapping[str, Any]) -> bool:
         """Patch the resource unless it has changed since it was read. Return whether it was patched."""
         metadata = {**patch.get("metadata", {}), "resourceVersion": read["metadata"]["resourceVersion"]}
+        options = [
+            f"--patch={json.dumps({**patch, 'metadata': metadata})}",
+            f"--subresource={self.subresource}",
+        ]
+        # Given a name instead of the object, kubectl first reads the subresource, which is one more right.
+        named = {"apiVersion": read["apiVersion"], "kind": read["kind"], "metadata": {"name": self._resource}}
         try:
-            await self._kubectl.patch(
-                self.kind.resource_type,
-                self._resource,
-                {**patch, "metadata": metadata},
-                subresource=self.subresource,
+            await self._kubectl.run(
+                "patch", "--filename=-", "--type=merge", *options, stdin=json.dumps(named).encode()
             )
         except KubectlError as error:
             if error.failure is KubectlFailure.CONFLICT:

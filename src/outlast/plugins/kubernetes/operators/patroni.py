@@ -180,7 +180,8 @@ def _signs(pod: Pod, container: Mapping[str, Any]) -> tuple[int, int]:
         re.search(r"patroni|spilo", command),
     )
     postgres = (5432 in ports, "postgres" in container["name"])
-    return (0, 0) if is_helper else (sum(map(bool, patroni)), sum(postgres))
+    signs = sum(map(bool, patroni))
+    return (0, 0) if is_helper and signs < 2 else (signs, sum(postgres))
 
 
 def _scope_label(variables: Variables) -> str:
