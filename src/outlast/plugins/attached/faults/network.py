@@ -19,6 +19,7 @@ from outlast.hosts.attached.transport import CarriedAgent
 from outlast.net.base import CUT, Packets, Rule
 from outlast.net.ruleset import cut_table, pairs
 from outlast.pace import scaled
+from outlast.plugins.attached.cluster import AttachedServers
 from outlast.plugins.attached.faults.steps import MachineAction, SteppedFault, actions_of
 from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.plugins.postgres.servers.wal_consumers import STANDBYS
@@ -133,7 +134,7 @@ async def answering(agent: CarriedAgent, peers: dict[str, Any], timeout_s: float
     }
 
 
-async def streaming_addresses(cluster: Cluster) -> set[str]:
+async def streaming_addresses(cluster: AttachedServers) -> set[str]:
     """Return the addresses from which the primary sees its standbys connect; none without a primary."""
     if (primary := await cluster.primary()) is None:
         return set()
