@@ -1,0 +1,100 @@
+"""Pods are deleted and evicted, and nodes are drained, from outside the pod network."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from kubernetes.api import resource, wait
+from kubernetes.database import Database
+from program import Done, outlast
+
+from kubernetes import traces
+
+pytestmark = pytest.mark.timeout(400)
+
+NODE_RULES = [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list", "patch"]}]
+
+
+@pytest.fixture(autouse=True)
+def _nothing_is_left(database: Database, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    monkeypatch.setenv("OUTLAST_STATE", str(tmp_path))
+    yield
+    assert traces.objects(database) + traces.in_database(database) == []
+
+
+def attach(database: Database, fault: str) -> None:
+    done = outlast("attach", database.url, "--allow", "load", "--allow", f"faults={fault}")
+    assert done.code == 0, done.err
+
+
+def drill(name: str, *options: str) -> Done:
+    return outlast("drill", name, "--lab", "orders", *options, timeout_s=300)
+
+
+def check(done: Done, name: str) -> dict[str, Any]:
+    return next(one for one in done.json["checks"] if one["name"] == name)
+
+
+def uids(database: Database) -> dict[str, str]:
+    return {name: pod["metadata"]["uid"] for name, pod in database.pods().items()}
+
+
+def test_the_role_edit_suffices_for_a_verdict_on_a_deletion(database: Database) -> None:
+    database.set_synchronous(True)
+    attach(database, "pod_delete")
+    before, primary = uids(database), str(database.primary())
+    planned = drill("pod-delete", "--dry-run")
+    assert f"delete pod {primary} (UID {before[primary]})" in planned.out, planned
+    assert uids(database) == before
+    done = drill("pod-delete", "--json")
+    assert done.json["verdict"] == "pass", done
+    assert [name for name, uid in uids(database).items() if uid != before[name]] == [primary]
+
+
+def test_a_drain_needs_more_than_edit_and_ends_with_an_uncordon(
+    database: Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    database.set_synchronous(True)
+    attach(database, "node_drain")
+    before, primary = uids(database), database.primary()
+    refused = drill("node-drain")
+    assert refused.code != 0 and "Kubernetes denies this" in refused.out + refused.err, refused
+    assert uids(database) == before
+    monkeypatch.setenv("KUBECONFIG", str(database.api.add_user("drainer", database.namespace)))
+    database.api.grant("drainer", NODE_RULES)
+    done = drill("node-drain", "--json")
+    assert done.json["verdict"] == "pass", done
+    assert database.primary() != primary
+
+
+def test_an_eviction_that_a_budget_refuses_is_invalid(database: Database) -> None:
+    attach(database, "pod_evict")
+    before = uids(database)
+    budgets = f"/apis/policy/v1/namespaces/{database.namespace}/poddisruptionbudgets"
+    spec = {"minAvailable": 1, "selector": {"matchLabels": {"role": "primary"}}}
+    database.api.request("POST", budgets, resource("policy/v1", "PodDisruptionBudget", "primary", spec=spec))
+    try:
+        wait(lambda: database.api.get(f"{budgets}/primary")["status"].get("observedGeneration"), "its status")
+        done = drill("pod-evict", "--json", "--set", "duration=16s")
+    finally:
+        database.api.request("DELETE", f"{budgets}/primary")
+    assert done.json["verdict"] == "invalid", done
+    assert "the PodDisruptionBudget primary refused the eviction" in done.out
+    assert uids(database) == before
+
+
+def test_a_pod_that_stays_pending_is_named_with_the_reason(database: Database) -> None:
+    attach(database, "pod_delete")
+    primary = str(database.primary())
+    machine = database.node_of(primary)
+    database.api.kubectl("cordon", machine)
+    try:
+        done = drill("pod-delete-forced", "--json", "--set", "duration=15s", "--set", "recovery=3s")
+    finally:
+        database.api.kubectl("uncordon", machine)
+    assert done.json["verdict"] not in ("pass", "error"), done
+    assert f"the pod {primary} is Pending: Unschedulable" in done.out, done
+    database.wait_until_healthy()
