@@ -27,7 +27,7 @@ from outlast.plugins.postgres.servers.foreign_cluster import as_view, describe
 from outlast.plugins.postgres.servers.probed import ProbedServers
 from outlast.plugins.postgres.servers.sighting import LOOK_TIMEOUT_S, ServerSighting, ask
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
-from outlast.systems.base import ClusterView, OutageModel, RouteView
+from outlast.systems.base import ClusterView, OutageModel, Role, RouteView
 from outlast.systems.credentials import Credentials
 
 if TYPE_CHECKING:
@@ -185,16 +185,17 @@ class AttachedServers(ProbedServers):
             "connect_timeout": CONNECT_TIMEOUT_S,
             "tcp_user_timeout": TCP_USER_TIMEOUT_MS,
         }
-        if own := self.reached().clients:
-            usual = {key: value for key, value in usual.items() if key not in ("host", "port")}
-            usual |= {key: str(value) for key, value in conninfo_to_dict(own).items()}
-        dsn = make_conninfo(
-            "", **usual | ({} if self.route_options is None else _as_client(self.route_options))
-        )
-        return tuple(
-            RouteView(f"libpq-{role}", "libpq", make_conninfo(dsn, target_session_attrs=wish), None)
-            for role, wish in ROLES.items()
-        )
+        options = {} if self.route_options is None else _as_client(self.route_options)
+        routes = []
+        for role, wish in ROLES.items():
+            params = usual
+            # The route that a platform adds leads only to the primary.
+            if own := self.reached().clients if role is Role.PRIMARY else self.attached.clients:
+                params = {key: value for key, value in usual.items() if key not in ("host", "port")}
+                params |= {key: str(value) for key, value in conninfo_to_dict(own).items()}
+            dsn = make_conninfo(make_conninfo("", **params | options), target_session_attrs=wish)
+            routes.append(RouteView(f"libpq-{role}", "libpq", dsn, None))
+        return tuple(routes)
 
     def _is_ours(self, seen: ServerSighting) -> bool:
         """Return whether a server belongs to the cluster that was attached: a forwarded port may lead elsewhere now."""

@@ -273,7 +273,8 @@ class KubernetesCluster(AttachedCluster):
                 if pod.terminating
                 else f"is {pod.phase}"
             )
-            error = ": ".join(filter(None, (f"the pod {node.host} {state}", pod and pod.waiting_reason)))
+            reason = f": {pod.waiting_reason}" if pod and pod.waiting_reason else ""
+            error = f"the pod {node.host} {state}{reason}"
         elif "closed the connection unexpectedly" in error:  # how the relay passes on a refusal or a timeout
             error = (
                 "the relay cannot connect to it: the server is down, or a NetworkPolicy keeps the relay out"

@@ -57,11 +57,18 @@ It is orphaned, so that killing Outlast's descendants misses it.
 
 
 class RelayStartError(UnavailableError):
-    """The relay's pod did not start. lacks_python: the image is the reason, so another node would not help."""
+    """The relay's pod did not start.
 
-    def __init__(self, message: str, *, hint: str | None = None, lacks_python: bool = False) -> None:
+    Attributes:
+        lacks_python: The image is the reason, so another node would not help.
+        silent_node: The node that never took up the pod, if another could.
+    """
+
+    def __init__(
+        self, message: str, *, hint: str | None = None, lacks_python: bool = False, silent_node: str = ""
+    ) -> None:
         super().__init__(message, hint=hint)
-        self.lacks_python = lacks_python
+        self.lacks_python, self.silent_node = lacks_python, silent_node
 
 
 class RelayPod:
@@ -105,6 +112,8 @@ class RelayPod:
         except RelayStartError as error:
             if error.lacks_python and not plan.image:
                 plan = replace(plan, image=PUBLIC_IMAGE, python="python3", only_on=())
+            elif error.silent_node:
+                plan = replace(plan, never_on=(*plan.never_on, error.silent_node), only_on=())
             elif _has_fallback_nodes(plan):
                 plan = replace(plan, only_on=plan.database_nodes)
             else:
@@ -205,14 +214,22 @@ def _has_fallback_nodes(plan: RelayPlan) -> bool:
     return not plan.image and not plan.only_on and bool(plan.database_nodes)
 
 
+def _is_on_silent_node(pod: Pod, plan: RelayPlan) -> bool:
+    """Return whether its kubelet has reported nothing. The scheduler uses a dead node for most of a minute."""
+    is_taken_up = "containerStatuses" in pod.document["status"] or pod.phase != "Pending"
+    return bool(pod.node and not is_taken_up and plan.database_nodes - {pod.node})
+
+
 def _patience_s(pod: Pod, plan: RelayPlan) -> float:
-    if not pod.node:
+    if not pod.node or _is_on_silent_node(pod, plan):
         return SCHEDULE_TIMEOUT_S
     is_pulling = _has_fallback_nodes(plan) and pod.node not in plan.database_nodes
     return PULL_PATIENCE_S if is_pulling else START_TIMEOUT_S
 
 
 def _not_started(pod: Pod, plan: RelayPlan) -> RelayStartError:
+    if _is_on_silent_node(pod, plan):
+        return RelayStartError(f"the node {pod.node} does not start the relay pod", silent_node=pod.node)
     reason = pod.waiting_reason or "Kubernetes gives no reason"
     states = [one["state"] for one in pod.document["status"].get("containerStatuses", ())]
     is_old = any(state.get("terminated", {}).get("exitCode") == OLD_PYTHON_EXIT for state in states)
