@@ -11,9 +11,10 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
-from kubernetes.api import Api, Resource, resource
+from kubernetes.api import Api, Resource, resource, wait
 
 PASSWORD = "s3cret-of-the-test"
 CRUNCHY = "postgres-operator.crunchydata.com"
@@ -30,7 +31,9 @@ def install_crds(api: Api) -> None:
         api.kubectl("apply", "--server-side", "-f", directory)
     else:
         api.apply(*(_crd(*kind) for kind in KINDS.values()))
-    api.kubectl("wait", "--for=condition=Established", "crd", "--all")
+    for group, version, _, plural in KINDS.values():
+        wait(partial(api.get, f"/apis/{group}/{version}"), f"the group {group}")
+        wait(partial(api.get, f"/apis/{group}/{version}/{plural}"), f"the resource {plural}")
 
 
 def _crd(group: str, version: str, kind: str, plural: str) -> Resource:
