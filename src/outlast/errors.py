@@ -60,9 +60,13 @@ class ConfigError(OutlastError):
 
 
 class UnavailableError(OutlastError):
-    """This machine, kernel, user or system cannot do what was asked."""
+    """This machine, kernel, user or system cannot do what was asked.
+
+    is_skippable: whether a suite may skip the test. An accident, such as an expired token, makes it invalid instead.
+    """
 
     exit_code = 64
+    is_skippable = True
 
 
 class PluginError(UnavailableError):

@@ -9,7 +9,7 @@ from dataclasses import replace
 from outlast.clusters import lookup
 from outlast.clusters.removal import take_down
 from outlast.config import ClusterSpec, to_document
-from outlast.errors import HostError, OutlastError
+from outlast.errors import HostError, OutlastError, UnavailableError
 from outlast.run.request import RunRequest
 from outlast.systems.base import Cluster
 from outlast.systems.safety import Reservable
@@ -41,7 +41,13 @@ class SuiteLabs:
             return self._held[1]
         await self.drop(replaced=True)
         inner = AsyncExitStack()
-        cluster = await inner.enter_async_context(self._request.cluster(spec, f"suite-{self._name}"[:37]))
+        is_given = self.up is not None
+        try:
+            cluster = await inner.enter_async_context(self._request.cluster(spec, f"suite-{self._name}"[:37]))
+        except UnavailableError as error:
+            if is_given:  # the lab exists and a load is allowed, so it is out of reach
+                error.is_skippable = False
+            raise
         self._held = (wanted, cluster, inner)
         if isinstance(cluster, Reservable) and (problems := cluster.unreachable_machines()):
             # Were its drills skipped, a suite with an expired SSH key would pass without a single fault.

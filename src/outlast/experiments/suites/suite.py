@@ -293,9 +293,9 @@ async def _drill(member: _Member, labs: SuiteLabs, request: RunRequest) -> Membe
         if cluster.spec != before:  # upgraded, say
             labs.retire()
         report: RunReport | CodeCheckReport = result.report()
-    except UnavailableError as error:
-        return skipped_report(name, member.title, error)
     except Exception as error:  # noqa: BLE001 - whatever a member does, the others' verdicts stand
+        if isinstance(error, UnavailableError) and error.is_skippable:
+            return skipped_report(name, member.title, error)
         if folders and is_stored(folders[-1]):
             report = run_report(*load_run(folders[-1]), folders[-1])
         else:
@@ -327,9 +327,9 @@ async def _check(check: SuiteCheck, spec: ClusterSpec, labs: SuiteLabs, request:
         request.say(f"{check.name}: {check.title}")
         async with watch.running(), operator(cluster, request.say):
             findings = list(await check.run(Stage(cluster, request.seed, request.say)))
-    except UnavailableError as error:
-        return skipped_report(check.name, check.title, error)
     except Exception as error:  # noqa: BLE001 - whatever a member does, the others' verdicts stand
+        if isinstance(error, UnavailableError) and error.is_skippable:
+            return skipped_report(check.name, check.title, error)
         findings = [error_finding(error)]
     findings = _excused(findings, watch.lateness(), begun)
     report = await _code_report(check.name, check.title, spec, findings, begun, labs, request)

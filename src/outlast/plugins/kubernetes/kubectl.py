@@ -87,6 +87,7 @@ class KubectlError(UnavailableError):
     ) -> None:
         super().__init__(message, hint=hint)
         self.failure, self.detail = failure, detail
+        self.is_skippable = failure in (KubectlFailure.FORBIDDEN, KubectlFailure.POD_SECURITY)
 
 
 @dataclass(frozen=True, slots=True)
