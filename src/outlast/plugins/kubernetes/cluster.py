@@ -163,6 +163,8 @@ class KubernetesCluster(AttachedCluster):
 
     def denied(self, action: str) -> str | None:
         """Return which verbs of a fault RBAC denies, once ``check_access`` has asked."""
+        if action == "net_partition" and USES[action] in self.ephemeral.refusals:
+            return None  # it tries a NetworkPolicy, and reports both reasons if that fails
         denial = self.denials.get(action)
         return f"{denial.reason} ({denial.remedy})" if denial else None
 
