@@ -15,6 +15,12 @@ _PLACEHOLDER: Final = re.compile(
 MARKED_NAME: Final = re.compile(r"(?<![\w%@])(%{1,3}|@{1,3})[A-Za-z_][\w.]{2,60}\1(?![\w%@])")
 """``%NAME%`` or ``@NAME@``. A password or a LIKE pattern may look the same, so it is not enough to refuse a value."""
 
+ANY_PLACEHOLDER: Final = re.compile(
+    r"\$\{[^}\n]*\}|\$\([^)\n]*\)|\$(?!user\b|libdir\b)\w+|\{\{[^}\n]*\}\}|\b__[A-Z]\w*__|`[^`\n]*`|<%.*%>"
+    rf"|{MARKED_NAME.pattern}"
+)
+"""Also a shell's variables and commands, and ``__NAME__``. Use it only for values that cannot hold such text."""
+
 _RENDER: Final = (
     "use the rendered file (from the server, or from helm template), or write the value in its place"
 )

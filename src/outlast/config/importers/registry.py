@@ -13,6 +13,11 @@ IMPORTERS: Final[Registry[Importer]] = Registry("importers", Importer)
 """The readers that plugins offer, by name."""
 
 _WORKLOAD: Final = re.compile(r"""^[ \t-]*kind:[ \t]*["']?(StatefulSet|Deployment|DaemonSet|Pod)\b""", re.M)
+_KIND: Final = re.compile(r"""^kind:[ \t]*["']?(\w{1,63})""", re.M)
+_FROM_A_POD: Final = (
+    "copy the manager's configuration out of a running pod (kubectl exec POD -- cat FILE) "
+    "and import that, with --nodes for the number of replicas"
+)
 
 
 def by_rank() -> list[Importer]:
@@ -34,9 +39,16 @@ def importer_of(source: Source, format_: str | None) -> Importer:
             raise At(source.file, source.text.count("\n", 0, workload.start()) + 1, "").error(
                 f"is a plain Kubernetes {workload[1]}, which cannot be imported: only operators' manifests "
                 "and Helm values can",
-                hint="copy the manager's configuration out of a running pod (kubectl exec POD -- cat FILE) "
-                "and import that, with --nodes for the number of replicas",
+                hint=_FROM_A_POD,
             )
+        if re.search(r"^apiVersion:", source.text, re.M) and (kinds := _KIND.findall(source.text)):
+            raise At(source.file, None, "").error(
+                f"has no Kubernetes resource that Outlast can import, only {', '.join(dict.fromkeys(kinds[:20]))}",
+                hint=_FROM_A_POD,
+            )
+        if source.file.endswith((".yaml", ".yml")):
+            for part in source.documents():
+                part.yaml()  # a syntax error may be why no importer knows the file
         raise At(source.file, None, "").error(
             "is not a kind of file that Outlast recognises",
             hint=f"name its kind with --format: {', '.join(known.name for known in by_rank())}",

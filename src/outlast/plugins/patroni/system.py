@@ -110,9 +110,10 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         return {("patroni", key): f"{value} s" for key, value in asdict(settings.timing(spec)).items()}
 
     def program_defaults(self) -> ProgramDefaults:
-        """Patroni's own wal_keep_size is the lab's."""
+        """Patroni's own wal_keep_size is the lab's. Unlike a lab's, it does not use pg_rewind by default."""
         defaults = super().program_defaults()
         del defaults["postgresql", "parameters", "wal_keep_size"]
+        defaults["patroni", "postgresql", "use_pg_rewind"] = (False, "Patroni's default")
         return defaults
 
     def illegal(self, spec: ClusterSpec) -> str | None:

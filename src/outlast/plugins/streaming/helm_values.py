@@ -11,7 +11,13 @@ from outlast.config.importers.base import At, shown
 from outlast.plugins.postgres.importers import bitnami_values as bitnami
 from outlast.plugins.postgres.importers.evidence import Fact
 from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, ChartImporter, Values, keys_of
-from outlast.plugins.postgres.importers.kubernetes import flag, take_pods, warn_of_replica, whole_number
+from outlast.plugins.postgres.importers.kubernetes import (
+    flag,
+    lookup,
+    take_pods,
+    warn_of_replica,
+    whole_number,
+)
 from outlast.plugins.postgres.importers.walk import Walk, switch
 
 _OWN_KEYS: Final = {"postgresqlUsername", "postgresqlPassword", "postgresqlDatabase", "postgresqlDataDir"}
@@ -19,7 +25,9 @@ _OWN_KEYS: Final = {"postgresqlUsername", "postgresqlPassword", "postgresqlDatab
 
 def _matches(values: Values, chart: str) -> bool:
     """Bitnami's charts of other databases have ``architecture``, ``auth`` and ``primary`` too."""
-    is_named = chart in ("postgresql", "postgres")
+    is_named = chart in ("postgresql", "postgres") or str(lookup(values, "image", "repository")).endswith(
+        "/postgresql"
+    )
     return bool(
         values.keys()
         & ({"architecture", "auth", "primary", *_OWN_KEYS} if is_named else {"postgresqlDataDir"})
@@ -34,7 +42,11 @@ def _matches(values: Values, chart: str) -> bool:
 def _take(walk: Walk, name: str) -> None:
     draft = walk.draft
     draft.claim("streaming", 9, walk.at("architecture"))
-    draft.warn(None, "the chart never promotes a replica; in the lab, Outlast acts as the operator who does")
+    _claim_other_managers(walk)
+    if draft.system == "streaming":
+        draft.warn(
+            None, "the chart never promotes a replica; in the lab, Outlast acts as the operator who does"
+        )
     _take_sync(walk, is_replicated=_take_nodes(walk, name))
     bitnami.take_identity(
         walk,
@@ -60,6 +72,15 @@ def _take(walk: Walk, name: str) -> None:
     )
 
 
+def _claim_other_managers(walk: Walk) -> None:
+    """Bitnami's chart has no section for a manager, so values with one belong to a chart that only resembles it."""
+    for manager in ("patroni", "repmgr", "pgpool"):
+        section = walk.get_unseen(manager)
+        if isinstance(section, dict) and section and switch(section.get("enabled")) is not False:
+            walk.draft.claim(manager, 9, walk.at(manager))
+            bitnami.warn_of_unseen(walk, manager)
+
+
 def _take_nodes(walk: Walk, name: str) -> bool:
     """Add the primary and its replicas. Return whether the chart replicates."""
     architecture = walk.text("architecture")
@@ -71,6 +92,16 @@ def _take_nodes(walk: Walk, name: str) -> bool:
     path = bitnami.stated(
         walk, "replication.slaveReplicas", "replication.readReplicas", "readReplicas.replicaCount"
     )
+    if (
+        is_replicated
+        and not architecture
+        and (walk.get_unseen("auth") or walk.get_unseen("readReplicas", "replicaCount"))
+    ):
+        walk.draft.warn(
+            walk.at("replication", "enabled"),
+            "the chart ignores it since version 11, so without architecture: replication "
+            "your cluster may be a single server; the lab has the replicas",
+        )
     replicas = whole_number(walk, *path) if is_replicated else 0
     if replicas is None:
         replicas = 1

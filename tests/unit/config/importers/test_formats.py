@@ -73,7 +73,7 @@ def test_libraries_choose_a_version_that_has_them_and_the_others_are_left_out(tm
 
 @pytest.mark.parametrize(
     ("image", "version", "production_version"),
-    [("17", 17, "17"), ("17.10-bookworm", 17, "17.10"), ("11.22", None, "11.22"), ("9.6", None, "9.6")],
+    [("17", 17, "17"), ("17.10-bookworm", 17, "17.10"), ("11.22", 15, "11.22"), ("9.6", 15, "9.6")],
 )
 def test_a_version_that_the_machine_lacks_is_kept(image, version, production_version, tmp_path: Path) -> None:
     found = imported(*files(tmp_path, compose_yml=f"services: {{db: {{image: 'postgres:{image}'}}}}\n"))

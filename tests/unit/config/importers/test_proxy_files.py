@@ -40,7 +40,8 @@ def names(file: Path) -> list[str]:
 )
 def test_only_postgresql_backends_give_nodes(tmp_path: Path, other: str) -> None:
     file = write(tmp_path, "h.cfg", other, patroni("db", "/primary", "a:5432", "b:5432"))
-    assert (names(file), warnings(file)) == (["a", "b"], "")
+    alone = write(tmp_path, "alone.cfg", patroni("db", "/primary", "a:5432", "b:5432"))
+    assert (names(file), warnings(file)) == (["a", "b"], warnings(alone))
 
 
 def test_a_backend_of_unknown_kind_is_left_out_with_a_warning(tmp_path: Path) -> None:

@@ -67,6 +67,7 @@ class ComposeImporter:
             draft.without_servers = project.at
         _take_others(cluster, draft)
         _warn_of_siblings(members, cluster, draft)
+        _warn_of_redefined(project, members, draft)
         beside = [container for containers in cluster.others.values() for container in containers]
         warn_of_sync_mentions([*cluster.nodes, *beside], draft)
         if isinstance(name := project.model.get("name"), Text) and cluster_name(name):
@@ -194,6 +195,18 @@ def _warn_of_siblings(members: Sequence[Classified], cluster: ContainerCluster, 
             draft.warn(
                 container.at,
                 f"{container.name} is left out: nothing shows that it is a node here; --nodes adds one",
+            )
+
+
+def _warn_of_redefined(project: LoadedProject, members: Sequence[Classified], draft: Draft) -> None:
+    """Warn of a server that two files define. They may be the projects of two hosts, which Compose never merges."""
+    servers = {member.container.name for member in members if member.purpose == SERVER}
+    for name in project.redefined:
+        if name in servers:
+            draft.warn(
+                name.at,
+                f"an earlier file defines {name} too, so the two are merged into one server; "
+                "if the files are for different hosts, give each service its own name",
             )
 
 

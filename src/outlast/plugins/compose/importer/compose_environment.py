@@ -14,7 +14,7 @@ from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.variables import Text
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.postgres import take_version, why_no_user
+from outlast.plugins.postgres.importers.postgres import note_unfilled_version, take_version, why_no_user
 
 _NUMBER: Final = r"(9\.\d|[12]\d(?:\.\d{1,2})?)(?!\d)"
 _TAG: Final = re.compile(
@@ -88,6 +88,8 @@ def take_image_version(draft: Draft, container: Container) -> None:
     found.append((_TAG.search(container.image), container.image.at))
     number, at = next(((match[1], at) for match, at in found if match), (None, container.base_image.at))
     if number is None:
+        for text in filter(None, (container.base_image, container.variable("PGVERSION", "PG_VERSION"))):
+            note_unfilled_version(draft, text, text.at)
         draft.unknown(Fact.VERSION, "the image's name does not give it", at)
     else:
         take_version(draft, number, at)

@@ -44,6 +44,7 @@ class LoadedProject:
         variables: What its files were interpolated with.
         override: The override file that was found beside the only file given.
         missing: The paths in ``include`` and ``extends`` that name no file.
+        redefined: The services that have an image or a build in two of the given files, each at the later one.
     """
 
     at: At
@@ -51,6 +52,7 @@ class LoadedProject:
     variables: Mapping[str, str]
     override: str | None = None
     missing: list[Text] = field(default_factory=list)
+    redefined: list[Text] = field(default_factory=list)
 
 
 def load_project(sources: Sequence[Source]) -> LoadedProject:
@@ -68,7 +70,7 @@ def load_project(sources: Sequence[Source]) -> LoadedProject:
     at = next(
         (key.at for key in model if key == "services" and isinstance(key, Text)), At(str(first), None, "")
     )
-    return LoadedProject(at, model, variables, override, loader.missing)
+    return LoadedProject(at, model, variables, override, loader.missing, [] if override else loader.redefined)
 
 
 def _with_env_files(variables: Mapping[str, str], files: Sequence[Path]) -> dict[str, str]:
@@ -81,6 +83,7 @@ def _with_env_files(variables: Mapping[str, str], files: Sequence[Path]) -> dict
 class _Loader:
     def __init__(self) -> None:
         self.missing: list[Text] = []
+        self.redefined: list[Text] = []
         self._loaded = 0
 
     def load(
@@ -95,6 +98,7 @@ class _Loader:
                 tree["services"] = {
                     name: self._extended(name, tree, folder, variables, ()) for name in services
                 }
+            self.redefined += [name for name in _complete(tree) if not above and name in _complete(model)]
             for entry in as_list(tree.pop("include", None)):
                 included = self._included(entry, folder, variables, (*above, Path(source.file).resolve()))
                 model = _merged(model, {key: included[key] for key in included if key != "name"})
@@ -159,6 +163,15 @@ class _Loader:
         return _merged(inherited, own) | {
             key: value for key, value in own.items() if isinstance(value, Replaced)
         }
+
+
+def _complete(tree: Tree) -> list[Text]:
+    """Return the names of the services that can start without another file."""
+    return [
+        name
+        for name, service in as_mapping(tree.get("services")).items()
+        if isinstance(name, Text) and as_mapping(service).keys() & {"image", "build"}
+    ]
 
 
 def _value(node: Node, file: str, path: tuple[str | int, ...], variables: Mapping[str, str]) -> Any:

@@ -24,6 +24,10 @@ CONFIGURATION: Final = re.compile(
 _CONFIGURATION_FOLDER: Final = re.compile(
     r"(initdb\.d|conf(\.d|igs?)?|scripts|^/etc/(patroni|postgresql))/?$"
 )
+_IMAGE_FOLDER: Final = re.compile(
+    r"(/|/\.|\.d|/s?bin|^/(opt|etc|tmp|root|srv|mnt|home|usr/local|(etc|var/lib)/postgresql|home/postgres))$"
+)
+"""Targets of ``COPY`` that are directories, by their form or because images have them."""
 _HOST_FOLDER: Final = re.compile(r"/(etc|var|run|var/run|var/lib/docker|(proc|sys|dev)(/.*)?)?")
 """What monitoring agents mount. It is not part of the project, so it is not read."""
 
@@ -60,7 +64,7 @@ def copied_files(origin: Text, target: str) -> list[ContainerFile]:
     """Return the files of one ``COPY``, whose origin may hold wildcards."""
     found = []
     for path in sorted(islice(glob.iglob(origin), _FOLDER_FILES_MAX)) or [str(origin)]:
-        into_folder = not os.path.isdir(path) and (target.endswith(("/", "/.", ".d")) or path != origin)
+        into_folder = not os.path.isdir(path) and (_IMAGE_FOLDER.search(target) or path != origin)
         found += mounted_files(
             Text(path, origin.at), os.path.join(target, os.path.basename(path)) if into_folder else target
         )

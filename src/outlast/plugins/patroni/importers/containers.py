@@ -11,7 +11,7 @@ from dataclasses import replace
 from textwrap import dedent
 from typing import Final
 
-from outlast.config.formats.templates import MARKED_NAME
+from outlast.config.formats.templates import ANY_PLACEHOLDER
 from outlast.config.importers.base import At, Source
 from outlast.errors import ConfigError
 from outlast.plugins.compose.importer.container import Container
@@ -28,6 +28,7 @@ from outlast.plugins.postgres.importers.draft import (
     words_of,
 )
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
+from outlast.plugins.postgres.importers.postgres import note_unfilled_version
 
 _PROGRAM: Final = r"patroni(?:\.py)?|launch\.sh"
 _NODE_VARIABLE: Final = re.compile(
@@ -49,12 +50,9 @@ _TAGS: Final = (
     "failover_priority",
     "sync_priority",
 )
-_UNFILLED: Final = re.compile(
-    r"\$\{[^}\n]*\}|\$\([^)\n]*\)|\$(?!user\b|libdir\b)\w+|\{\{[^}\n]*\}\}|\b__[A-Z]\w*__|`[^`\n]*`"
-    rf"|{MARKED_NAME.pattern}"
-)
 _DECISIVE: Final = re.compile(
     r"synchronous|ttl|loop_wait|retry_timeout|nofailover|nosync|failsafe|maximum_lag|^\s*$"
+    r"|^\s+mode:|use_pg_rewind|use_slots|replicatefrom|_priority|_(start|stop)_timeout|check_timeline"
 )
 _SPILO_LAG_BYTES: Final = 33_554_432
 
@@ -97,6 +95,10 @@ class PatroniContainers:
                 at,
                 excluded="a worker of Citus is a cluster of its own; the lab is the coordinator's",
             )
+        if _is_outside_raft(container, project):
+            return ContainerRole(
+                MANAGED, at, excluded="it has no Raft partners, so it is a cluster of its own"
+            )
         name = str(container.variable("PATRONI_NAME") or "")
         if not name and (stated := _value(source, "name")):
             is_shared = sum(_value(_configuration(other), "name") == stated for other in project) > 1
@@ -133,6 +135,15 @@ class PatroniContainers:
                 )
 
 
+def _is_outside_raft(container: Container, project: Sequence[Container]) -> bool:
+    """Return whether a node runs Raft alone, while others of the project run it together."""
+    partners = " ".join(other.variable("PATRONI_RAFT_PARTNER_ADDRS") or "" for other in project).strip()
+    own = container.variable("PATRONI_RAFT_SELF_ADDR")
+    return bool(
+        own and partners and own not in partners and not container.variable("PATRONI_RAFT_PARTNER_ADDRS")
+    )
+
+
 def _scope(container: Container) -> Text | None:
     return container.variable("PATRONI_SCOPE") or (
         container.variable("SCOPE") if "spilo" in container.labels else None
@@ -150,7 +161,7 @@ def _value(source: Source | None, key: str) -> str:
     match = re.search(
         rf"""(?m)^{key}:[ \t]*["']?([\w.-]+)["']?[ \t\r]*(#.*)?$""", source.text if source else ""
     )
-    return match[1] if match and not _UNFILLED.search(match[1]) else ""
+    return match[1] if match and not ANY_PLACEHOLDER.search(match[1]) else ""
 
 
 def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> bool:
@@ -167,18 +178,11 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
         )  # Spilo merges the document into its own template, which has the section
     is_template = False
     for number, line in enumerate(lines):
-        if unfilled := _UNFILLED.search(line.partition("#")[0]):
-            is_template, lines[number] = True, ""
-            if _DECISIVE.search(line[: unfilled.start()]):
-                at = At(source.file, number + 1, line.partition(":")[0].strip())
-                draft.warn(
-                    at,
-                    f"{unfilled[0][:40]} is filled in at run time, so {at.key[:40]} is left out; state it with --set",
-                )
-                if "synchronous" in line or not line[: unfilled.start()].strip():
-                    draft.unknown(Fact.SYNC, "filled in at run time", at)
-                elif re.search("ttl|loop_wait|retry_timeout", line):
-                    draft.unknown(Fact.TIMING, "filled in at run time", at)
+        if unfilled := ANY_PLACEHOLDER.search(line.partition("#")[0]):
+            is_template = True
+            _drop_unfilled(
+                draft, lines, At(source.file, number + 1, line.partition(":")[0].strip()), unfilled
+            )
         elif re.match(r"(name|scope):", line) and (line[0] == "n" or _scope(container)):
             lines[number] = ""  # the node has its name, and a variable overrides the scope
     try:
@@ -189,6 +193,28 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
         raise
     read_patroni(document, source.file, draft, node)
     return True
+
+
+def _drop_unfilled(draft: Draft, lines: list[str], at: At, unfilled: re.Match[str]) -> None:
+    """Blank a line that holds a placeholder, and warn if it may change a failover."""
+    number, line = (at.line or 1) - 1, unfilled.string
+    before, lines[number] = line[: unfilled.start()], ""
+    if not before.strip() and line[unfilled.end() :].strip() == ":":  # it names a section, such as a user's
+        for below in range(number + 1, len(lines)):
+            if lines[below][: len(before) + 1].strip():
+                break
+            lines[below] = ""
+    elif at.key == "bin_dir":
+        note_unfilled_version(draft, line, at)
+    elif _DECISIVE.search(before):
+        draft.warn(
+            at,
+            f"{unfilled[0][:40]} is filled in at run time, so {at.key[:40]} is left out; state it with --set",
+        )
+        if "synchronous" in line or not before.strip():
+            draft.unknown(Fact.SYNC, "filled in at run time", at)
+        elif re.search("ttl|loop_wait|retry_timeout", line):
+            draft.unknown(Fact.TIMING, "filled in at run time", at)
 
 
 def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None:
@@ -236,7 +262,10 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
         if not store.startswith("etcd"):
             draft.warn(value.at, f"etcd replaces {store}, so {store} itself is not tested")
         hosts = [host_and_port(host, 2379) for host in words_of(value.strip("[]"))]
-        draft.dcs = {f"{host}:{port}": value.at for host, port in hosts}
+        if store == "raft" and (own := cluster.primary.variable("PATRONI_RAFT_SELF_ADDR")):
+            hosts.append(host_and_port(own))
+        # An unset variable leaves a host empty, but it is still a member.
+        draft.dcs = {f"{host or f'unset{n}'}:{port}": value.at for n, (host, port) in enumerate(hosts)}
         draft.accept(value.at, f"dcs: {len(draft.dcs)} members of etcd")
     kind = next((kind for kind in ("etcd", "consul", "zookeeper") if kind in cluster.others), None)
     members = cluster.others.get(kind or "", [])

@@ -154,6 +154,11 @@ def timing(walk: Walk, settings: Mapped, *path: str) -> None:
     rule = (
         "Patroni enforces ttl ≥ 20, loop_wait ≥ 1, retry_timeout ≥ 3 and loop_wait + 2 × retry_timeout ≤ ttl"
     )
+    if runs != asked:
+        changes = " and ".join(
+            f"{key} {asked[key]} to {runs[key]}" for key in asked if runs[key] != asked[key]
+        )
+        draft.warn(first, f"Patroni changes {changes}: {rule.replace('Patroni', 'it')}")
     for key in DEFAULT_TIMING:
         at, why = (
             stated.get(key, first),

@@ -324,6 +324,11 @@ def _pgbouncer(settings: Settings, file: At) -> None:
         draft.service("pgbouncer", "pgbouncer", file)
     if not _service(settings, "pgbouncer_install", "pgbouncer"):
         return
+    if (balancing := settings.get("with_haproxy_load_balancing")) and parse_bool(balancing.value) is False:
+        draft.warn(
+            balancing.at,
+            "your cluster has no HAProxy, but the lab's PgBouncer reaches the primary through one",
+        )
     for name, (key, default) in _POOL.items():
         if stated := settings.known(name):
             draft.take(stated.at, ("pgbouncer", key), _number(stated.value))

@@ -12,6 +12,7 @@ from patroni.utils import parse_bool, parse_int
 from pydantic import JsonValue
 
 from outlast.config.document import Document
+from outlast.config.formats.templates import ANY_PLACEHOLDER
 from outlast.config.importers.base import At, Source, shown
 from outlast.plugins.patroni.importers.dynamic import KEYS, defaults
 from outlast.plugins.patroni.importers.dynamic import dynamic as dynamic
@@ -23,7 +24,12 @@ from outlast.plugins.patroni.importers.stores import store as store
 from outlast.plugins.patroni.settings import PRIORITY_TAGS, SWITCH_TAGS, WATCHDOG_MARGIN_S
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, host_and_port
 from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.postgres import take_version, why_no_user
+from outlast.plugins.postgres.importers.postgres import (
+    nearest_major,
+    note_unfilled_version,
+    take_version,
+    why_no_user,
+)
 from outlast.plugins.postgres.importers.synchronous import take_sync
 from outlast.plugins.postgres.importers.walk import Walk, switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
@@ -33,7 +39,6 @@ _PATH_VERSION: Final = re.compile(
     rf"(?:postgres(?:ql)?|pgsql|pgpro|\b(?:pg|std|ent|1c))[-/_@]?{_NUMBER}(?!\d)|/{_NUMBER}/(?:bin|main|data)\b",
     re.IGNORECASE,
 )
-_OLDEST_IN_A_LAB: Final = 13
 
 
 class PatroniImporter:
@@ -120,13 +125,18 @@ def _is_selected(walk: Walk) -> bool:
 
 def scope(walk: Walk) -> None:
     """Take the cluster's name."""
-    if name := _cluster_of(walk):
-        clean = cluster_name(name)
+    name = _cluster_of(walk)
+    if clean := cluster_name(name):
         walk.draft.take(
             walk.at("scope"), ("name",), clean, why="" if clean == name else "letters, digits, - and _"
         )
     else:
-        walk.leave_out("a template that another program fills in", "scope")
+        why = (
+            "a lab's name needs letters or digits of ASCII"
+            if name
+            else "a template that another program fills in"
+        )
+        walk.leave_out(why, "scope")
     walk.leave_out("a lab's etcd holds one cluster", "namespace")
 
 
@@ -265,13 +275,17 @@ def _version_from_paths(walk: Walk) -> None:
         if _PATH_VERSION.search(str(walk.get_unseen(*path))):
             version(walk, walk.text(*path), *path)
             return
+        note_unfilled_version(walk.draft, str(walk.get_unseen(*path)), walk.at(*path))
     walk.leave_out("it names no version", "postgresql", "bin_dir")
     for key in ("data_dir", "config_dir"):
         if match := _PATH_VERSION.search(str(walk.get_unseen("postgresql", key))):
             number = match[1] or match[2]
             reason = f"the name of {key} suggests {number}"
-            if (major := int(number.partition(".")[0])) >= _OLDEST_IN_A_LAB:
-                walk.draft.default(("version",), major, reason)
+            major = int(number.partition(".")[0])
+            runs = nearest_major(walk.draft, major)
+            walk.draft.default(
+                ("version",), runs, reason if runs == major else f"{reason}, which no lab runs"
+            )
             return
 
 
@@ -328,9 +342,11 @@ def watchdog(walk: Walk) -> None:
 def take_watchdog(draft: Draft, at: At, mode: JsonValue) -> None:
     """Take a value of ``watchdog.mode``."""
     why = "the lab has its own device, and mode is required" if str(mode).lower().startswith("auto") else ""
-    if is_template(mode):
+    if is_template(mode) or ANY_PLACEHOLDER.search(str(mode)):
         draft.warn(at, f"{shown(mode)} is an unfilled template; add --set watchdog=on or off")
     else:
+        if not _guards(mode) and switch(mode) is not False:
+            draft.warn(at, f"Patroni does not know the mode {shown(mode)} and turns the watchdog off")
         draft.take(at, ("watchdog",), _guards(mode), why=why)
 
 

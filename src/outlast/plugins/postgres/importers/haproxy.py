@@ -239,6 +239,12 @@ def _claim(draft: Draft, backends: Sequence[Section]) -> None:
         if backend.asks_patroni and backend.check is not None:
             is_only_evidence = not draft.claims
             draft.claim("patroni", 6, backend.check.at)
+            if is_only_evidence and draft.system == "patroni":
+                draft.warn(
+                    backend.check.at,
+                    "no file has Patroni's own settings, so the lab has its defaults, such as use_pg_rewind off; "
+                    "import your patroni.yml too",
+                )
             if is_only_evidence and PATRONI_PORT in map(backend.check_port, backend.servers):
                 draft.read(Fact.MANAGER, backend.check.at)
             return

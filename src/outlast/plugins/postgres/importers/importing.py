@@ -22,6 +22,7 @@ from outlast.plugins.postgres.importers.fitting import fit_to_machine
 from outlast.plugins.postgres.importers.machine import Machine
 from outlast.plugins.postgres.importers.options import normalised, setting_option, withdraw_overridden
 from outlast.plugins.postgres.importers.placeholders import check_templates, naming_templates
+from outlast.plugins.postgres.importers.postgres import UNFILLED_VERSION
 from outlast.plugins.postgres.system import PostgresSystem
 from outlast.systems.registry import system
 
@@ -181,6 +182,10 @@ def _warn_of_substitutes(draft: Draft, result: Imported, timing: Mapping[tuple[s
     stated, at = draft.settings.get(("production_version",), (None, None))
     if stated is not None and str(stated).partition(".")[0] != str(spec.version):
         draft.warn(at, f"the lab does not run your PostgreSQL {stated}")
+    unfilled = [item.at for item in draft.evidence.get(Fact.VERSION, []) if item.reason == UNFILLED_VERSION]
+    if unfilled and (version := result.fact(Fact.VERSION)).evidence.basis is Basis.UNKNOWN:
+        text = f"the version is an unfilled template, so the lab runs {version.value}; add --set version=N"
+        draft.warn(unfilled[0], text)
     pinned = [dotted(path) for path in timing if path in draft.settings or path in draft.defaults]
     if pinned and (option := setting_option(draft, ("profile",))):
         draft.warn(option, f"does not change {', '.join(pinned)}; --set those keys too")

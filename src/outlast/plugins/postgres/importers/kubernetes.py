@@ -15,7 +15,7 @@ from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, Source
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name
 from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.postgres import take_version, why_no_user
+from outlast.plugins.postgres.importers.postgres import note_unfilled_version, take_version, why_no_user
 from outlast.plugins.postgres.importers.walk import Walk, switch
 
 KUBERNETES_ONLY: Final = "for Kubernetes only"
@@ -121,6 +121,7 @@ def take_tag(draft: Draft, at: At, tag: str) -> None:
     match = _TAG_VERSION.match(tag[:128])
     take_version(draft, match[1] if match else None, at)
     if match is None:
+        note_unfilled_version(draft, tag, at)
         draft.unknown(Fact.VERSION, "the image's tag names none", at)
 
 

@@ -8,16 +8,18 @@ from typing import Final
 
 from pydantic import JsonValue
 
+from outlast.config.formats.templates import ANY_PLACEHOLDER
 from outlast.config.importers.base import At, is_secret, shown
+from outlast.plugins.postgres.builds.install import NEWEST_MAJOR, OLDEST_MAJOR
 from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Precedence
+from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.walk import switch
 from outlast.plugins.postgres.servers.access import REPLICATOR, SUPERUSER
 
 BUFFERS_MAX_MB: Final = 512
 """shared_buffers of each server: all servers of a lab share one machine."""
 
-_OLDEST_MAJOR: Final = 13
+UNFILLED_VERSION: Final = "it is in an unfilled template"
 _OURS: Final = "the lab decides where its servers listen and where their files are"
 _MANAGED: Final = "the cluster manager sets it"
 _TLS: Final = "the lab does not have your certificates; tls=on generates some"
@@ -185,6 +187,19 @@ def why_no_user(draft: Draft, name: str) -> str:
     return ""
 
 
+def nearest_major(draft: Draft, major: int) -> int:
+    """Return a version that labs run: this one, or the oldest on this machine if this one is too old."""
+    if major >= OLDEST_MAJOR:
+        return major
+    return next(filter(draft.machine.major, range(OLDEST_MAJOR, NEWEST_MAJOR + 1)), OLDEST_MAJOR)
+
+
+def note_unfilled_version(draft: Draft, text: str, at: At) -> None:
+    """Make the version unknown if the text that should name it is a template. The import then warns."""
+    if ANY_PLACEHOLDER.search(text):
+        draft.unknown(Fact.VERSION, UNFILLED_VERSION, at)
+
+
 def take_version(draft: Draft, number: int | str | None, at: At) -> None:
     """Take a version such as 17 or "17.4", whether or not the machine has it. number: None if the file names none."""
     if number is None:
@@ -194,11 +209,9 @@ def take_version(draft: Draft, number: int | str | None, at: At) -> None:
     known = draft.settings.get(("production_version",))
     if known is None or known[0] == str(major):  # 17.4 says more than 17
         draft.settings["production_version",] = (exact, at)
-    if major < _OLDEST_MAJOR:
-        draft.change(
-            at,
-            f"labs run PostgreSQL {_OLDEST_MAJOR} and newer; verdicts will warn that {exact} did not run",
-        )
+    if major < OLDEST_MAJOR:
+        why = f"labs run PostgreSQL {OLDEST_MAJOR} and newer; verdicts will warn that {exact} did not run"
+        draft.take(at, ("version",), nearest_major(draft, major), why=why, precedence=Precedence.WEAK)
     elif draft.machine.major(major) is None:
         fetch = f"not on this machine yet, outlast install postgresql {major} fetches it"
         draft.take(at, ("version",), major, f"version: {major}; {fetch}")
