@@ -70,6 +70,7 @@ nav:
       - reference/checks.md
       - reference/python.md
       - reference/schemas.md
+      - kubernetes-reference.md
       - files.md
       - json.md
       - compatibility.md
