@@ -121,7 +121,7 @@ async def prepare_load(cluster: AttachedServers) -> None:
     await _verify_load(cluster)
     user = conninfo_to_dict(cluster.attached.clients).get("user")
     try:
-        async with await _primary(cluster, 0) as primary:
+        async with await _primary(cluster, IDLE_TIMEOUT_S) as primary:
             await _wait_until_unused(primary)
             standbys = await within(primary, standby_views(primary), scaled(SQL_TIMEOUT_S))
             is_shown = any(standby.state for standby in standbys)
