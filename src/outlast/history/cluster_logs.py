@@ -16,7 +16,7 @@ LOG_RULES: Final = "log_rules"
 
 
 @dataclass(frozen=True, slots=True)
-class LogEntry(Documented):
+class RunLogEntry(Documented):
     """A log line or an event, with its repeats.
 
     Attributes:
@@ -41,8 +41,8 @@ class LogEntry(Documented):
 class ClusterLogs(Documented):
     """What the nodes logged and their orchestrator reported. notes: what is missing, and how the clients connected."""
 
-    lines: tuple[LogEntry, ...] = ()
-    events: tuple[LogEntry, ...] = ()
+    lines: tuple[RunLogEntry, ...] = ()
+    events: tuple[RunLogEntry, ...] = ()
     notes: tuple[str, ...] = ()
 
     @property

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.history.cluster_logs import ClusterLogs, LogEntry
+from outlast.history.cluster_logs import ClusterLogs, RunLogEntry
 
 SHOWN_MAX: Final = 8
 """Of events, and of log lines."""
@@ -28,7 +28,7 @@ def log_lines(logs: ClusterLogs | None) -> list[str]:
     ]
 
 
-def _brief(entry: LogEntry) -> str:
+def _brief(entry: RunLogEntry) -> str:
     text = entry.counted_text
     text = text if len(text) <= _CHARS_MAX else f"{text[: _CHARS_MAX - 1]}…"
     return f"         {entry.at_s:6.1f} s {entry.node} {entry.source}: {text}"

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.clock import now_ns, seconds_between
-from outlast.history.cluster_logs import CLUSTER_LOGS, LOG_RULES, ClusterLogs, LogEntry
+from outlast.history.cluster_logs import CLUSTER_LOGS, LOG_RULES, ClusterLogs, RunLogEntry
 from outlast.history.history import JSON, FaultRecord, Said
 from outlast.run.node_logs import FOLDER
 from outlast.run.said import folded_lines
@@ -31,16 +31,18 @@ async def collect_logs(
     collected = await cluster.collect_logs(start_ns)
     notes = list(collected.notes)
 
-    def bounded(found: Sequence[Said], most: int, what: str) -> list[LogEntry]:
+    def bounded(found: Sequence[Said], most: int, what: str) -> list[RunLogEntry]:
         if len(found) > most:
             notes.append(f"{len(found) - most} of {len(found)} {what} are left out of this report")
             found = _around_faults(found, most, faults)
         return [
-            LogEntry(round(seconds_between(start_ns, one.at_ns), 3), one.node, one.log, one.text, one.times)
+            RunLogEntry(
+                round(seconds_between(start_ns, one.at_ns), 3), one.node, one.log, one.text, one.times
+            )
             for one in found
         ]
 
-    lines: list[LogEntry] = []
+    lines: list[RunLogEntry] = []
     for node in cluster.spec.nodes:
         found = await asyncio.to_thread(folded_lines, cluster, node.name, start_ns, now_ns(), faults)
         lines += bounded(found, LINES_MAX, f"log lines of {node.name}")
@@ -58,7 +60,7 @@ def _around_faults(found: Sequence[Said], most: int, faults: Sequence[FaultRecor
     return sorted(nearest[:most], key=lambda one: one.at_ns)
 
 
-def _store_events(events: Sequence[LogEntry], place: Path) -> None:
+def _store_events(events: Sequence[RunLogEntry], place: Path) -> None:
     if events:
         text = "".join(f"{one.at_s:.1f} s {one.node} {one.source}: {one.counted_text}\n" for one in events)
         with contextlib.suppress(OSError):  # the run's document has them too
