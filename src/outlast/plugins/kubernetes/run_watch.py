@@ -9,25 +9,24 @@ import os
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
 import psycopg
 
 from outlast.clock import now_ns
 from outlast.errors import OutlastError
 from outlast.files import write_atomic
+from outlast.hosts.base import Lab
 from outlast.pace import scaled
 from outlast.plugins.kubernetes.events import events_since
-from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
+from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.log_file import PodLogFile
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_logs import PodLogs
-from outlast.plugins.postgres.servers.views import fetch_within
+from outlast.plugins.kubernetes.spec import KubernetesSection, KubernetesSpec
+from outlast.plugins.postgres.servers.views import Connection, fetch_within
 from outlast.systems.remote import CollectedLogs
 from outlast.units import NS_PER_S
-
-if TYPE_CHECKING:
-    from outlast.plugins.kubernetes.cluster import KubernetesCluster
 
 EVERY_S: Final = 0.2
 CLOCK_TIMEOUT_S: Final = 2.0
@@ -36,6 +35,23 @@ PATRONI: Final = "patroni"
 
 WATCHES: Final[dict[Path, RunWatch]] = {}
 """Those that are running, by their lab's directory: a command may load its cluster more than once."""
+
+
+class WatchedCluster(Protocol):
+    """The part of ``KubernetesCluster`` that a watch uses."""
+
+    lab: Lab
+    attached: KubernetesSpec
+    section: KubernetesSection
+    kubectl: Kubectl
+
+    async def pods(self) -> dict[str, Pod]:
+        """Return the pods that exist now, by the names of their nodes."""
+        ...
+
+    async def connect(self, node: str, *, timeout_s: float = ...) -> Connection:
+        """Connect to a node's server."""
+        ...
 
 
 class RunWatch:
@@ -47,7 +63,7 @@ class RunWatch:
         secrets: What to hide in logs and Events.
     """
 
-    def __init__(self, cluster: KubernetesCluster, ahead_ns: int, secrets: Sequence[str]) -> None:
+    def __init__(self, cluster: WatchedCluster, ahead_ns: int, secrets: Sequence[str]) -> None:
         self._cluster, self._ahead_ns, self._secrets = cluster, ahead_ns, secrets
         folder = cluster.lab.folder / "pods"
         folder.mkdir(mode=0o700, exist_ok=True)
@@ -66,7 +82,7 @@ class RunWatch:
 
     @classmethod
     @contextlib.asynccontextmanager
-    async def running(cls, cluster: KubernetesCluster, password: str) -> AsyncIterator[None]:
+    async def running(cls, cluster: WatchedCluster, password: str) -> AsyncIterator[None]:
         """Watch for the length of a with block. password: from the cluster's Secret, or ""."""
         secrets = (password, os.environ.get("PGPASSWORD", ""))
         watch = cls(cluster, await _clock_ahead_ns(cluster), secrets)
@@ -146,7 +162,7 @@ class RunWatch:
             self._addresses |= now
 
 
-async def _clock_ahead_ns(cluster: KubernetesCluster) -> int:
+async def _clock_ahead_ns(cluster: WatchedCluster) -> int:
     """Return how far the clock of the first server that answers is ahead of this machine's; 0 if none answers."""
     for node in cluster.attached.nodes:
         with contextlib.suppress(psycopg.Error, OSError):
