@@ -28,7 +28,7 @@ from outlast.run.prepare import PreparedDrill
 from outlast.run.request import RunRequest
 from outlast.run.unjudged import Unjudged, error_finding, store_unjudged
 from outlast.systems.base import Cluster
-from outlast.systems.remote import require_sound_route
+from outlast.systems.remote import CollectsLogs, require_sound_route
 from outlast.systems.safety import within_limits
 from outlast.systems.wait import wait_for, wait_until_ready
 
@@ -73,6 +73,10 @@ class ClusterSubject(Subject):
             result = await run_loop(self, driver, self.request.say)
             self._feed.phase, self._feed.verdict = "done", result.verdict
         return result
+
+    def is_stored_if_interrupted(self) -> bool:
+        """Return True where logs were copied from elsewhere: the copies may be all that is left of them."""
+        return isinstance(self.cluster, CollectsLogs)
 
     def held(self) -> contextlib.AbstractAsyncContextManager[None]:
         """Hold the drill's restrictions on the operator, and the faults that it never heals."""

@@ -20,7 +20,14 @@ from typing import Any
 
 from outlast.checkers.base import Finding, Verdict
 from outlast.clock import now_ns
-from outlast.errors import ClusterError, ConfigError, HistoryError, TooBusyError, UnavailableError
+from outlast.errors import (
+    AbortedError,
+    ClusterError,
+    ConfigError,
+    HistoryError,
+    TooBusyError,
+    UnavailableError,
+)
 from outlast.history.history import FaultRecord
 from outlast.run.conclude import More, RunRecord, RunResult
 from outlast.systems.base import Progress
@@ -74,6 +81,10 @@ class Subject(ABC):
 
     folder: Path
 
+    def is_stored_if_interrupted(self) -> bool:
+        """Return whether a run is stored when it is interrupted under load."""
+        return False
+
     def held(self) -> AbstractAsyncContextManager[object]:
         """Return what stays in force until the run is judged."""
         return nullcontext()
@@ -123,6 +134,14 @@ async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunRes
         subject.load_began(record.start_ns, driver.records)
         await driver.drive()
 
+    async def store(error: Exception) -> Finding | None:
+        with contextlib.suppress(HistoryError):  # what ended the run matters more
+            ended = replace(record, faults=tuple(driver.records), end_ns=now_ns(), complete=False)
+            finding = await subject.store_error(ended, error)
+            say(f"what was recorded until then: {subject.folder}")
+            return finding
+        return None
+
     try:
         async with subject.held():
             async with subject.watched(), driver.watching():
@@ -145,13 +164,18 @@ async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunRes
                 trouble=trouble,
             )
             return await subject.judge(*await driver.review(record))
-    except (UnavailableError, ConfigError):
+    except asyncio.CancelledError:
+        if record.start_ns and subject.is_stored_if_interrupted():
+            await store(AbortedError("interrupted"))
         raise
     except Exception as error:
-        with contextlib.suppress(HistoryError):  # what ended the run matters more
-            record = replace(record, faults=tuple(driver.records), end_ns=now_ns(), complete=False)
-            finding = await subject.store_error(record, error)
-            say(f"what was recorded until then: {subject.folder}")
-            if isinstance(error, ClusterError) and finding.verdict is Verdict.INVALID:
-                raise TooBusyError(finding.summary, hint=error.hint) from error
+        if isinstance(error, UnavailableError) and record.start_ns and not error.is_skippable:
+            cause = AbortedError(f"aborted: {error.message}", hint=error.hint)
+            await store(cause)
+            raise cause from error
+        if isinstance(error, UnavailableError | ConfigError):
+            raise
+        finding = await store(error)
+        if finding and isinstance(error, ClusterError) and finding.verdict is Verdict.INVALID:
+            raise TooBusyError(finding.summary, hint=error.hint) from error
         raise

@@ -10,7 +10,7 @@ from typing import cast
 import pytest
 
 from outlast.checkers.base import Finding, Verdict
-from outlast.errors import ClusterError, TooBusyError, UnavailableError
+from outlast.errors import AbortedError, ClusterError, TooBusyError, UnavailableError
 from outlast.history.history import FaultRecord
 from outlast.run.conclude import More, RunRecord, RunResult
 from outlast.run.loop import RunDriver, Subject, run_loop
@@ -89,6 +89,23 @@ async def test_a_refusal_or_an_interruption_stops_the_clients_and_stores_nothing
     with pytest.raises(type(error)):
         await run_loop(toy, toy, print)
     assert toy.steps == ["start", "stop"]
+
+
+async def test_a_subject_can_have_an_interrupted_run_stored(monkeypatch: pytest.MonkeyPatch) -> None:
+    toy = Toy("drive", asyncio.CancelledError())
+    monkeypatch.setattr(toy, "is_stored_if_interrupted", lambda: True)
+    with pytest.raises(asyncio.CancelledError):
+        await run_loop(toy, toy, print)
+    assert toy.steps == ["start", "drive", "stop", "store error"]
+
+
+async def test_access_that_is_lost_under_load_aborts_the_run_and_stores_it() -> None:
+    error = UnavailableError("the token has expired")
+    error.is_skippable = False
+    toy = Toy("recover", error)
+    with pytest.raises(AbortedError, match="the token has expired"):
+        await run_loop(toy, toy, print)
+    assert toy.steps[-1] == "store error"
 
 
 async def test_a_driver_can_have_a_run_judged_that_was_cut_short() -> None:
