@@ -15,7 +15,6 @@ from outlast.plugins.kubernetes import rbac
 from outlast.plugins.kubernetes.ephemeral import USES, ContainerUse, container_document
 from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
-from outlast.plugins.kubernetes.policy_cut import PolicyCut
 
 if TYPE_CHECKING:
     from outlast.plugins.kubernetes.cluster import KubernetesCluster
@@ -30,7 +29,6 @@ async def examine_in_kubernetes(cluster: KubernetesCluster) -> list[Diagnosis]:
     try:
         await cluster.check_access()
         pods = await cluster.pods()
-        actions = await _actions(cluster, pods)
     except OutlastError as error:
         state = CheckState.BAD if rbac.CONNECT in cluster.denials else CheckState.UNSEEN
         return [Diagnosis(_ACCESS, state, error.message, error.hint)]
@@ -43,9 +41,11 @@ async def examine_in_kubernetes(cluster: KubernetesCluster) -> list[Diagnosis]:
         found.append(Diagnosis(rbac.REPORTS, CheckState.NOTE, said, denial.remedy))
     try:
         found += await examine_attached(cluster)
+        await cluster.ephemeral.survey(*ContainerUse)  # it needs the relay's image
     except OutlastError as error:
-        found.append(Diagnosis("servers answer", CheckState.UNSEEN, error.message, error.hint))
-    return found + actions
+        found.append(Diagnosis("relay", CheckState.UNSEEN, error.message, error.hint))
+        return found + await _actions(cluster, pods, is_surveyed=False)
+    return found + await _actions(cluster, pods, is_surveyed=True)
 
 
 def _pods(cluster: KubernetesCluster, pods: Mapping[str, Pod]) -> list[Diagnosis]:
@@ -70,12 +70,13 @@ def _pods(cluster: KubernetesCluster, pods: Mapping[str, Pod]) -> list[Diagnosis
     return [Diagnosis("pods", CheckState.OK, said)]
 
 
-async def _actions(cluster: KubernetesCluster, pods: Mapping[str, Pod]) -> list[Diagnosis]:
-    """Return for each action whether it is possible and whether it is allowed."""
+async def _actions(
+    cluster: KubernetesCluster, pods: Mapping[str, Pod], *, is_surveyed: bool
+) -> list[Diagnosis]:
+    """Return for each action whether it is possible and allowed. is_surveyed: containers were tried in a dry run."""
     attached, containers = cluster.attached, cluster.denials.get(rbac.CONTAINERS)
-    await cluster.ephemeral.survey(*ContainerUse)
     is_restricted = bool(containers and pods) and await _is_restricted(cluster, next(iter(pods.values())))
-    found = []
+    denied, found = containers.reason if containers else None, []
     for name in dict.fromkeys((*GRANTS, *attached.offered_faults, *attached.hooks)):
         if name in attached.hooks:
             found.append(_action(cluster, name))
@@ -83,14 +84,16 @@ async def _actions(cluster: KubernetesCluster, pods: Mapping[str, Pod]) -> list[
             found.append(_action(cluster, name, denial.reason, denial.remedy))
         elif name == "switchover" and not isinstance(cluster, ManagedCluster):
             found.append(_action(cluster, name, "Outlast knows no manager or operator of this cluster"))
-        elif name in USES and (reason := cluster.ephemeral.refusals.get(USES[name])):
+        elif name in USES and (reason := cluster.ephemeral.refusals.get(USES[name], denied)):
             reason += f"; {_NOT_PRIVILEGED} either" if is_restricted else ""
             remedy = containers.remedy if containers else None
-            if isinstance(cluster.own_fault(fault(name)), PolicyCut):
+            if name == "net_partition":
                 said = f"possible only by NetworkPolicy, which a drill probes first; otherwise {reason}"
                 found.append(Diagnosis(f"fault {name}", CheckState.NOTE, said, remedy))
             else:
                 found.append(_action(cluster, name, reason, remedy))
+        elif name in USES and not is_surveyed:
+            found.append(Diagnosis(f"fault {name}", CheckState.UNSEEN, "not known without a relay"))
         else:
             own = None if name in GRANTS else cluster.own_fault(fault(name))
             found.append(_action(cluster, name, own.unavailable_reason(cluster) if own else None))
