@@ -15,7 +15,7 @@ from outlast.plugins.kubernetes.pod import Pod
 
 
 @dataclass(frozen=True, slots=True)
-class Variable:
+class PodVariable:
     """One variable. secret, key: where its value is kept, if in a Secret. value: None if it has not been read."""
 
     name: str
@@ -24,10 +24,10 @@ class Variable:
     key: str = ""
 
 
-class Variables(dict[str, Variable]):
+class Variables(dict[str, PodVariable]):
     """The variables of a container, by their names in upper case."""
 
-    def first(self, *names: str) -> Variable | None:
+    def first(self, *names: str) -> PodVariable | None:
         """Return the first of these that is defined."""
         return next((self[name] for name in names if name in self), None)
 
@@ -45,7 +45,7 @@ def stated_variables(
     for entry in container.get("envFrom") or ():
         for kind, name in _references(entry, "Ref"):
             for key, value in sources.get((kind, name), {}).items():
-                variable = Variable(
+                variable = PodVariable(
                     entry.get("prefix", "") + key, value, name if kind == "secret" else "", key
                 )
                 found[variable.name.upper()] = variable
@@ -56,12 +56,14 @@ def stated_variables(
 
     for entry in container.get("env") or ():
         origin = entry.get("valueFrom") or {}
-        variable = Variable(entry["name"], re.sub(r"\$\$|\$\(([^)]+)\)", expanded, entry.get("value", "")))
+        variable = PodVariable(entry["name"], re.sub(r"\$\$|\$\(([^)]+)\)", expanded, entry.get("value", "")))
         if origin:
-            variable = Variable(entry["name"], _field(pod, origin.get("fieldRef", {}).get("fieldPath", "")))
+            variable = PodVariable(
+                entry["name"], _field(pod, origin.get("fieldRef", {}).get("fieldPath", ""))
+            )
         for kind, name in _references(origin, "KeyRef"):
             key = origin[f"{kind}KeyRef"]["key"]
-            variable = Variable(
+            variable = PodVariable(
                 entry["name"], sources.get((kind, name), {}).get(key), name if kind == "secret" else "", key
             )
         found[variable.name.upper()] = variable

@@ -19,7 +19,7 @@ from outlast.plugins.kubernetes.discovery.pod_groups import find_group
 from outlast.plugins.kubernetes.discovery.services import choose_service
 from outlast.plugins.kubernetes.discovery.source import parse_source
 from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.operators.base import Layout, Login, PodGroup
+from outlast.plugins.kubernetes.operators.base import DatabaseLogin, Layout, PodGroup
 from outlast.plugins.kubernetes.spec import KubernetesSpec
 
 LOG: Final = logging.getLogger(__name__)
@@ -97,7 +97,7 @@ async def locate(request: PlatformRequest) -> KubernetesSpec:
 
 async def _examine(
     kubectl: Kubectl, group: PodGroup, options: Mapping[str, str]
-) -> tuple[Layout, Login, dict[str, Any]]:
+) -> tuple[Layout, DatabaseLogin, dict[str, Any]]:
     """Return a cluster's layout, its login, and the keys of its section that depend on them."""
     container = _container(group, options.get("container"))
     layout = await group.kind.layout(kubectl, group, container, options.get("user", ""))

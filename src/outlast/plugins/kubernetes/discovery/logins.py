@@ -10,7 +10,7 @@ from typing import Final
 from outlast.errors import ConfigError
 from outlast.plugins.kubernetes.discovery.pod_groups import listed_names
 from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.operators.base import Login
+from outlast.plugins.kubernetes.operators.base import DatabaseLogin
 from outlast.plugins.kubernetes.variables import content, read_secret, readable
 
 LOG: Final = logging.getLogger(__name__)
@@ -21,7 +21,9 @@ _OTHER_SECRET: Final = (
 _PASSWORD_KEYS: Final = ("password", "superuser-password", "postgres-password", "PATRONI_SUPERUSER_PASSWORD")
 
 
-async def choose_login(kubectl: Kubectl, logins: Sequence[Login], options: Mapping[str, str]) -> Login:
+async def choose_login(
+    kubectl: Kubectl, logins: Sequence[DatabaseLogin], options: Mapping[str, str]
+) -> DatabaseLogin:
     """Return the first of a cluster's logins that exists and fits the options, with its user and its database.
 
     Raises ConfigError and UnavailableError for a Secret that cannot be used.
@@ -38,7 +40,7 @@ async def choose_login(kubectl: Kubectl, logins: Sequence[Login], options: Mappi
     )
 
 
-async def _first_usable(kubectl: Kubectl, logins: Sequence[Login], user: str) -> Login:
+async def _first_usable(kubectl: Kubectl, logins: Sequence[DatabaseLogin], user: str) -> DatabaseLogin:
     for login in logins:
         if user and login.user not in ("", user):
             continue
@@ -58,20 +60,20 @@ async def _first_usable(kubectl: Kubectl, logins: Sequence[Login], user: str) ->
         "note: no Secret is known for %s, so the password comes from PGPASSWORD or PGPASSFILE; --secret names one",
         f"the user {user}" if user else "this cluster",
     )
-    return Login(logins[0].user, logins[0].database) if logins else Login()
+    return DatabaseLogin(logins[0].user, logins[0].database) if logins else DatabaseLogin()
 
 
-async def _stated(kubectl: Kubectl, stated: str, logins: Sequence[Login], user: str) -> Login:
+async def _stated(kubectl: Kubectl, stated: str, logins: Sequence[DatabaseLogin], user: str) -> DatabaseLogin:
     name, _, key = stated.partition("/")
-    usual = next((login for login in logins if login.user == user), logins[0] if logins else Login())
+    usual = next((login for login in logins if login.user == user), logins[0] if logins else DatabaseLogin())
     if not name:
-        return Login(usual.user, usual.database)
+        return DatabaseLogin(usual.user, usual.database)
     values = await read_secret(kubectl, name, _OTHER_SECRET)
     known = next((login for login in logins if login.secret == name and key in ("", login.key)), None)
     if known and user in ("", known.user):
         return _completed(known, values)
     guesses = [*(one for one in _PASSWORD_KEYS if one in values), *(values if len(values) == 1 else ())]
-    login = _completed(Login(secret=name, key=key or next(iter(guesses), "password")), values)
+    login = _completed(DatabaseLogin(secret=name, key=key or next(iter(guesses), "password")), values)
     if user and login.user not in ("", user) and not key:
         raise ConfigError(
             f"the Secret {name} is that of another user than {user}",
@@ -81,7 +83,7 @@ async def _stated(kubectl: Kubectl, stated: str, logins: Sequence[Login], user: 
     return replace(login, user=login.user or usual.user, database=login.database or usual.database)
 
 
-def _completed(login: Login, values: Mapping[str, str]) -> Login:
+def _completed(login: DatabaseLogin, values: Mapping[str, str]) -> DatabaseLogin:
     """Return a login with the user and the database that its Secret names. Raises ConfigError without a password."""
     if login.key not in values:
         raise ConfigError(

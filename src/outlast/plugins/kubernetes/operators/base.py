@@ -14,7 +14,7 @@ from outlast.plugins.kubernetes.spec import Operator
 
 
 @dataclass(frozen=True, slots=True)
-class Login:
+class DatabaseLogin:
     """A way to log in. An empty user or database is taken from the Secret, if that has one.
 
     Attributes:
@@ -46,7 +46,7 @@ class Layout:
     selector: Mapping[str, str]
     role_label: str = ""
     port: int = 5432
-    logins: Sequence[Login] = ()
+    logins: Sequence[DatabaseLogin] = ()
     services: Sequence[str] = ()
     primary_roles: Sequence[str] = ()
     api: str = ""

@@ -14,7 +14,7 @@ from outlast.errors import ClusterError
 from outlast.plugins.attached.managers import Discovered
 from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError
-from outlast.plugins.kubernetes.operators.base import ClusterKind, Layout, Login, PodGroup, dig
+from outlast.plugins.kubernetes.operators.base import ClusterKind, DatabaseLogin, Layout, PodGroup, dig
 from outlast.plugins.kubernetes.operators.by_resource import PATCH_ATTEMPTS, ResourceManager
 from outlast.plugins.kubernetes.pod import Pod
 
@@ -54,16 +54,19 @@ class CloudNativePG(ClusterKind):
         )
 
 
-def _logins(name: str, spec: Mapping[str, Any]) -> list[Login]:
+def _logins(name: str, spec: Mapping[str, Any]) -> list[DatabaseLogin]:
     bootstraps = [one for one in dig(spec, "bootstrap", {}).values() if isinstance(one, Mapping)]
     bootstrap = bootstraps[0] if bootstraps else {}
     database = bootstrap.get("database", "")
-    logins = [Login("", database, dig(bootstrap, "secret.name", f"{name}-app"))]
+    logins = [DatabaseLogin("", database, dig(bootstrap, "secret.name", f"{name}-app"))]
     if spec.get("enableSuperuserAccess") or not spec:
         secret = dig(spec, "superuserSecret.name", f"{name}-superuser")
-        logins.insert(0, Login("postgres", "postgres", secret, optional=not spec))
+        logins.insert(0, DatabaseLogin("postgres", "postgres", secret, optional=not spec))
     roles = [role for role in dig(spec, "managed.roles", ()) if dig(role, "passwordSecret.name")]
-    return [*logins, *(Login(role["name"], database, role["passwordSecret"]["name"]) for role in roles)]
+    return [
+        *logins,
+        *(DatabaseLogin(role["name"], database, role["passwordSecret"]["name"]) for role in roles),
+    ]
 
 
 def _sync_policy(spec: Mapping[str, Any]) -> SyncPolicy:

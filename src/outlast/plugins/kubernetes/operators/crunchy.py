@@ -18,7 +18,14 @@ from outlast.plugins.attached.managers import MOVE_TIMEOUT_S
 from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.kubernetes import janitor
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
-from outlast.plugins.kubernetes.operators.base import ClusterKind, Layout, Login, PodGroup, dig, named_port
+from outlast.plugins.kubernetes.operators.base import (
+    ClusterKind,
+    DatabaseLogin,
+    Layout,
+    PodGroup,
+    dig,
+    named_port,
+)
 from outlast.plugins.kubernetes.operators.by_resource import PATCH_ATTEMPTS, ResourceManager
 from outlast.plugins.kubernetes.operators.patroni import patroni_settings, stored_settings
 from outlast.plugins.kubernetes.pod import Pod
@@ -63,7 +70,9 @@ class Crunchy(ClusterKind):
             port=named_port(group.pods[0].container(container), "postgres")
             or dig(group.resource, "spec.port", 5432),
             logins=[
-                Login(name, "", f"{group.name}-pguser-{name}", optional=name != names[-1] and not listed)
+                DatabaseLogin(
+                    name, "", f"{group.name}-pguser-{name}", optional=name != names[-1] and not listed
+                )
                 for name in (*names, *filter(None, [user]))
             ],
             services=(scope,),  # NAME-primary is headless, and leads to this one

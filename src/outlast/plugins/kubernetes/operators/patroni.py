@@ -17,8 +17,8 @@ from outlast.plugins.attached.managers import ATTACHMENTS, Discovered
 from outlast.plugins.kubernetes.kubectl import Kubectl
 from outlast.plugins.kubernetes.operators.base import (
     ClusterKind,
+    DatabaseLogin,
     Layout,
-    Login,
     PodGroup,
     dig,
     named_port,
@@ -156,14 +156,14 @@ def _common_layout(group: PodGroup, container: str, variables: Variables) -> Lay
     )
 
 
-def _logins(variables: Variables) -> Sequence[Login]:
+def _logins(variables: Variables) -> Sequence[DatabaseLogin]:
     logins = []
     for password, user in _LOGINS:
         if found := variables.get(password):
             name = variables.text(user) or "postgres"
             where = {"secret": found.secret, "key": found.key} if found.secret else {"variable": found.name}
-            logins.append(Login(name, "postgres", **where))
-    return logins or [Login(variables.text("PATRONI_SUPERUSER_USERNAME", "PGUSER_SUPERUSER"))]
+            logins.append(DatabaseLogin(name, "postgres", **where))
+    return logins or [DatabaseLogin(variables.text("PATRONI_SUPERUSER_USERNAME", "PGUSER_SUPERUSER"))]
 
 
 def _signs(pod: Pod, container: Mapping[str, Any]) -> tuple[int, int]:

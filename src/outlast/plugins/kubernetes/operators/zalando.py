@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from outlast.plugins.kubernetes.kubectl import Kubectl
-from outlast.plugins.kubernetes.operators.base import Layout, Login, PodGroup, dig
+from outlast.plugins.kubernetes.operators.base import DatabaseLogin, Layout, PodGroup, dig
 from outlast.plugins.kubernetes.operators.patroni import PlainPatroni
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.variables import stated_variables
@@ -38,14 +38,14 @@ class Zalando(PlainPatroni):
         layout = await super().layout(kubectl, group, container, user)
         usual = f"postgres.{group.name}.credentials.postgresql.acid.zalan.do"
         known = [login for login in layout.logins if login.secret or login.variable]
-        superuser = known[0] if known else Login("postgres", "postgres", usual)
+        superuser = known[0] if known else DatabaseLogin("postgres", "postgres", usual)
         layout.logins = [superuser]
         if user and superuser.user in superuser.secret:
             owned = (
                 name for name, owner in dig(group.resource, "spec.databases", {}).items() if owner == user
             )
             secret = superuser.secret.replace(superuser.user, user.replace("_", "-"), 1)
-            layout.logins = [superuser, Login(user, next(owned, "postgres"), secret, optional=True)]
+            layout.logins = [superuser, DatabaseLogin(user, next(owned, "postgres"), secret, optional=True)]
         if not any(layout.role_label in pod.labels for pod in group.pods) and layout.role_label == "role":
             layout.role_label = "spilo-role"
         return layout
