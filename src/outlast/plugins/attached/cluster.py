@@ -18,6 +18,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast.config.cluster import ClusterSpec
 from outlast.hosts.base import Lab
+from outlast.pace import scaled
 from outlast.plugins.attached.identity import IdentityCheck, ServerIdentity, Witness
 from outlast.plugins.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
 from outlast.plugins.attached.sync_mode import UNKNOWN, SyncReading, read_sync
@@ -154,7 +155,7 @@ class AttachedServers(ProbedServers):
             make_conninfo(
                 "", **{"tcp_user_timeout": str(TCP_USER_TIMEOUT_MS), **self.params(self._nodes[node])}
             ),
-            connect_timeout=max(2, int(timeout_s)),
+            connect_timeout=max(2 if self.relayed_timeouts is None else int(scaled(2)), int(timeout_s)),
             application_name="outlast",
             options=f"-c statement_timeout={int(timeout_s * 1000)} -c synchronous_commit=local {confined}",
             autocommit=True,
