@@ -27,6 +27,7 @@ from outlast.plugins.kubernetes.pod_witness import PodWitness, renamed_pods
 from outlast.plugins.kubernetes.run_watch import WATCHES, RunWatch
 from outlast.plugins.kubernetes.secret_passfile import SecretPassfile, variable_passfile
 from outlast.plugins.kubernetes.spec import KubernetesSpec
+from outlast.systems.on_demand import on_demand
 from outlast.systems.remote import CollectedLogs
 
 if TYPE_CHECKING:
@@ -53,6 +54,7 @@ class KubernetesCluster(AttachedCluster):
 
     attached: KubernetesSpec
     pins_sessions = True
+    _examine = on_demand(".doctor:examine_in_kubernetes")
     relayed_timeouts = ("connect", "query")
 
     def __init__(
@@ -170,9 +172,7 @@ class KubernetesCluster(AttachedCluster):
 
     async def examine(self) -> list[Diagnosis]:
         """Return what doctor finds, and which actions are possible."""
-        from outlast.plugins.kubernetes.doctor import examine_in_kubernetes
-
-        return await examine_in_kubernetes(self)
+        return list(await self._examine(self))
 
     def log_files(self, node: str) -> Mapping[str, Path]:
         """Return the copy of a pod's log, which exists only during a reservation."""
