@@ -13,8 +13,9 @@ import json
 import secrets
 from collections import defaultdict
 from collections.abc import Mapping
+from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from outlast.clock import now_ns
 from outlast.errors import HostError, UnavailableError
@@ -26,9 +27,11 @@ from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.policy_probe import PolicyState
 
 if TYPE_CHECKING:
-    from outlast.plugins.kubernetes.cluster import KubernetesCluster
+    from outlast.plugins.attached.faults.steps import MachineAction
     from outlast.plugins.kubernetes.cut_peers import PodPeers
-    from outlast.plugins.kubernetes.ephemeral_fault import HeldFault
+    from outlast.plugins.kubernetes.kubectl import Kubectl
+    from outlast.plugins.kubernetes.relay_manifest import RelayPlan
+    from outlast.plugins.kubernetes.spec import KubernetesSection
 
 IDLE_S: Final = 300
 """How long a container outlives its last agent, for the next run to use."""
@@ -72,6 +75,44 @@ USES: Final = {
 }
 
 
+class DatabasePods(Protocol):
+    """What the agents need of a ``KubernetesCluster``."""
+
+    kubectl: Kubectl
+    section: KubernetesSection
+
+    async def pods(self) -> dict[str, Pod]:
+        """Return the pods that exist now."""
+        ...
+
+    async def relay_plan(self) -> RelayPlan:
+        """Return how the relay was started."""
+        ...
+
+
+@dataclass(slots=True)
+class HeldFault:
+    """A fault in force in one pod.
+
+    Attributes:
+        pod: As it was at the injection.
+        keys: Of the agent's journals.
+        before: What the proof compares with.
+        upkeep: What keeps the fault up to date.
+    """
+
+    pod: Pod
+    agent: CarriedAgent
+    keys: list[str] = field(default_factory=list)
+    before: dict[str, Any] = field(default_factory=dict)
+    upkeep: asyncio.Task[None] | None = None
+
+    async def do(self, action: MachineAction) -> None:
+        """Have the agent take an action's steps."""
+        self.keys.append(key := f"{action.key}-{len(self.keys)}")
+        await self.agent.ask("do", key=key, steps=action.steps, undo=action.undo)
+
+
 class EphemeralAgents:
     """The agents of one command, and what its faults share.
 
@@ -84,7 +125,7 @@ class EphemeralAgents:
         clean_up: What ``close`` undoes besides.
     """
 
-    def __init__(self, cluster: KubernetesCluster) -> None:
+    def __init__(self, cluster: DatabasePods) -> None:
         self._cluster = cluster
         self._agents: dict[tuple[str, ContainerUse], CarriedAgent] = {}
         self._starting: dict[tuple[str, ContainerUse], asyncio.Lock] = defaultdict(asyncio.Lock)

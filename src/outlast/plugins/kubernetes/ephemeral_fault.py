@@ -6,8 +6,8 @@ import asyncio
 import random
 from abc import abstractmethod
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field
-from typing import Any, Final
+from dataclasses import asdict
+from typing import Final
 
 from outlast.clock import now_ns
 from outlast.errors import HostError, UnavailableError
@@ -17,35 +17,12 @@ from outlast.hosts.attached.transport import SILENCE_S, CarriedAgent
 from outlast.pace import scaled_deadline_ns
 from outlast.plugins.attached.faults.steps import MachineAction, actions_of, in_words
 from outlast.plugins.kubernetes.cluster import KubernetesCluster
-from outlast.plugins.kubernetes.ephemeral import POLL_S, USES, ContainerUse
+from outlast.plugins.kubernetes.ephemeral import POLL_S, USES, ContainerUse, HeldFault
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.systems.base import Cluster
 
 STATUS_LAG_S: Final = 4.0
 """How long the kubelet may take to report that a container has ended."""
-
-
-@dataclass(slots=True)
-class HeldFault:
-    """A fault in force in one pod.
-
-    Attributes:
-        pod: As it was at the injection.
-        keys: Of the agent's journals.
-        before: What the proof compares with.
-        upkeep: What keeps the fault up to date.
-    """
-
-    pod: Pod
-    agent: CarriedAgent
-    keys: list[str] = field(default_factory=list)
-    before: dict[str, Any] = field(default_factory=dict)
-    upkeep: asyncio.Task[None] | None = None
-
-    async def do(self, action: MachineAction) -> None:
-        """Have the agent take an action's steps."""
-        self.keys.append(key := f"{action.key}-{len(self.keys)}")
-        await self.agent.ask("do", key=key, steps=action.steps, undo=action.undo)
 
 
 class EphemeralFault(Fault):

@@ -18,8 +18,8 @@ from outlast.pace import scaled
 from outlast.plugins.attached.faults.network import KNOCK_S, answering, cut_rules, streaming_addresses
 from outlast.plugins.attached.faults.steps import MachineAction
 from outlast.plugins.kubernetes.cut_peers import DCS, PodLink, PodPeers, api_endpoints, is_ipv4
-from outlast.plugins.kubernetes.ephemeral import POLL_S
-from outlast.plugins.kubernetes.ephemeral_fault import EphemeralFault, HeldFault
+from outlast.plugins.kubernetes.ephemeral import POLL_S, HeldFault
+from outlast.plugins.kubernetes.ephemeral_fault import EphemeralFault
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.systems.base import Cluster
 

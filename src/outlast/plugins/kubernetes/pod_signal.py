@@ -11,7 +11,8 @@ from outlast.faults.process.process_signal import MANAGER, SERVER
 from outlast.history.history import JSON, Ending
 from outlast.hosts.attached.transport import CarriedAgent
 from outlast.plugins.attached.faults.steps import MachineAction
-from outlast.plugins.kubernetes.ephemeral_fault import EphemeralFault, HeldFault
+from outlast.plugins.kubernetes.ephemeral import HeldFault
+from outlast.plugins.kubernetes.ephemeral_fault import EphemeralFault
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.systems.base import Cluster
 
