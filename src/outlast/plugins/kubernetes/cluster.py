@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 
 LOG: Final = logging.getLogger(__name__)
 
-RUN_MAX_S: Final = 23 * 3600
+RUN_MAX_S: Final = 24 * 3600
 """The longest run that the relay's deadline allows, unless ``limits.duration`` is set."""
 DEADLINE_MARGIN_S: Final = 3600
 
