@@ -87,8 +87,9 @@ async def locate(request: PlatformRequest) -> KubernetesSpec:
     }
     if earlier is not None:
         keys = _with_edits(keys, earlier, keep_name=not request.name)
+    keys |= request.tls.keys_given()
     try:
-        return KubernetesSpec(**keys | request.tls.keys_given())
+        return KubernetesSpec(**keys)
     except ValidationError as error:
         first = error.errors()[0]
         reason, key = first["msg"].removeprefix("Value error, "), ".".join(map(str, first["loc"]))

@@ -161,8 +161,10 @@ def _logins(variables: Variables) -> Sequence[DatabaseLogin]:
     for password, user in _LOGINS:
         if found := variables.get(password):
             name = variables.text(user) or "postgres"
-            where = {"secret": found.secret, "key": found.key} if found.secret else {"variable": found.name}
-            logins.append(DatabaseLogin(name, "postgres", **where))
+            if found.secret:
+                logins.append(DatabaseLogin(name, "postgres", secret=found.secret, key=found.key))
+            else:
+                logins.append(DatabaseLogin(name, "postgres", variable=found.name))
     return logins or [DatabaseLogin(variables.text("PATRONI_SUPERUSER_USERNAME", "PGUSER_SUPERUSER"))]
 
 
