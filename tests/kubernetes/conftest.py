@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
+import tempfile
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from kubernetes.cluster import Cluster
@@ -36,7 +39,17 @@ def kubernetes_cluster() -> Iterator[Cluster]:
 
 
 @pytest.fixture
-def database(kubernetes_cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Iterator[Database]:
+def _one_at_a_time() -> Iterator[None]:
+    """Wait for tests on other clusters of this machine: two drills at once overload two cores, and are `invalid`."""
+    with Path(tempfile.gettempdir(), "outlast-kubernetes-tests.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+@pytest.fixture
+def database(
+    kubernetes_cluster: Cluster, monkeypatch: pytest.MonkeyPatch, _one_at_a_time: None
+) -> Iterator[Database]:
     """Healthy, asynchronous Patroni, seen from outside the pod network by a user with only the role `edit`.
 
     The test itself runs in that network, so `program.outlast(...)` and `kubectl` need no prefix.
