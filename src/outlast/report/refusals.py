@@ -19,6 +19,8 @@ REASONS_MAX: Final = 12
 CHARS_MAX: Final = 160
 _NO_ANSWER: Final = "no answer before the load ended"
 _LIBPQ_GUESS: Final = " This probably means"
+_LOOPBACK: Final = 'connection to server at "127.0.0.1", port … failed'
+"""Without its port it names no server, and often it is only our end of a tunnel."""
 _OTHERS: Final = "other reasons"
 _VARYING: Final = re.compile(r"(?<![\d.])\d{3,}(?!\.?\d)|0x[0-9a-f]+")
 """Numbers of three digits and more, but no IP address: ports, process ids, rows. Reasons that differ so are one."""
@@ -75,4 +77,4 @@ def _reason(error: str) -> str:
     sqlstate, colon, message = line.partition(": ")
     if colon and len(sqlstate) == 5:  # a SQLSTATE has digits that say something
         return f"{sqlstate}: {_VARYING.sub('…', message)}"[:CHARS_MAX]
-    return _VARYING.sub("…", line)[:CHARS_MAX] or "no reason was given"
+    return _VARYING.sub("…", line).replace(_LOOPBACK, "connection failed")[:CHARS_MAX] or "no reason was given"

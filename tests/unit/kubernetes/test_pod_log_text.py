@@ -109,6 +109,7 @@ def test_only_the_runs_events_about_the_cluster_are_kept() -> None:
         event("web-0", "Foreign", "10:00:05", "10:00:05"),
         event("db-0", "Killing", "10:00:05", "10:00:07", count=2),
         event("db-0", "Unhealthy", "09:00:00", "10:00:06", count=90, type="Warning"),
+        event("db-0", "MissingClusterDNS", "09:00:00", "10:00:06", count=9, type="Warning"),
         event("db-0", "Scheduled", None, None, eventTime="2026-01-01T10:00:08.500000Z"),
     ]
     found = events_since(items, {"Pod/db-0": "a"}, 0, time_ns("2026-01-01T10:00:00Z"))

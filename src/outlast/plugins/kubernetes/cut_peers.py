@@ -16,6 +16,7 @@ from outlast.plugins.kubernetes.pod import Pod
 
 DCS: Final = "dcs"
 """In a rule between names: the API server, or all members of an external DCS."""
+API_SERVER: Final = "the API server"
 
 Server = tuple[str, int]
 """An address and a port."""
@@ -38,12 +39,18 @@ class PodPeers:
         ports: PostgreSQL's port in each node's pod.
         services: The namespace's Services. In the pod, packets to one still have its address, not a peer's.
         primary_service: The name of the one that leads to the primary, which may have no selector.
+        dcs_name: What to call the DCS.
     """
 
     ports: Mapping[str, int]
     dcs: Sequence[Server]
     services: Sequence[Mapping[str, Any]] = ()
     primary_service: str = ""
+    dcs_name: str = API_SERVER
+
+    def dcs_peer(self, address: str, port: int) -> str:
+        """Return the name of one way to the DCS."""
+        return f"{self.dcs_name} at {address}:{port}"
 
     def links(
         self, rules: Sequence[Rule], target: str, pods: Mapping[str, Pod], *, usual_ports: bool
@@ -74,7 +81,7 @@ class PodPeers:
         # Its port alone: an API server may have the address from which the kubelet probes.
         for address, port in self.dcs if DCS in peers else ():
             if usual_ports or not ports or port in ports:
-                yield f"{address}:{port}", address, port, (port,)
+                yield self.dcs_peer(address, port), address, port, (port,)
         is_alone = set(self.ports) <= {target, *peers}
         for service in self.services:
             name, spec = service["metadata"]["name"], service["spec"]

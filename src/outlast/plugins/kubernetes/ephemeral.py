@@ -121,6 +121,7 @@ class EphemeralAgents:
         held: The faults in force, by the keys of their actions.
         peers: The addresses that partitions cut, once one has looked them up.
         knows_api_service: Whether they include the API server's Service, which only a container can tell.
+        knows_streaming: Whether standbys were seen to stream from the pods' own addresses.
         policies: For partitions where the container is refused.
         clean_up: What ``close`` undoes besides.
     """
@@ -133,7 +134,7 @@ class EphemeralAgents:
         self.refusals: dict[ContainerUse, str] = {}
         self.held: dict[str, HeldFault] = {}
         self.peers: PodPeers | None = None
-        self.knows_api_service = False
+        self.knows_api_service = self.knows_streaming = False
         self.policies = PolicyState()
         self.clean_up = contextlib.AsyncExitStack()
 
@@ -175,7 +176,7 @@ class EphemeralAgents:
             if held.upkeep is not None:
                 held.upkeep.cancel()
         self.held.clear()
-        self.peers, self.knows_api_service = None, False
+        self.peers, self.knows_api_service, self.knows_streaming = None, False, False
         agents, self._agents = self._agents, {}
         policies, self.policies = self.policies, PolicyState()
         async with self.clean_up:

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
-from typing import Any
+from typing import Any, Final
 
 from outlast.history.history import Said
 from outlast.plugins.kubernetes.log_text import clean
 from outlast.units import NS_PER_S
+
+_STANDING: Final = frozenset({"DNSConfigForming", "MissingClusterDNS"})
+"""Remarks on a node's configuration, which the kubelet repeats whenever it syncs a pod."""
 
 
 def time_ns(stamp: str) -> int:
@@ -41,7 +44,7 @@ def events_since(
         last = series.get("lastObservedTime") or item.get("lastTimestamp") or first
         first_ns, last_ns = (time_ns(stamp) - ahead_ns for stamp in (first, last))
         earliest_ns = since_ns - NS_PER_S  # the times are cut to whole seconds
-        if last_ns < earliest_ns:
+        if last_ns < earliest_ns or item.get("reason") in _STANDING:
             continue
         source = clean(f"{item.get('type') or 'Normal'} {item.get('reason') or ''}")
         text = clean(item.get("message") or "", secrets)

@@ -17,7 +17,7 @@ from outlast.net.ruleset import cut_table
 from outlast.pace import scaled
 from outlast.plugins.attached.faults.network import KNOCK_S, answering, cut_rules, streaming_addresses
 from outlast.plugins.attached.faults.steps import MachineAction
-from outlast.plugins.kubernetes.cut_peers import DCS, PodLink, PodPeers, api_endpoints, is_ipv4
+from outlast.plugins.kubernetes.cut_peers import API_SERVER, DCS, PodLink, PodPeers, api_endpoints, is_ipv4
 from outlast.plugins.kubernetes.ephemeral import POLL_S, HeldFault
 from outlast.plugins.kubernetes.ephemeral_fault import EphemeralFault
 from outlast.plugins.kubernetes.pod import Pod
@@ -69,9 +69,10 @@ class PodCut(EphemeralFault):
         links = await self._links(action.machine, held.pod, injection)
         probes = _probes(links)
         held.before = await answering(held.agent, probes, scaled(2 * KNOCK_S))
-        dcs = {f"{address}:{port}" for address, port in (await self._peers()).dcs} & probes.keys()
+        peers = await self._peers()
+        dcs = {peers.dcs_peer(*server) for server in peers.dcs} & probes.keys()
         if self.name == "net_partition" and dcs and not dcs & held.before.keys():
-            raise HostError(f"{held.pod.name} cannot connect to its DCS at {', '.join(sorted(dcs))}")
+            raise HostError(f"{held.pod.name} cannot connect to {', '.join(sorted(dcs))}")
         if not held.before:
             raise HostError(f"{held.pod.name} reaches none of the peers that it is to be cut off from")
         await held.do(self._action(action, held.pod, links))
@@ -130,6 +131,7 @@ class PodCut(EphemeralFault):
                 external or await api_endpoints(kubectl),
                 await kubectl.items("services"),
                 self.cluster.section.service,
+                "the DCS" if external else API_SERVER,
             )
         return self.agents.peers
 
@@ -147,12 +149,15 @@ class PodCut(EphemeralFault):
                 f"{attached.manager} keeps its state outside Kubernetes, and the cluster's file does not say where",
                 hint="list every member as the pods reach it, as in `dcs: [10.96.0.5:2379]`",
             )
+        if self.agents.knows_streaming:
+            return  # it takes new connections, which would delay the fault
         streaming = {one for one in await streaming_addresses(self.cluster) if not one.startswith("127.")}
         if streaming and not streaming & addresses:
             raise UnavailableError(
                 f"standbys stream from {', '.join(sorted(streaming))}, which are not the pods' addresses, "
                 "so they cannot be told from clients"
             )
+        self.agents.knows_streaming = bool(streaming)
 
 
 def _probes(links: Sequence[PodLink]) -> dict[str, Any]:
