@@ -28,20 +28,29 @@ except OSError:
 """
 
 
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("ephemeral")
+
+
 @pytest.fixture
-def attached(database: Database, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Database]:
-    """Attached by a user who may also add ephemeral containers."""
-    monkeypatch.chdir(tmp_path)
+def attached(database: Database, monkeypatch: pytest.MonkeyPatch, folder: Path) -> Database:
+    """Attached once for all tests, by a user who may also add ephemeral containers."""
+    monkeypatch.chdir(folder)
+    monkeypatch.setenv("OUTLAST_STATE", str(folder / "state"))
     monkeypatch.setenv("KUBECONFIG", str(database.api.add_user("debugger", database.namespace)))
     rule = {"apiGroups": [""], "resources": ["pods/ephemeralcontainers"], "verbs": ["get", "patch"]}
     database.api.grant("debugger", [rule], database.namespace)
-    done = program.outlast("attach", database.url, "--name", LAB, *ALLOW)
-    assert done.code == 0, done.err
-    yield database
-    program.outlast("detach", LAB, "--force")
+    if not (folder / "state/labs" / LAB).exists():
+        done = program.outlast("attach", database.url, "--name", LAB, *ALLOW)
+        assert done.code == 0, done.err
+    return database
 
 
-def drill(name: str, *options: str) -> dict[str, Any]:
+def drill(name: str, heal: str) -> dict[str, Any]:
+    """Run a shipped drill with a light load and a short timeline."""
+    settings = "timeline.0.at=2s", f"timeline.0.heal={heal}", "until=recovered", "workload.append.rate=40/s"
+    options = [f"--set={setting}" for setting in settings]
     done = program.outlast("drill", name, "--lab", LAB, "--json", *options, timeout_s=240)
     assert done.out, done.err
     assert [(fault["effective"], fault["ending"]) for fault in done.json["faults"]] == [(True, None)], (
@@ -82,16 +91,18 @@ def test_only_an_asynchronous_primary_loses_writes_when_it_is_cut_off(
 ) -> None:
     attached.set_synchronous(is_synchronous)
     old = attached.primary()
-    run = drill("primary-partition", "--set", "timeline.0.heal=after_failover")
-    lost = next(check for check in run["checks"] if check["name"] == "acked_lost")
+    run = drill("primary-partition", heal="after_failover")
+    lost = next(check for check in run["checks"] if check["name"] == "lost_writes")
     assert (lost["verdict"], lost["value"] > 0) == (("pass", False) if is_synchronous else ("fail", True))
+    assert run["verdict"] == lost["verdict"], run["checks"]
     assert attached.primary() != old
 
 
 def test_a_paused_postgres_gives_a_verdict(attached: Database) -> None:
-    run = drill("postgres-pause", "--set", "timeline.0.heal=4s")
+    run = drill("postgres-pause", heal="4s")
     assert "processes of postgres are stopped" in run["faults"][0]["evidence"]
-    assert {check["name"]: check["verdict"] for check in run["checks"]}["acked_lost"] == "pass"
+    assert {check["name"]: check["verdict"] for check in run["checks"]}["lost_writes"] == "pass"
+    assert run["verdict"] == "pass", run["checks"]
 
 
 def test_a_partition_follows_a_replaced_peer_and_ends_with_its_agent(attached: Database) -> None:
@@ -131,7 +142,7 @@ def test_a_dry_run_and_a_refusal_add_no_container(
 ) -> None:
     before, namespace = containers(attached), attached.path
     dry = program.outlast("drill", "primary-partition", "--lab", LAB, "--dry-run")
-    assert "10.200.0.1:6443" in dry.out, dry.err
+    assert "the API server at 10.200.0.1:6443" in " ".join(dry.out.split()), dry.err
     label = "pod-security.kubernetes.io/enforce"
     attached.api.request("PATCH", namespace, {"metadata": {"labels": {label: "baseline"}}})
     try:
@@ -144,7 +155,7 @@ def test_a_dry_run_and_a_refusal_add_no_container(
     assert "pods/ephemeralcontainers" in denied.err
     assert "open connections still worked" in " ".join(denied.err.split())
     for done in (guarded, denied):
-        assert done.code == 3
+        assert done.code == 64
         assert "starting the load" not in done.out + done.err
     assert containers(attached) == before
     left = attached.api.kubectl(

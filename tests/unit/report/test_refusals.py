@@ -72,6 +72,12 @@ def test_an_op_that_was_never_answered_has_that_for_a_reason() -> None:
     assert found.reason == "no answer before the load ended"
 
 
+def test_a_loopback_address_is_left_out() -> None:
+    error = 'connection to server at "127.0.0.1", port 40123 failed: FATAL: shutting down'
+    (found,) = refusals(history((1.0, Outcome.FAIL, error)))
+    assert found.reason == "connection failed: FATAL: shutting down"
+
+
 def test_rare_reasons_are_one_line_together() -> None:
     words = [f"reason {'x' * number}" for number in range(1, 31)]
     found = refusals(history(*((number, Outcome.FAIL, word) for number, word in enumerate(words, start=1))))
