@@ -125,7 +125,7 @@ class PgpoolImporter:
                 _setting(draft, line)
         for name in (*_DEFAULTS, *(_WATCHDOG_DEFAULTS if has_watchdog else ())):
             draft.default(("pgpool", name), PGPOOL.defaults[name], "Pgpool-II's default")
-        if draft.settings.get(("pgpool", "health_check_period"), ("0",))[0] == "0":
+        if str({**draft.defaults, **draft.settings}["pgpool", "health_check_period"][0]) == "0":
             draft.warn(
                 lines["health_check_period"].at if "health_check_period" in lines else At(at.file, None, ""),
                 "health_check_period is 0, so Pgpool-II notices a failed server only when a client uses it",

@@ -17,6 +17,7 @@ from outlast.plugins.postgres.importers.conf_file import connection_options, rea
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.postgres import take_version
+from outlast.plugins.postgres.importers.postgresql_conf import IN_POSTGRESQL_CONF
 from outlast.plugins.repmgr import settings
 
 _OF_NODE: Final = ("node_id", "node_name", "conninfo", "priority", "location", "failover")
@@ -60,7 +61,7 @@ def take_repmgr_conf(draft: Draft, source: Source, node: DraftNode | None) -> No
         raise At(source.file, None, "").error("names no node", hint="repmgr needs node_name and conninfo")
     at = named.at if named else At(source.file, None, "")
     draft.claim("repmgr", 8, at)
-    draft.unknown(Fact.SYNC, "set in postgresql.conf, not in repmgr.conf")
+    draft.unknown(Fact.SYNC, IN_POSTGRESQL_CONF)
     name = lines["node_name"].value if "node_name" in lines else ""
     options = connection_options(lines["conninfo"].value) if "conninfo" in lines else {}
     host, port = options.get("host") or options.get("hostaddr", ""), options.get("port", "5432")

@@ -106,8 +106,19 @@ class StreamingContainers:
                 f"nothing shows replication between the replicas of {primary.name}; in the lab they are one cluster",
             )
         if "pgpool" not in cluster.others and draft.system == "streaming":
-            draft.assume(Fact.MANAGER, "no container shows a failover manager", primary.at)
+            _note_manager(cluster, draft)
         take_server_settings(cluster, draft)
+
+
+def _note_manager(cluster: ContainerCluster, draft: Draft) -> None:
+    """Assume that there is no manager, unless a server uses the kind of store in which managers elect a leader."""
+    stores = [store for kind in ("etcd", "consul", "zookeeper") for store in cluster.others.get(kind, ())]
+    for container in cluster.nodes:
+        for value in container.env.values():
+            if store := next((store for store in stores if store.is_named_in(value)), None):
+                draft.unknown(Fact.MANAGER, f"an unknown program uses {store.name}", value.at)
+                return
+    draft.assume(Fact.MANAGER, "no container shows a failover manager", cluster.primary.at)
 
 
 def _link(container: Container, project: Sequence[Container]) -> _Link | None:

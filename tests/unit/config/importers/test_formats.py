@@ -354,7 +354,7 @@ def test_autobase_s_inventory_and_variables_are_one_cluster() -> None:
     assert {service.kind for service in spec.services} == {"haproxy", "pgbouncer"}
     assert (spec.patroni["loop_wait"], spec.patroni["retry_timeout"]) == (6, 12)
     assert said(found, "loop_wait")[0][0] is CHANGED
-    assert said(found, "shared_buffers")[0] == (LEFT_OUT, "a template that only Ansible can fill in")
+    assert said(found, "shared_buffers")[0] == (LEFT_OUT, "Ansible computes it for each machine")
 
 
 def test_a_yaml_inventory_is_read_as_one_of_ini(tmp_path: Path) -> None:

@@ -27,6 +27,9 @@ _LEFT_OUT: Final = {
     JOB: "a client of the cluster, not a server",
     OTHER: "a lab runs databases, their balancers and their monitoring only",
 }
+_NODE_VARIABLE: Final = re.compile(
+    r"PATRONI_NAME|(REPMGR|PG_AUTOCTL)_NODE_NAME|(POSTGRES(QL)?|PG)_REPLICATION_(MODE|ROLE)"
+)
 
 
 class ComposeImporter:
@@ -181,7 +184,7 @@ def _warn_of_unset(containers: Sequence[Container], draft: Draft) -> None:
 
 
 def _warn_of_siblings(members: Sequence[Classified], cluster: ContainerCluster, draft: Draft) -> None:
-    """Warn of containers that are left out though their names differ from a node's only by a number."""
+    """Warn of containers that are left out, though they have a node's variables, or its name with another number."""
     stems = {re.sub(r"[\d_-]+", "", container.name) for container in cluster.nodes}
     warned = {warning.at for warning in draft.warnings}
     for member in () if draft.options.cluster else members:
@@ -191,7 +194,9 @@ def _warn_of_siblings(members: Sequence[Classified], cluster: ContainerCluster, 
             and member.purpose in (SERVER, JOB, OTHER)
             and member.role.kind == "node"
         )
-        if is_left_out and container.at not in warned and re.sub(r"[\d_-]+", "", container.name) in stems:
+        has_variables = member.purpose != JOB and any(map(_NODE_VARIABLE.fullmatch, container.env))
+        is_alike = re.sub(r"[\d_-]+", "", container.name) in stems or (has_variables and not draft.selected)
+        if is_left_out and container.at not in warned and is_alike:
             draft.warn(
                 container.at,
                 f"{container.name} is left out: nothing shows that it is a node here; --nodes adds one",

@@ -13,7 +13,7 @@ from outlast.config.importers.base import At
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.variables import Text
 from outlast.plugins.postgres.importers.draft import Draft
-from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.postgres import note_unfilled_version, take_version, why_no_user
 
 _NUMBER: Final = r"(9\.\d|[12]\d(?:\.\d{1,2})?)(?!\d)"
@@ -105,7 +105,10 @@ def take_pgpool_defaults(draft: Draft, container: Container) -> None:
 
 
 def take_service_variable(draft: Draft, kind: str, at: At, key: str, value: str) -> bool:
-    """Take a variable of a Pgpool-II's or a PgBouncer's container; return whether it is a setting of theirs."""
+    """Take a variable of a Pgpool-II's or a PgBouncer's container; return whether it is a setting of theirs.
+
+    A configuration file overrides it.
+    """
     if kind == "pgpool":
         name = key.removeprefix("PGPOOL_PARAMS_").lower()
         name = name if key.startswith("PGPOOL_PARAMS_") and name in _PGPOOL.values() else _PGPOOL.get(key, "")
@@ -114,7 +117,6 @@ def take_service_variable(draft: Draft, kind: str, at: At, key: str, value: str)
         name = name if name in _PGBOUNCER else ""
     if not name or not value:
         return False
-    draft.take(
-        at, (kind, name), {"yes": "on", "on": "on", "no": "off", "off": "off"}.get(value.lower(), value)
-    )
+    value = {"yes": "on", "on": "on", "no": "off", "off": "off"}.get(value.lower(), value)
+    draft.take(at, (kind, name), value, precedence=Precedence.WEAK)
     return True

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.long_form import as_mapping
 from outlast.plugins.compose.importer.readers import MANAGED, ContainerRole
 from outlast.plugins.compose.importer.shell import runs
 
@@ -56,6 +57,7 @@ _CLIENT_VARIABLE: Final = re.compile(
     r"PGHOST|(POSTGRES(QL)?|PG|DB|DATABASE)_(HOST|URL|URI|DSN)|\w*DATASOURCE_URL"
 )
 _SERVER_VARIABLE: Final = re.compile(r"PGDATA|POSTGRES(QL)?_(PASSWORD|REPLICATION_MODE|HOST_AUTH_METHOD)")
+_UPSTREAM_VARIABLE: Final = re.compile(r"(POSTGRES(QL)?|PG)_(MASTER|PRIMARY|REPLICATION)_HOST")
 _IDLE: Final = runs(r"sleep[ \t]+inf\w*|tail[ \t]+-[fF]|s?sshd|init|systemd|supervisord|runsvdir")
 
 
@@ -138,6 +140,17 @@ def _program_in(names: str) -> str | None:
     return None
 
 
+def _is_upstream(container: Container) -> bool:
+    """Return whether another service of the same image names a container as the server that it replicates from."""
+    services = map(as_mapping, container.project.model["services"].values())
+    return any(
+        _UPSTREAM_VARIABLE.fullmatch(key) and value in container.hosts
+        for service in services
+        if container.image and service.get("image") == container.image
+        for key, value in as_mapping(service.get("environment")).items()
+    )
+
+
 def _by_circumstance(
     container: Container, *, is_postgresql: bool, is_managed: bool, has_identity: bool
 ) -> str:
@@ -163,11 +176,16 @@ def _by_circumstance(
         is_backup and not (has_identity and not is_client and is_postgresql and not _JOB_NAME.search(name))
     ) or (is_client and not has_identity):
         return JOB if is_postgresql or container.keeps_data else OTHER
-    if container.keeps_data or (has_identity and container.stage is None):
+    has_role = container.variable(
+        "POSTGRESQL_REPLICATION_MODE", "POSTGRES_REPLICATION_MODE", "PG_REPLICATION_MODE"
+    )
+    if container.keeps_data or has_role or (has_identity and container.stage is None):
         return SERVER
     published = str([container.service.get(key) for key in ("ports", "expose", "healthcheck")])
     looks_like_one = bool(_DATABASE_NAME.search(name) or re.search(r"5432'|pg_isready", published))
     has_variables = any(map(_SERVER_VARIABLE.fullmatch, container.env))
+    if _is_upstream(container):
+        return SERVER
     if is_postgresql:
         is_built_on_it = container.stage is not None and _POSTGRESQL.search(container.base_image)
         return SERVER if looks_like_one or has_variables or is_managed or is_built_on_it else OTHER

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from outlast.config.importers.base import At, shown
+from outlast.config.importers.base import At, Source, shown
 from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import ConfigError
 from outlast.plugins.compose.importer.compose_environment import take_pgpool_defaults, take_service_variable
@@ -19,6 +19,8 @@ from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed
 PROXIES: Final = ("haproxy", "pgbouncer", "pgpool")
 SERVICES: Final = (*PROXIES, "exporter", "prometheus", "alertmanager", "grafana")
 _HAPROXY_PORTS: Final = {5000: "", 5001: "/read", 7000: "/stats"}
+_BACKEND: Final = r"(?m)^[ \t]*backend_hostname"
+_SETTINGS_FILE: Final = re.compile(r"^(?!.*(hba|pcp|keepalived|syslog)).*\.(conf|cfg|ini|env)\b")
 _SERVICE_PORTS: Final = (6432, 9999, 5432, 9187, 9090, 9093, 3000)
 
 
@@ -44,7 +46,15 @@ def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
 
 def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
     source = container.configuration(IMPORTERS[kind].fits) if kind in IMPORTERS else None
+    addition = _added_file(container) if kind == "pgpool" else None
     before = list(draft.nodes)
+    taken = [
+        take_service_variable(draft, kind, value.at, key, str(value)) for key, value in container.env.items()
+    ]
+    if kind == "pgpool" and (addition or source is None or not re.search(_BACKEND, source.text)):
+        _take_pgpool_backends(draft, container)
+        take_pgpool_defaults(draft, container)
+    source = addition or source
     if source is not None:
         try:
             IMPORTERS[kind].read(source, draft)
@@ -53,15 +63,12 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
                 At(source.file, error.line, error.key or ""),
                 f"the lab's {kind} may lack settings of this file, which was not read to its end: {error.reason}",
             )
-    elif kind == "pgpool":
-        _take_pgpool_backends(draft, container)
-        take_pgpool_defaults(draft, container)
-        if not container.variable("PGPOOL_PARAMS_FAILOVER_COMMAND"):
-            draft.warn(
-                container.at,
-                f"no file gives {container.name} a failover command, but the lab's promotes a standby; "
-                "if another manager promotes, name it with --system",
-            )
+    elif kind == "pgpool" and not container.variable("PGPOOL_PARAMS_FAILOVER_COMMAND"):
+        draft.warn(
+            container.at,
+            f"no file gives {container.name} a failover command, but the lab's promotes a standby; "
+            "if another manager promotes, name it with --system",
+        )
     added = draft.nodes[len(before) :]
     if before:
         for node in added:
@@ -72,10 +79,15 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
         del draft.nodes[len(before) :]
     elif added:
         draft.unknown(Fact.SYNC, "set on the servers, which are outside this project", added[0].at)
-    taken = [
-        take_service_variable(draft, kind, value.at, key, str(value)) for key, value in container.env.items()
-    ]
-    if (
+    if missing := next((name for name in container.missing if _SETTINGS_FILE.search(name)), None):
+        if kind == "pgpool":
+            draft.unknown(Fact.TIMING, f"may be set in {shown(missing)}, which is missing", missing.at)
+        draft.warn(
+            missing.at,
+            f"the configuration of {container.name} cannot be seen in full, because {shown(missing)} is missing; "
+            "import that file too",
+        )
+    elif (
         source is None
         and not any(taken)
         and not any(key.startswith(f"{kind.upper()}_") for key in container.env)
@@ -84,6 +96,12 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
             container.at,
             f"the configuration of {container.name} cannot be seen, so the lab's differs; import that file too",
         )
+
+
+def _added_file(container: Container) -> Source | None:
+    """Return the file whose settings Bitnami's Pgpool-II adds to those that it makes of variables."""
+    target = container.variable("PGPOOL_USER_CONF_FILE")
+    return next((file.source for file in container.files if file.target == target), None)
 
 
 def _take_pgpool_backends(draft: Draft, container: Container) -> None:

@@ -68,11 +68,12 @@ class PatroniContainers:
         found = container.find(runs(_PROGRAM))
         variables = [value for key, value in container.env.items() if _NODE_VARIABLE.search(key)]
         installs = container.stage is not None and any("patroni" in run.text for run in container.stage.runs)
-        is_named = re.search("patroni|spilo", container.labels) or (
+        is_named = bool(re.search("patroni|spilo", container.labels)) or bool(
             not container.stage
             and re.search(r"patroni[-_]?(node|pg|db|\d|$)", container.name)
             and container.repositories[-1:] != ["postgres"]
         )
+        is_named = is_named or any(re.fullmatch(r"patroni.*\.ya?ml", name) for name in container.missing)
         runs_postgres = not found and any(
             runs("postgres").search(part.text) for part in container.own_command
         )

@@ -91,9 +91,12 @@ def read_patroni(document: Document, file: str, draft: Draft, node: DraftNode | 
 
 def _defaults(walk: Walk) -> None:
     draft = walk.draft
-    if not walk.get_unseen("bootstrap") and live_config(draft) is None:
+    in_dcs = "kept in the DCS; add the output of patronictl show-config"
+    if walk.get_unseen("bootstrap"):  # nodes without this section wait for one that has it
+        draft.supply(in_dcs)
+    elif live_config(draft) is None:
         for fact in (Fact.SYNC, Fact.TIMING):
-            draft.unknown(fact, "kept in the DCS; add the output of patronictl show-config", walk.at())
+            draft.unknown(fact, in_dcs, walk.at())
     defaults(draft)
     draft.default(("watchdog",), False, "Patroni's default, automatic, needs a device that was set up for it")
 

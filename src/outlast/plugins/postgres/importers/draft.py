@@ -10,6 +10,7 @@ Facts
     The report derives the six facts from the final cluster. ``take``, ``claim`` and ``node`` make a fact *read*, and
     ``default`` makes it *assumed*. Call ``read``, ``assume`` or ``unknown`` only where that would be wrong or absent.
     ``unknown`` yields to a value that a file states, so also ``warn`` if something unseen may override that value.
+    If it only points to another kind of file, that file's reader cancels it with ``supply(reason)``.
 
 Manager
     ``claim(system, strength, at)``: 8 or more for a manager's own configuration or container, 5 to 7 for a proxy that

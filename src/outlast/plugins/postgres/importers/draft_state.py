@@ -69,6 +69,7 @@ class DraftState:
         disputed: For each key on which equal sources disagree, the value that was not taken.
         selected: Whether a reader found the cluster that ``--cluster`` names.
         added_nodes: How many of the nodes are in no file.
+        supplied: The reasons for an unknown fact that no longer hold, because another file was read.
     """
 
     machine: Machine
@@ -90,6 +91,7 @@ class DraftState:
     unsupported: dict[str, At] = field(default_factory=dict)
     selected: bool = False
     added_nodes: int = 0
+    supplied: set[str] = field(default_factory=set)
 
     def read(self, fact: Fact, at: At) -> None:
         """Record that a file states a fact."""
@@ -102,6 +104,10 @@ class DraftState:
     def unknown(self, fact: Fact, reason: str, at: At | None = None) -> None:
         """Record that a fact is decided somewhere unseen. The reason is a phrase, such as "set inside the image"."""
         self.evidence.setdefault(fact, []).append(FactEvidence(Basis.UNKNOWN, at, reason))
+
+    def supply(self, reason: str) -> None:
+        """Record that the configuration which ``unknown`` misses for this reason was read, before or after."""
+        self.supplied.add(reason)
 
     def warn(self, at: At | None, text: str) -> None:
         """Add a warning, which is shown without ``-v`` and written into the cluster file."""

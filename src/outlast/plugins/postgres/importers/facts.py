@@ -15,6 +15,8 @@ from outlast.plugins.postgres.section import POSTGRESQL
 
 SYNC_KEYS: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",))
 _NAMES_SHOWN: Final = 5
+_IMPLIED: Final = 5
+"""The least strength of a claim that is more than a guess."""
 
 
 def facts_of(
@@ -48,7 +50,7 @@ def facts_of(
 
 def _recorded(draft: Draft, fact: Fact, *bases: Basis) -> FactEvidence | None:
     """Return the first evidence that a reader recorded, trying the bases in order."""
-    items = draft.evidence.get(fact, [])
+    items = [item for item in draft.evidence.get(fact, []) if item.reason not in draft.supplied]
     return next((item for basis in bases for item in items if item.basis is basis), None)
 
 
@@ -85,7 +87,8 @@ def _manager(draft: Draft) -> FactEvidence:
     assumed = _recorded(draft, Fact.MANAGER, Basis.ASSUMED)
     if strength >= DEFINITE:
         return assumed or FactEvidence(Basis.READ, at)
-    if recorded := assumed or _recorded(draft, Fact.MANAGER, Basis.UNKNOWN):
+    unknown = _recorded(draft, Fact.MANAGER, Basis.UNKNOWN) if strength < _IMPLIED else None
+    if recorded := assumed or unknown:
         return recorded
     if at is None:
         return FactEvidence(Basis.UNKNOWN, reason="no file names one")

@@ -76,12 +76,29 @@ class HaproxyImporter:
 
     def fits(self, source: Source) -> bool:
         """It has a section of proxies."""
-        header = r"^[ \t]*((listen|backend|frontend)[ \t]+[\w\"']|defaults[ \t\r]*$)"
+        header = r"^[ \t]*((listen|backend|frontend)[ \t]+[\w\"']|(global|defaults)[ \t\r]*$)"
         return re.search(header, source.text, re.M) is not None
 
     def read(self, source: Source, draft: Draft) -> None:
         """Take the servers of PostgreSQL backends as nodes, and their checks and timeouts for the lab's HAProxy."""
-        sections = read_sections(source)
+        self.read_together([source], draft)
+
+    def read_together(self, sources: Sequence[Source], draft: Draft) -> None:
+        """Read each file that has a database's backend. The others add to it, as with several ``-f`` options."""
+        alone = {source: read_sections(source) for source in sources}
+        mains = [
+            source
+            for source, sections in alone.items()
+            if any(section.servers and section.leads_to in ("postgresql", "pooler") for section in sections)
+        ]
+        for main in mains or sources[:1]:
+            sections: list[Section] = []
+            for source in sources:
+                if source is main or source not in mains:
+                    sections += read_sections(source, sections)
+            self._take(main, sections, draft)
+
+    def _take(self, source: Source, sections: Sequence[Section], draft: Draft) -> None:
         backends = _backends(draft, source, sections)
         draft.service("haproxy", "haproxy", backends[0].at)
         if backends[0].leads_to == "postgresql":
@@ -251,6 +268,8 @@ def _claim(draft: Draft, backends: Sequence[Section]) -> None:
     at = backends[0].check.at if backends[0].check else backends[0].at
     if not draft.claims:
         draft.claim("streaming", 2, at)
+        if backends[0].path is not None:
+            draft.unknown(Fact.MANAGER, "an unknown program answers the health check", at)
 
 
 def _take_port(draft: Draft, backend: Section, frontends: Sequence[Section]) -> None:

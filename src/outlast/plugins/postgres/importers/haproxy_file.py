@@ -235,8 +235,11 @@ def _slots(line: Line, defaults: Mapping[str, tuple[str, At]]) -> list[Server]:
     return [Server(line.at, f"{line.words[1]}{slot}", f"{host}#{slot}", port, options) for slot in numbers]
 
 
-def read_sections(source: Source) -> list[Section]:
-    """Return a file's sections. Raises ConfigError for a line outside any section, or an unfilled template."""
+def read_sections(source: Source, earlier: Sequence[Section] = ()) -> list[Section]:
+    """Return a file's sections. earlier: those of the files that HAProxy loads first.
+
+    Raises ConfigError for a line outside any section, or an unfilled template.
+    """
     sections: list[Section] = []
     for number, text in enumerate(source.text.splitlines(), start=1):
         try:
@@ -257,7 +260,7 @@ def read_sections(source: Source) -> list[Section]:
         is_reference = words[0] == "resolvers" and len(words) > 2
         if words[0] in _SECTIONS and not is_reference:
             name = "" if words[1:2] == ["from"] else "".join(words[1:2])
-            sections.append(Section(words[0], name, at, inherited=_inherited(words, sections)))
+            sections.append(Section(words[0], name, at, inherited=_inherited(words, [*earlier, *sections])))
         elif not sections:
             raise at.error("stands before any section", hint="a file begins with global, defaults or a proxy")
         else:

@@ -51,6 +51,11 @@ _LEFT: Final[Mapping[str, str]] = {
     ),
 }
 _TRIVIAL_COMMAND: Final = re.compile(r"\s*(cd \.|:|true|/bin/true|/usr/bin/true|exit 0)\s*")
+_UNFILLED: Final = "a template that only Ansible can fill in"
+_FOR_THE_MACHINE: Final = re.compile(
+    r"\w+_(buffers|mem|cost|workers\w*|director(y|ies))|effective_\w+|max_worker_processes|log_\w+"
+)
+"""Parameters that fit a server to its hardware and paths. A failover goes the same way without them."""
 _SIZE: Final = re.compile(r"\s*(\d+)\s*(kB|MB|GB|TB)?\s*")
 _MB: Final = {"kB": 1 / 1024, "MB": 1.0, "GB": 1024.0, "TB": 1024.0**2, None: 8 / 1024}
 _METHODS: Final = ("trust", "md5", "scram-sha-256", "password")
@@ -76,6 +81,10 @@ def take_parameters(
             draft.leave_out(at, "it is empty")
         elif reason := _why_not(name, value, archives_nowhere):
             draft.leave_out(at, reason)
+            if reason == _UNFILLED:
+                draft.warn(
+                    at, f"{name} is an unfilled template, so the lab may differ; import the rendered file"
+                )
         elif name == "fsync":
             draft.take(at, ("fsync",), switch(value) not in (False, "0"), precedence=precedence)
         else:
@@ -99,7 +108,7 @@ def _why_not(name: str, value: JsonValue, archives_nowhere: bool) -> str:
     if is_secret(name) and name != "password_encryption":
         return "a password: the lab generates its own"
     if "{{" in str(value):
-        return "a template that only Ansible can fill in"
+        return "Ansible computes it for each machine" if _FOR_THE_MACHINE.fullmatch(name) else _UNFILLED
     if name == "log_directory" and str(value).startswith("/"):
         return "an absolute path, where the lab's servers may not write"
     if name == "log_destination" and str(value) != "stderr":

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast.config.importers.assignments import Assignment
-from outlast.config.importers.base import At, Source, shown
+from outlast.config.importers.base import Action, At, Source, shown
 from outlast.plugins.postgres.importers.conf_file import connection_options, last_lines, read_conf, version_in
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, is_address
 from outlast.plugins.postgres.importers.evidence import Fact
@@ -19,6 +19,7 @@ from outlast.plugins.postgres.importers.postgres import take_parameters, take_ve
 from outlast.plugins.postgres.importers.synchronous import parse_standby_names, take_standby_names
 
 AUTO_CONF: Final = "postgresql.auto.conf"
+IN_POSTGRESQL_CONF: Final = "set in postgresql.conf, which is not among the files"
 _NAMES: Final = "synchronous_standby_names"
 _TYPICAL: Final = re.compile(
     r"^[ \t]*(wal_level|max_wal_senders|shared_buffers|hot_standby|primary_conninfo|max_connections|standby_mode"
@@ -161,6 +162,11 @@ def _take_settings(draft: Draft, lines: Mapping[str, Assignment], *, is_complete
         _take_sync(draft, lines[_NAMES], values.get("synchronous_commit"))
     elif is_complete and draft.system in ("streaming", "repmgr", "pgpool"):
         draft.default(("sync",), "off", "PostgreSQL's default")
+        for note in draft.notes:
+            if note.action is Action.LEFT_OUT and note.at.key in ("include", "include_dir"):
+                draft.unknown(Fact.SYNC, "may be set in an included file that is missing", note.at)
+    if is_complete:
+        draft.supply(IN_POSTGRESQL_CONF)
     if "repmgr" in (preload := values.get("shared_preload_libraries", "")):
         others = [name for name in re.findall(r"[^,\s]+", preload) if not name.startswith("repmgr")]
         values["shared_preload_libraries"] = ",".join(others)
