@@ -42,7 +42,10 @@ class PgAutoFailoverContainers:
         )
         words = " ".join([container.labels, *container.env, *container.env.values()])
         found = container.find(r"\bpg_autoctl\b")
-        if not (found or is_addressed or _NAME.search(words)):
+        joins = not found and "autoctl_node" in (
+            container.option("monitor") or ""
+        )  # through an unseen entrypoint
+        if not (found or joins or is_addressed or _NAME.search(words)):
             return None
         at = found.at if found else container.at
         kinds = {found.match[1] for found in container.find_all(_CREATE)}
@@ -59,7 +62,7 @@ class PgAutoFailoverContainers:
         monitors = {_monitor_host(other) for other in project} - {""}
         formation = _setting(container, "formation") or "default"
         cluster = f"{_monitor_host(container)}/{formation}" if len(monitors) > 1 else formation
-        return ContainerRole(MANAGED + 1, at, cluster=str(cluster))
+        return ContainerRole(MANAGED + 1, at, cluster=str(cluster), name=container.name if joins else "")
 
     def read(self, cluster: ContainerCluster, draft: Draft) -> None:
         """Take priorities, the synchronous mode and the monitor's timing."""

@@ -131,3 +131,18 @@ def test_a_computed_parameter_is_reported_only_if_it_may_change_a_failover(
     (tmp_path / "inventory").write_text(INVENTORY)
     found = import_files([str(tmp_path / "inventory"), *[str(variables)] * is_named], Machine())
     assert ("unfilled template" in warnings(found)) == matters
+
+
+@pytest.mark.parametrize("has_script", [True, False])
+def test_a_command_that_only_holds_an_entrypoint_s_arguments_is_read(
+    tmp_path: Path, has_script: bool
+) -> None:
+    node = "{build: ., command: [coordinator, --run, --candidate-priority=20, '--monitor=postgres://autoctl_node@eye/db']}"
+    services = "  eye: {build: ., command: [monitor, --run]}\n" + pair(node)
+    files = {
+        "Dockerfile": 'FROM debian\nCOPY go.sh /\nENTRYPOINT ["/go.sh"]\n',
+        "go.sh": 'set -e\nexec pg_autoctl create "$@"\n',
+    }
+    found = project(tmp_path, services, files if has_script else {})
+    assert (found.spec.system, names(found), found.spec.sync) == ("pg_auto_failover", ["db1", "db2"], "on")
+    assert (found.spec.nodes[1].priority, bool(found.warnings)) == (20, not has_script)

@@ -37,6 +37,8 @@ _DATA: Final = re.compile(
     r"/var/lib/(postgres|pgsql)|/bitnami/postgresql$|/bitnami/postgresql/data|pgdata|pgroot"
 )
 _SCRIPT: Final = re.compile(r"[\w.-]+\.(?:sh|bash)\b|[\w.-]*entrypoint[\w.-]*")
+_PASSED_ON: Final = re.compile(r'(?m)^([ \t]*exec[ \t]+\w[\w /.=-]{0,200} )"?\$(?:@|\{@\})"?[ \t]*$')
+"""A line with which an entrypoint hands the container's command to a program, as its arguments."""
 
 
 class ScriptMatch(NamedTuple):
@@ -231,7 +233,11 @@ class Container:
         return found
 
     def _script(self, source: Source) -> Source:
-        return replace(source, text=expand_script(without_comments(source.text), self.env))
+        text = without_comments(source.text)
+        arguments = self.command[1].text.strip() if len(self.command) == 2 else ""
+        if arguments and "\n" not in arguments:
+            text = _PASSED_ON.sub(lambda match: match[1] + arguments, text)
+        return replace(source, text=expand_script(text, self.env))
 
     def find(self, pattern: str | re.Pattern[str]) -> ScriptMatch | None:
         """Return the first match in what runs when it starts."""
