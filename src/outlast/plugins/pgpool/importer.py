@@ -13,9 +13,10 @@ from outlast.config.importers.assignments import Assignment
 from outlast.config.importers.base import At, Source, is_secret, shown
 from outlast.plugins.pgpool.defaults import PGPOOL
 from outlast.plugins.pgpool.refusals import BACKEND_FLAGS, refusals
-from outlast.plugins.postgres.importers.conf_file import read_conf
+from outlast.plugins.postgres.importers.conf_file import read_conf, version_in
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.listed_nodes import ListedServer, listed_nodes
+from outlast.plugins.postgres.importers.postgres import take_version
 
 _BACKEND: Final = re.compile(r"backend_(hostname|port|weight|flag|application_name|data_directory)(\d+)")
 _COMMANDS: Final = {
@@ -186,7 +187,11 @@ def _take_backends(draft: Draft, lines: Mapping[str, Assignment], *, is_manager:
             elif part == "application_name":
                 draft.accept(line.at, "the node's name")
             elif part == "data_directory":
-                draft.leave_out(line.at, "the lab decides where its files are")
+                version = version_in(line.value)
+                if version and ("production_version",) not in draft.settings:
+                    take_version(draft, version, line.at)
+                else:
+                    draft.leave_out(line.at, "the lab decides where its files are")
             elif part != "hostname" and is_manager:
                 value = _flags(line) if part == "flag" else line.value
                 why = "" if value == line.value else f"{shown(line.value)} in the file"

@@ -146,3 +146,16 @@ def test_a_command_that_only_holds_an_entrypoint_s_arguments_is_read(
     found = project(tmp_path, services, files if has_script else {})
     assert (found.spec.system, names(found), found.spec.sync) == ("pg_auto_failover", ["db1", "db2"], "on")
     assert (found.spec.nodes[1].priority, bool(found.warnings)) == (20, not has_script)
+
+
+def test_the_version_is_read_from_a_package_that_a_build_argument_names(tmp_path: Path) -> None:
+    dockerfile = (
+        "FROM debian\nARG RELEASE=16\nRUN apt-get install postgresql-${RELEASE}\nCMD patroni /p.yml\n"
+    )
+    found = project(tmp_path, pair("{build: .}"), {"Dockerfile": dockerfile})
+    assert (found.spec.version, basis(found, "version")) == (16, "read")
+
+
+def test_the_version_is_read_from_pgpool_s_data_directory(tmp_path: Path) -> None:
+    text = "backend_hostname0 = 'a'\nbackend_data_directory0 = '/var/lib/postgresql/16/main'\n"
+    assert read(tmp_path, {"pgpool.conf": text}).spec.version == 16

@@ -72,6 +72,7 @@ def read_stage(build: Tree) -> BuildStage | None:
         elif stages and (whole := re.fullmatch(r"--from=(\S+)\s+/\s+/\s*", rest)) and whole[1] in stages:
             stages[name] = replace(stages[name], base=stages[whole[1]].base, runs=stages[whole[1]].runs)
         elif stages and words and "--from=" not in rest:
+            rest = expand(rest, known) if word == "RUN" else rest
             stages[name] = _applied(stages[name], Text(word, at), rest, words, context)
     return stages.get(str(build.get("target") or name).lower())
 
