@@ -61,7 +61,8 @@ def test_a_drain_needs_more_than_edit_and_ends_with_an_uncordon(
     attach(database, "node_drain")
     before, primary = uids(database), database.primary()
     refused = drill("node-drain")
-    assert refused.code != 0 and "Kubernetes denies this" in refused.out + refused.err, refused
+    assert refused.code == 64 and "does not permit you to get nodes" in refused.err, refused
+    assert "starting the load" not in refused.err
     assert uids(database) == before
     monkeypatch.setenv("KUBECONFIG", str(database.api.add_user("drainer", database.namespace)))
     database.api.grant("drainer", NODE_RULES)
@@ -92,9 +93,9 @@ def test_a_pod_that_stays_pending_is_named_with_the_reason(database: Database) -
     machine = database.node_of(primary)
     database.api.kubectl("cordon", machine)
     try:
-        done = drill("pod-delete-forced", "--json", "--set", "duration=15s", "--set", "recovery=3s")
+        done = drill("pod-delete", "--json", "--set", "duration=8s", "--set", "recovery=3s")
     finally:
         database.api.kubectl("uncordon", machine)
-    assert done.json["verdict"] not in ("pass", "error"), done
+    assert done.code != 0, done
     assert f"the pod {primary} is Pending: Unschedulable" in done.out, done
     database.wait_until_healthy()

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from outlast.plugins.attached.managers import PrimaryManager
     from outlast.plugins.kubernetes.relay_manifest import RelayPlan
     from outlast.plugins.postgres.servers.sighting import ServerSighting
+    from outlast.systems.base import ClusterView
     from outlast.workloads.config import WorkerConfig
 
 LOG: Final = logging.getLogger(__name__)
@@ -141,6 +142,16 @@ class KubernetesCluster(AttachedCluster):
             self._has_warned = True
             LOG.warning("warning: %s\nhint: %s", renamed.message, renamed.hint)
         return tuple(map(self._in_pod_network, seen))
+
+    async def view(self) -> ClusterView:
+        """Return what it shows now. If it is not healthy, that includes why pods do not run."""
+        view = await super().view()
+        reasons = [reason for node in self.attached.nodes if (reason := self._not_running(node.host))]
+        return (
+            replace(view, missing=f"{view.missing} ({'; '.join(reasons)})")
+            if view.missing and reasons
+            else view
+        )
 
     @contextlib.asynccontextmanager
     async def reserve(self, *, faults: bool) -> AsyncIterator[None]:
@@ -264,19 +275,21 @@ class KubernetesCluster(AttachedCluster):
             },
         )
 
+    def _not_running(self, name: str) -> str:
+        """Return why a pod has no address to connect to, or "" if it has one."""
+        watch = self.link.watch
+        if not watch.is_current or watch.address(name):
+            return ""
+        if (pod := watch.pods.get(name)) is None:
+            return f"the pod {name} does not exist"
+        reason = f": {pod.waiting_reason}" if pod.waiting_reason else ""
+        return f"the pod {name} is {'terminating' if pod.terminating else pod.phase}{reason}"
+
     def _in_pod_network(self, seen: ServerSighting) -> ServerSighting:
         node, watch = self.attached.node(seen.name), self.link.watch
         pod, error = watch.pods.get(node.host), seen.error.rpartition(f"port {seen.port} failed: ")[2]
-        if error and watch.is_current and not watch.address(node.host):
-            state = (
-                "does not exist"
-                if pod is None
-                else "is terminating"
-                if pod.terminating
-                else f"is {pod.phase}"
-            )
-            reason = f": {pod.waiting_reason}" if pod and pod.waiting_reason else ""
-            error = f"the pod {node.host} {state}{reason}"
+        if error and (reason := self._not_running(node.host)):
+            error = reason
         elif "closed the connection unexpectedly" in error:  # how the relay passes on a refusal or a timeout
             error = (
                 "the relay cannot connect to it: the server is down, or a NetworkPolicy keeps the relay out"
