@@ -18,6 +18,7 @@ from outlast.history.op import I64
 from outlast.pace import scaled, scaled_deadline_ns
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.settings import text
+from outlast.plugins.postgres.servers.timeline_marks import with_marked_timeline
 from outlast.plugins.postgres.servers.views import Connection, ServerView, server_view, timeline_starts
 from outlast.plugins.postgres.workloads.soak_rows import ROWS
 from outlast.plugins.postgres.workloads.sql import Audited, SendsSql
@@ -156,6 +157,8 @@ class SqlFinalRead:
                 connection = await self._connect(node)
                 try:
                     shown = await server_view(connection)
+                    if shown.in_recovery and shown.timeline < goal.timeline:
+                        shown = await with_marked_timeline(connection, shown)
                     if not (shown.has_position and goal.has_position):
                         content = await _hashes(connection, node, goal.lsn, self._tables)
                         if node == primary or content.table_hashes == await self._table_hashes(primary):
