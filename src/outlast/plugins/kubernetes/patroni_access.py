@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from outlast.errors import ConfigError, UnavailableError
+from outlast.hosts.agent import syscalls
 from outlast.plugins.attached.api_tls import CA_OPTION, ApiTls
 from outlast.plugins.kubernetes.kubectl import Kubectl
 from outlast.plugins.kubernetes.pod import Pod
@@ -98,7 +99,7 @@ def _client_certificate(variables: Variables) -> tuple[tuple[str, ...], str]:
 @contextlib.contextmanager
 def _in_memory(text: str) -> Iterator[str]:
     """Yield the path of a file that is on no disk: OpenSSL loads keys only from files."""
-    with os.fdopen(os.memfd_create("outlast-pem"), "w", encoding="utf-8") as file:
+    with os.fdopen(syscalls.memfd_create("outlast-pem"), "w", encoding="utf-8") as file:
         file.write(text)
         file.flush()
         yield f"/proc/self/fd/{file.fileno()}"

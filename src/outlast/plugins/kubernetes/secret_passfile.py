@@ -8,6 +8,7 @@ import re
 from functools import cache, cached_property
 
 from outlast.errors import UnavailableError
+from outlast.hosts.agent import syscalls
 from outlast.plugins.kubernetes.kubectl import Kubectl
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.spec import KubernetesSection
@@ -61,7 +62,7 @@ class SecretPassfile:
 
     @cached_property
     def _descriptor(self) -> int:
-        descriptor = os.memfd_create("outlast-passfile")
+        descriptor = syscalls.memfd_create("outlast-passfile")
         os.fchmod(descriptor, 0o600)
         return descriptor
 
