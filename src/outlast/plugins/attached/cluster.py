@@ -88,6 +88,10 @@ class AttachedServers(ProbedServers):
         """Return how Outlast's own connection to the cluster has failed since a monotonic time, or ""."""
         return ""
 
+    def lost_route(self) -> str:
+        """Return why Outlast's own connection to the cluster cannot be restored, or ""."""
+        return ""
+
     async def make_way(self, targets: Sequence[str]) -> None:
         """Get Outlast's own connection off the machines of some nodes, before a fault that may hit those machines."""
 

@@ -23,6 +23,7 @@ from outlast.files import exclusive_lock, write_atomic
 from outlast.pace import scaled
 from outlast.plugins.attached import load_schema
 from outlast.plugins.attached.cluster import IN_SCHEMA, AttachedServers
+from outlast.plugins.attached.identity import WrongTargetError
 from outlast.plugins.attached.spec import ATTACHED_NAME, LOAD_NAME, LOCAL, AttachedSpec, attached
 from outlast.plugins.attached.sync_mode import UNKNOWN
 from outlast.plugins.postgres.servers.dsn import SERVER_ADDRESS
@@ -118,7 +119,11 @@ async def prepare_load(cluster: AttachedServers) -> None:
     cluster.attached.require("load")
     if cluster.has_schema:
         return
-    await _verify_load(cluster)
+    try:
+        await _verify_load(cluster)
+    except WrongTargetError as error:
+        error.is_skippable = False  # a suite would skip every later drill, and pass
+        raise
     user = conninfo_to_dict(cluster.attached.clients).get("user")
     try:
         async with await _primary(cluster, IDLE_TIMEOUT_S) as primary:
@@ -255,6 +260,8 @@ async def _primary(cluster: AttachedServers, wait_s: float) -> Connection:
     async def missing() -> str:
         nonlocal name
         view = await cluster.view()
+        if not view.primaries and (reason := cluster.lost_route()):
+            raise ClusterError(reason)
         name = view.primary or ""
         return "" if len(view.primaries) == 1 else view.missing
 

@@ -78,6 +78,8 @@ class KubernetesCluster(AttachedCluster):
         )
         self.witnesses.append(PodWitness(attached, self.link.watch))
         self.denials: Mapping[str, rbac.Denial] = {}
+        self.stopped_pods: set[str] = set()
+        """The UIDs of terminating pods whose servers were seen to refuse connections."""
         self._has_warned = False
 
     @cached_property
@@ -131,14 +133,18 @@ class KubernetesCluster(AttachedCluster):
 
     def route_trouble(self, since_ns: int) -> str:
         """Return how the relay has failed since a monotonic time, or that pods have changed their names."""
-        if renamed := renamed_pods(self.attached, self.link.watch.pods):
+        if renamed := self._renamed(self.link.watch.pods):
             return f"{renamed.message}, which this run cannot follow; {renamed.hint}"
         return self.link.trouble(since_ns)
+
+    def lost_route(self) -> str:
+        """Return why no relay has started for a long time, or ""."""
+        return self.link.lasting_failure
 
     async def look(self) -> tuple[ServerSighting, ...]:
         """Return what every server shows now, with its address in the pod network."""
         seen = await super().look()
-        if not self._has_warned and (renamed := renamed_pods(self.attached, self.link.watch.pods)):
+        if not self._has_warned and (renamed := self._renamed(self.link.watch.pods)):
             self._has_warned = True
             LOG.warning("warning: %s\nhint: %s", renamed.message, renamed.hint)
         return tuple(map(self._in_pod_network, seen))
@@ -158,6 +164,8 @@ class KubernetesCluster(AttachedCluster):
         """Reserve it for a with block. The relay is removed last."""
         await self.check_access()
         async with self.link.held(self._needs), super().reserve(faults=faults):
+            names, known = set(await self.link.pods()), {node.host for node in self.attached.nodes}
+            self.link.bystanders = names - known if known <= names else ()
             if faults:
                 own = USES.keys() - self.attached.hooks.keys()
                 await self.ephemeral.survey(*(USES[name] for name in self.attached.faults if name in own))
@@ -218,7 +226,7 @@ class KubernetesCluster(AttachedCluster):
     async def prepare_load(self, workloads: Sequence[WorkloadSpec] = ()) -> None:
         """Create the load's schema. First move the relay away from the primary, while no client would notice."""
         if not self.has_schema:
-            if renamed := renamed_pods(self.attached, await self.link.pods()):
+            if renamed := self._renamed(await self.link.pods()):
                 raise renamed
             if self.attached.faults and (primary := await self.primary()):
                 await self.make_way([primary])
@@ -284,6 +292,9 @@ class KubernetesCluster(AttachedCluster):
             return f"the pod {name} does not exist"
         reason = f": {pod.waiting_reason}" if pod.waiting_reason else ""
         return f"the pod {name} is {'terminating' if pod.terminating else pod.phase}{reason}"
+
+    def _renamed(self, pods: Mapping[str, Pod]) -> UnavailableError | None:
+        return renamed_pods(self.attached, pods, self.link.bystanders)
 
     def _in_pod_network(self, seen: ServerSighting) -> ServerSighting:
         node, watch = self.attached.node(seen.name), self.link.watch

@@ -145,6 +145,10 @@ class Kubectl:
 
     async def get(self, kind: str, name: str) -> dict[str, Any]:
         """Return an object."""
+        if (
+            name.startswith("-") or "/" in name
+        ):  # some names come from pods' variables, and must not be options
+            raise KubectlError(KubectlFailure.NOT_FOUND, f"no {kind} can have the name {name!r}")
         return await self._object("get", kind, name, "--output=json")
 
     async def find(self, kind: str, name: str) -> dict[str, Any] | None:

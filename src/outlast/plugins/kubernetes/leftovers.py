@@ -13,6 +13,8 @@ from outlast.plugins.kubernetes.relay_manifest import RELAY_LABEL
 
 UNUSED_S: Final = 8
 """How long nothing must run in a pod for it to count as abandoned. An Outlast enters a new pod sooner."""
+_OWN_NAMES: Final = (f"{RELAY_LABEL}-", "outlast-probe-")
+"""The label alone proves nothing: a user may put it on any pod that a NetworkPolicy should admit."""
 
 _PRINT_IF_UNUSED: Final = f"""
 import os, time
@@ -49,6 +51,7 @@ async def _cordons(kubectl: Kubectl) -> list[str]:
 
 async def _pods(kubectl: Kubectl) -> list[str]:
     pods = [Pod.of(document) for document in await kubectl.items("pods", f"{RELAY_LABEL}=true")]
+    pods = [pod for pod in pods if pod.name.startswith(_OWN_NAMES)]
     if [pod.phase for pod in pods] == ["Running"]:
         return []  # this command's relay
     unused = await asyncio.gather(*(_is_unused(kubectl, pod) for pod in pods))
@@ -61,9 +64,9 @@ async def _pods(kubectl: Kubectl) -> list[str]:
 async def _is_unused(kubectl: Kubectl, pod: Pod) -> bool:
     if pod.phase != "Running":
         return pod.phase in ("Succeeded", "Failed")
-    python = pod.container("")["command"][0]
+    python = pod.container("relay")["command"][0]
     with contextlib.suppress(KubectlError):  # it has just been deleted, or its node is down
         return "unused" in await kubectl.run(
-            "exec", pod.name, "--", python, "-I", "-S", "-c", _PRINT_IF_UNUSED
+            "exec", pod.name, "--container=relay", "--", python, "-I", "-S", "-c", _PRINT_IF_UNUSED
         )
     return False

@@ -33,6 +33,8 @@ LOOPBACK: Final = "127.0.0.1"
 IDLE_S: Final = 30.0
 """A link that nothing has used for so long is closed, as in the web interface."""
 RETRY_S: Final = 2.0
+GIVE_UP_S: Final = 30.0
+"""When no relay could be started for so long, waiting for the database is pointless."""
 TICK_S: Final = 0.1
 
 T = TypeVar("T")
@@ -54,9 +56,9 @@ class LinkSettings:
 
 @dataclass(frozen=True, slots=True)
 class Destination:
-    """A port of a pod or a Service."""
+    """A port of a pod or a Service. The last address of a terminating pod may be another's: send it no secret."""
 
-    kind: Literal["pod", "service"]
+    kind: Literal["pod", "service", "terminating pod"]
     name: str
     port: int
 
@@ -78,6 +80,8 @@ class RelayLink:
     def __init__(self, settings: LinkSettings) -> None:
         self._settings, self._kubectl = settings, settings.kubectl
         self.watch = PodWatch(self._kubectl, {"labelSelector": settings.selector}, settings.role_label)
+        self.bystanders: Collection[str] = ()
+        """The pods that the selector matched beside all of the cluster's, when a command reserved it."""
         self._incidents: list[tuple[int, str]] = []
         self._sockets: dict[Destination, socket.socket] = {}
         self._served: set[Destination] = set()
@@ -90,6 +94,7 @@ class RelayLink:
         self._suspect: Collection[str] = ()
         self._starting: asyncio.Task[None] | None = None
         self._failed_at = 0.0
+        self._failure: tuple[float, str] | None = None
         self._following: asyncio.Task[None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._removals: set[asyncio.Task[None]] = set()
@@ -105,6 +110,12 @@ class RelayLink:
     def relay_node(self) -> str:
         """The Kubernetes node of the relay, or ""."""
         return relay.node if (relay := self._relay) else ""
+
+    @property
+    def lasting_failure(self) -> str:
+        """Why every attempt to start a relay has failed for ``GIVE_UP_S``, or ""."""
+        since, reason = self._failure or (0.0, "")
+        return reason if self._relay is None and self._failed_at - since >= GIVE_UP_S else ""
 
     def trouble(self, since_ns: int) -> str:
         """Return the first loss or stall since a monotonic time, or ""."""
@@ -217,13 +228,20 @@ class RelayLink:
 
     async def _start(self) -> None:
         """Start a relay, and only then remove the one that it replaces."""
-        settings = self._settings
+        settings, began = self._settings, time.monotonic()
         try:
             pods = sorted((await self.watch.current()).values(), key=lambda pod: (not pod.ready, pod.name))
             if not pods:
                 raise UnavailableError(
                     f"the namespace {self._kubectl.namespace} has no pod with the labels {settings.selector}",
                     hint="check kubernetes.selector in the cluster's file",
+                )
+            if settings.container and all(
+                pod.container(settings.container)["name"] != settings.container for pod in pods
+            ):
+                raise UnavailableError(
+                    f"the pod {pods[0].name} has no container {settings.container}",
+                    hint="correct kubernetes.container in the cluster's file",
                 )
             if not self.is_held:
                 self._spawn(delete_ended_relays(self._kubectl))
@@ -236,14 +254,16 @@ class RelayLink:
                 never_on=(*self._avoided, *self._suspect),
             )
             relay = await RelayPod.start(self._kubectl, plan)
-        except UnavailableError:
+        except UnavailableError as error:
             self._failed_at = time.monotonic()
+            if self._relay is None:
+                self._failure = self._failure[0] if self._failure else began, error.message
             raise
         finally:
             self._suspect = ()
         relay.tunnel.report = self._note
         self._replace(relay)
-        self._starting = None
+        self._starting = self._failure = None
 
     def _replace(self, relay: RelayPod | None) -> None:
         old, self._relay = self._relay, relay
@@ -267,10 +287,16 @@ class RelayLink:
         with contextlib.closing(writer), contextlib.suppress(UnavailableError):  # the client sees it closed
             if to in self._prepared:
                 relay = await self._relayed()
-                if to.kind == "pod":
-                    await self.watch.current()
-                if address := self._services[to] if to.kind == "service" else self.watch.address(to.name):
+                if address := await self._address(to):
                     await relay.tunnel.carry(address, to.port, TCP_USER_TIMEOUT_MS, reader, writer)
+
+    async def _address(self, to: Destination) -> str:
+        if to.kind == "service":
+            return self._services[to]
+        pod = (await self.watch.current()).get(to.name)
+        if to.kind == "pod":
+            return self.watch.address(to.name)
+        return pod.address if pod and pod.terminating else ""
 
     async def _supervise(self) -> None:
         """Drop a relay that is lost, so that the next connection starts another. Close the link once it is idle."""
@@ -299,6 +325,7 @@ class RelayLink:
             self._replace(None)
             await asyncio.gather(*tasks, *self._removals, return_exceptions=True)
             self._following, self._starting, self._avoided = None, None, ()
+            self._failure, self.bystanders = None, ()
             os.environ.update(self._hidden)
             self._hidden.clear()
             atexit.unregister(self._close_at_exit)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import sys
 from typing import TYPE_CHECKING
 
+from outlast.errors import UnavailableError
 from outlast.plugins.attached.platforms import Platform, PlatformRequest
 from outlast.plugins.kubernetes.spec import KubernetesSpec
 
@@ -24,6 +26,7 @@ class KubernetesPlatform(Platform):
         """Return the cluster of ``k8s://NAMESPACE/CLUSTER``."""
         from outlast.plugins.kubernetes.discovery.cluster_file import locate  # here: only attach needs it
 
+        _require_linux()
         return await locate(request)
 
     def cluster(self, lab: Lab, spec: ClusterSpec, attached: KubernetesSpec) -> AttachedCluster:
@@ -32,6 +35,16 @@ class KubernetesPlatform(Platform):
         from outlast.plugins.kubernetes.cluster import KubernetesCluster, ManagedKubernetesCluster
         from outlast.plugins.kubernetes.switchover import primary_manager
 
+        _require_linux()
         cluster = KubernetesCluster(lab, spec, attached)
         manager = primary_manager(cluster)
         return cluster if manager is None else ManagedKubernetesCluster(lab, spec, attached, manager)
+
+
+def _require_linux() -> None:
+    """Passwords and keys are kept in files in memory, which other processes open through /proc."""
+    if sys.platform != "linux":
+        raise UnavailableError(
+            "testing a cluster in Kubernetes needs Linux on this machine",
+            hint="run Outlast and kubectl in a container, a virtual machine or WSL2",
+        )

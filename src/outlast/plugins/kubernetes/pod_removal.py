@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import struct
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from outlast.clock import deadline_ns, now_ns
-from outlast.errors import HostError
+from outlast.errors import HostError, UnavailableError
 from outlast.pace import scaled
 from outlast.plugins.kubernetes.kubectl import Kubectl, KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
 
 EVICT_AGAIN_S: Final = 2.0
 CONNECT_TIMEOUT_S: Final = 2.0
+_PROTOCOL_3: Final = 3 << 16
+_CANNOT_CONNECT_NOW: Final = b"\0C57P03\0"
 
 
 class BudgetError(HostError):
@@ -102,19 +105,48 @@ async def removal_evidence(cluster: KubernetesCluster, victim: Victim) -> tuple[
         return True, f"{victim} was replaced by UID {pod.uid}"
     if not pod.terminating:
         return False, f"{victim} is still {pod.phase}"
-    if await _refuses_connections(cluster, victim.node):
+    # A refusal is remembered: when the pod's network is gone, nothing answers, not even with a refusal.
+    if victim.uid in cluster.stopped_pods or await _refuses_connections(cluster, victim):
+        cluster.stopped_pods.add(victim.uid)
         return True, f"{victim} is Terminating and refuses connections"
     return False, f"{victim} is Terminating, but its server has not stopped"
 
 
-async def _refuses_connections(cluster: KubernetesCluster, node: str) -> bool:
-    import psycopg  # here: a listing of faults needs no driver
+async def _refuses_connections(cluster: KubernetesCluster, victim: Victim) -> bool:
+    """Ask at the pod's last address, to which the cluster's own connections no longer lead."""
+    from outlast.plugins.kubernetes.link import (
+        LOOPBACK,
+        Destination,
+    )  # here: a listing of faults needs no driver
 
+    attached = cluster.attached
+    destination = Destination("terminating pod", victim.pod, attached.node(victim.node).port)
     try:
-        await (await cluster.connect(node, timeout_s=scaled(CONNECT_TIMEOUT_S))).close()
-    except psycopg.OperationalError as error:
-        return not isinstance(error, psycopg.errors.ConnectionTimeout)  # which may be our own slowness
-    return False
+        await cluster.link.open([destination])
+    except UnavailableError:  # the run reports a lost relay
+        return False
+    return await refuses_sessions(LOOPBACK, cluster.link.port(destination), attached.user, attached.database)
+
+
+async def refuses_sessions(host: str, port: int, user: str, database: str) -> bool:
+    """Return whether a server is gone or is shutting down. Unlike libpq, this never sends a password.
+
+    No answer in time proves nothing: it may be our own slowness.
+    """
+    names = f"user\0{user or 'postgres'}\0database\0{database}\0\0".encode()
+    try:
+        async with asyncio.timeout(scaled(CONNECT_TIMEOUT_S)):
+            reader, writer = await asyncio.open_connection(host, port)
+            with contextlib.closing(writer):
+                writer.write(struct.pack("!II", 8 + len(names), _PROTOCOL_3) + names)
+                kind, length = struct.unpack("!cI", await reader.readexactly(5))
+                return kind == b"E" and _CANNOT_CONNECT_NOW in await reader.readexactly(
+                    min(max(length - 4, 0), 4096)
+                )
+    except TimeoutError:
+        return False
+    except (OSError, EOFError):
+        return True
 
 
 def _options(victim: Victim, dry_run: bool) -> dict[str, Any]:

@@ -49,7 +49,17 @@ class PodWatch:
                     self._set(pods, is_current=True)
                     await self._watch(version)
                     self._set(self.pods, is_current=False)
-                except KubectlError as error:
+                except (
+                    KubectlError,
+                    ValueError,
+                    LookupError,
+                    TypeError,
+                ) as cause:  # a proxy may send anything
+                    error = (
+                        cause
+                        if isinstance(cause, KubectlError)
+                        else self._kubectl.error(("watch", "pods"), "its output does not describe pods")
+                    )
                     self._set(self.pods, is_current=False, error=error)
                     report(f"the pods could not be followed: {error.message}")
                     await asyncio.sleep(RETRY_S)

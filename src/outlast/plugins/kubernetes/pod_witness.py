@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from outlast.errors import HostError
 from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
 from outlast.plugins.kubernetes.kubectl import KubectlError
+from outlast.plugins.kubernetes.operators.base import owner_of
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_watch import PodWatch
+from outlast.plugins.kubernetes.relay_manifest import RELAY_LABEL
 from outlast.plugins.kubernetes.spec import KubernetesSpec
 
 
@@ -34,14 +36,24 @@ class PodWitness:
                 )
 
 
-def renamed_pods(attached: KubernetesSpec, pods: Mapping[str, Pod]) -> WrongTargetError | None:
-    """Return the error for nodes whose pods were replaced by pods of other names, or None."""
+def renamed_pods(
+    attached: KubernetesSpec, pods: Mapping[str, Pod], bystanders: Collection[str] = ()
+) -> WrongTargetError | None:
+    """Return the error for nodes whose pods were replaced by pods of other names, or None.
+
+    The selector may match pods that replace nothing: a backup job's, a relay, and the bystanders.
+    """
     known = {node.host for node in attached.nodes}
-    gone, new = sorted(known - pods.keys()), sorted(pods.keys() - known)
+    servers = {
+        name for name, pod in pods.items() if owner_of(pod)[0] != "Job" and RELAY_LABEL not in pod.labels
+    }
+    gone, new = sorted(known - pods.keys()), sorted(servers - known - set(bystanders))
     if not gone or not new:
         return None
     source = f"k8s://{attached.kubernetes.namespace}/{attached.kubernetes.resource or attached.scope or attached.name}"
-    return WrongTargetError(
+    error = WrongTargetError(
         f"{attached.name} no longer has the pod {', '.join(gone)}, and has the new pod {', '.join(new)}",
         hint=f"attach it again: outlast attach {source}",
     )
+    error.is_skippable = False  # a suite would skip every later drill, and pass
+    return error

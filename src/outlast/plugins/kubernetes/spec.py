@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from typing import Annotated, ClassVar, Final, Literal
+from urllib.parse import urlsplit
 
 from pydantic import PlainValidator
 from pydantic.dataclasses import dataclass
@@ -100,6 +101,8 @@ class KubernetesSpec(AttachedSpec):
                 r"https?://[\w.-]+(:(6[0-4]\d{3}|[1-5]\d{4}|[1-9]\d{0,3}))?(/\S*)?", node.api
             ):
                 raise problem("must be a URL, as in http://POD:8008", "nodes", at, "api")
+            if node.api and urlsplit(node.api).hostname != node.host:
+                raise problem(f"must name the node's own pod, {node.host}", "nodes", at, "api")
         if self.kubernetes.secret and "passfile" in self.connection:
             raise problem("does not go together with kubernetes.secret", "connection", "passfile")
         if self.connection.get("sslmode") == "verify-full":

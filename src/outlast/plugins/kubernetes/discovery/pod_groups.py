@@ -18,6 +18,7 @@ from outlast.plugins.kubernetes.operators.crunchy import Crunchy
 from outlast.plugins.kubernetes.operators.patroni import PlainPatroni, SelectedPods
 from outlast.plugins.kubernetes.operators.zalando import Zalando
 from outlast.plugins.kubernetes.pod import Pod
+from outlast.plugins.kubernetes.relay_manifest import RELAY_LABEL
 from outlast.plugins.kubernetes.variables import readable
 
 KINDS: Final[Sequence[ClusterKind]] = (CloudNativePG(), Crunchy(), Zalando(), PlainPatroni())
@@ -59,7 +60,7 @@ async def _lasting_pods(kubectl: Kubectl, selector: str) -> list[Pod]:
         for pod in pods
         if pod.phase not in ("Succeeded", "Failed")
         and owner_of(pod)[0] != "Job"
-        and not any(label.startswith("outlast") for label in pod.labels)
+        and RELAY_LABEL not in pod.labels
     ]
 
 
