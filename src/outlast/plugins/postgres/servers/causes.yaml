@@ -311,7 +311,7 @@ rules:
     quote: &takeover
       - {log: fault, node: subject, match: '.'}
       - {log: postgresql, node: other, match: 'selected new timeline ID'}
-    remedy: Turn on synchronous replication (sync=on, or sync=strict to never fall back to asynchronous commits).
+    remedy: Turn on synchronous replication (in a lab, sync=on, or sync=strict to never fall back to asynchronous commits).
     permanent: true
 
   - id: asynchronous-commit
