@@ -42,6 +42,7 @@ SIGNS = {
 
 @pytest.fixture(autouse=True)
 def _attached(database: Database, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("KUBECONFIG", str(database.api.admin))
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path / "state"))
     attach(database)
