@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import json
 import os
+import signal
 import struct
 from pathlib import Path
 from typing import Any
@@ -80,6 +81,23 @@ def new_link(container: str = "") -> link.RelayLink:
 async def test_a_name_never_reaches_kubectl_as_an_option(api: Path) -> None:
     assert await KUBECTL.find("endpoints", "--selector=scope-config") is None
     assert (api / "calls").read_text() == ""
+
+
+async def test_a_call_that_is_cancelled_while_it_starts_ends_with_its_children(
+    api: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    spawn, processes = asyncio.create_subprocess_exec, []
+
+    async def interrupted(*argv: str, **options: Any) -> asyncio.subprocess.Process:
+        starting.cancel()
+        processes.append(await spawn(*argv, **options))
+        return processes[0]
+
+    monkeypatch.setattr(asyncio, "create_subprocess_exec", interrupted)
+    starting = asyncio.create_task(KUBECTL.start("watch=1", under=("sh", "-c", '"$@" & wait', "sh")))
+    await asyncio.wait([starting])
+    assert starting.cancelled()
+    assert [process.returncode for process in processes] == [-signal.SIGKILL]
 
 
 async def test_a_users_pod_with_the_relays_label_is_not_a_leftover(api: Path) -> None:

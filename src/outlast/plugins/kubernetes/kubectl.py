@@ -112,8 +112,8 @@ class Kubectl:
         under: a program that runs the call.
         """
         pipe = asyncio.subprocess.PIPE
-        try:
-            return await asyncio.create_subprocess_exec(
+        starting = asyncio.create_task(
+            asyncio.create_subprocess_exec(
                 *under,
                 *self.argv(*arguments),
                 stdin=pipe,
@@ -122,6 +122,14 @@ class Kubectl:
                 start_new_session=True,
                 limit=1 << 24,
             )
+        )
+        try:
+            return await asyncio.shield(starting)
+        except asyncio.CancelledError:
+            # asyncio would kill only the first process, and then wait for ever for the pipes that its children hold.
+            with contextlib.suppress(OSError):
+                await stop(await starting)
+            raise
         except OSError as error:
             raise KubectlError(
                 KubectlFailure.NO_KUBECTL,
