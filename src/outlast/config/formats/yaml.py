@@ -48,7 +48,7 @@ _FLOAT = re.compile(
 
 def parse_yaml(text: str, *, tags: bool = False) -> tuple[object, Lines]:
     """Return the value of a YAML document and the lines of its keys; None for an empty document. tags: pass over them
-    instead of refusing them; a tagged scalar is text.
+    instead of refusing them; a tagged scalar is text. Such files are for YAML 1.1 programs, so 0600 is octal.
 
     Raises ReadError for anything that is not one YAML 1.2 document.
     """
@@ -100,7 +100,7 @@ class _Builder:
             raise ReadError(f"is nested deeper than {DEPTH_MAX} levels", _line(event))
         value: object
         if isinstance(event, ScalarEvent):
-            value = _scalar(event)
+            value = _scalar(event, octal=self._tags)
         elif isinstance(event, MappingStartEvent):
             value = self._mapping(path)
         else:
@@ -175,7 +175,7 @@ def _line(event: Event) -> int:
     return int(event.start_mark.line) + 1
 
 
-def _scalar(event: ScalarEvent) -> object:
+def _scalar(event: ScalarEvent, *, octal: bool) -> object:
     """Return the value of a scalar: text when it is quoted or a block, else what the core schema says."""
     text: str = event.value
     plain = event.implicit[0]
@@ -188,6 +188,8 @@ def _scalar(event: ScalarEvent) -> object:
     if _INT.fullmatch(text):
         if len(text) > INT_DIGITS_MAX:
             raise ReadError(TOO_LARGE, _line(event))
+        if octal and re.fullmatch("0[0-7]+", text):
+            return int(text, 8)
         return int(text, 0) if text[:2] in ("0o", "0x") else int(text)
     if _FLOAT.fullmatch(text):
         return float(text.lower().replace(".inf", "inf").replace(".nan", "nan"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from typing import Final
 
 from outlast.config.importers.base import At, Source
@@ -14,6 +15,7 @@ IMPORTERS: Final[Registry[Importer]] = Registry("importers", Importer)
 
 _WORKLOAD: Final = re.compile(r"""^[ \t-]*kind:[ \t]*["']?(StatefulSet|Deployment|DaemonSet|Pod)\b""", re.M)
 _KIND: Final = re.compile(r"""^kind:[ \t]*["']?(\w{1,63})""", re.M)
+_BLOCK_TEXT: Final = re.compile(r"^( *)(\w[^\n:]*: +[|>][-+]?[ \t\r]*\n)(?:\1 .*\n?|[ \t\r]*\n)*", re.M)
 _FROM_A_POD: Final = (
     "copy the manager's configuration out of a running pod (kubectl exec POD -- cat FILE) "
     "and import that, with --nodes for the number of replicas"
@@ -29,7 +31,10 @@ def importer_of(source: Source, format_: str | None) -> Importer:
     """Return a file's importer. format_: the kind that the user named. Raises ConfigError for an unknown kind."""
     if format_ is not None:
         return IMPORTERS[format_]
-    importer = next((candidate for candidate in by_rank() if _fits(candidate, source)), None)
+    kinds = _KIND.findall(source.text) if re.search(r"^apiVersion:", source.text, re.M) else []
+    # A manifest is not of the kind of the files that it embeds.
+    outer = replace(source, text=_BLOCK_TEXT.sub(r"\1\2", source.text)) if kinds else source
+    importer = next((candidate for candidate in by_rank() if _fits(candidate, outer)), None)
     if importer is None:
         if re.search(r"^(system|nodes)\s*:", source.text, re.M):
             raise At(source.file, None, "").error(
@@ -41,7 +46,7 @@ def importer_of(source: Source, format_: str | None) -> Importer:
                 "and Helm values can",
                 hint=_FROM_A_POD,
             )
-        if re.search(r"^apiVersion:", source.text, re.M) and (kinds := _KIND.findall(source.text)):
+        if kinds:
             raise At(source.file, None, "").error(
                 f"has no Kubernetes resource that Outlast can import, only {', '.join(dict.fromkeys(kinds[:20]))}",
                 hint=_FROM_A_POD,
@@ -49,6 +54,11 @@ def importer_of(source: Source, format_: str | None) -> Importer:
         if source.file.endswith((".yaml", ".yml")):
             for part in source.documents():
                 part.yaml()  # a syntax error may be why no importer knows the file
+            if "values" in source.name:
+                raise At(source.file, None, "").error(
+                    "has the values of a Helm chart that Outlast does not recognise",
+                    hint=f"import the output of helm template if the chart is for an operator; or else {_FROM_A_POD}",
+                )
         raise At(source.file, None, "").error(
             "is not a kind of file that Outlast recognises",
             hint=f"name its kind with --format: {', '.join(known.name for known in by_rank())}",

@@ -12,6 +12,7 @@ PLUGIN = Plugin(
         "pigsty": ".importers.pigsty:PigstyImporter",
         "operator": ".importers.operator:OperatorImporter",
         "helm-cloudnative-pg": ".importers.cloudnative:CHART",
+        "helm-pgo": ".importers.pgo_values:CHART",
         "autobase": ".importers.inventory:InventoryImporter",
     },
     containers={"patroni": ".importers.containers:PatroniContainers"},

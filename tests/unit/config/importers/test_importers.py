@@ -32,6 +32,7 @@ SETS: Mapping[str, tuple[str, ...]] = {
     "pigsty": ("pigsty.yml",),
     "operator": ("operator.yaml",),
     "helm-cloudnative-pg": ("helm/cloudnative-pg.yaml",),
+    "helm-pgo": ("helm/pgo.yaml",),
     "helm-postgresql-ha": ("helm/postgresql-ha.yaml",),
     "helm-postgresql": ("helm/postgresql.yaml",),
 }

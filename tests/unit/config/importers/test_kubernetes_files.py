@@ -228,3 +228,40 @@ def test_values_are_found_inside_a_parent_chart_and_a_release(text: str) -> None
 def test_another_chart_or_a_bad_value_is_refused(text: str, words: str) -> None:
     with pytest.raises(ConfigError, match=words):
         imported(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "nodes", "is_pooled"),
+    [
+        ("instanceReplicas: 2", 2, False),
+        ("instanceReplicas: 4\npgBouncerReplicas: 1", 4, True),
+        ("instanceReplicas: 2\npgBouncerConfig: {replicas: 2}", 2, True),
+        ("instances: [{replicas: 3}, {name: more}]\ninstanceReplicas: 2", 4, False),
+        ("crVersion: 2.6.0", 3, True),
+        ("crVersion: 2.6.0\ninstances: [{replicas: 2}]\nproxy: {pgBouncer: {replicas: 0}}", 2, False),
+    ],
+)
+def test_values_of_crunchys_and_perconas_charts(text: str, nodes: int, is_pooled: bool) -> None:
+    patroni = "patroni: {leaderLeaseDurationSeconds: 40, dynamicConfiguration: {synchronous_mode: true}}"
+    spec = imported(f"postgresVersion: 16\n{patroni}\n{text}").spec
+    assert (spec.system, spec.sync, spec.version, spec.patroni["ttl"]) == ("patroni", "on", 16, 40)
+    assert (len(spec.nodes), any(one.kind == "pgbouncer" for one in spec.services)) == (nodes, is_pooled)
+
+
+def test_a_section_of_crunchys_values_has_the_name_that_it_states() -> None:
+    found = imported("db: {name: shop, instanceSize: 5Gi, config: {parameters: {work_mem: 8MB}}}")
+    assert found.spec.name == "shop"
+    assert "has one server" in warnings(found)
+    assert "does not pass these on" in warnings(found)
+
+
+def test_values_of_an_unknown_chart_are_refused_as_such() -> None:
+    Path("values.yaml").write_text("postgresVersion: 16\ninstances: {name: ha, replicas: 3}")
+    with pytest.raises(ConfigError, match="values of a Helm chart"):
+        import_files(["values.yaml"], ThisMachine())
+
+
+@pytest.mark.parametrize("line", ["backend_hostname0 = 'db'", "listen postgres", "[pgbouncer]"])
+def test_a_config_map_is_not_taken_for_the_file_in_it(line: str) -> None:
+    with pytest.raises(ConfigError, match="only ConfigMap"):
+        imported(f"apiVersion: v1\nkind: ConfigMap\ndata:\n  own.conf: |-\n    # ours\n\n    {line}\n")

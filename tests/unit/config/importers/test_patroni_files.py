@@ -169,3 +169,8 @@ def test_spilo_s_default_for_pg_rewind_outranks_patroni_s(tmp_path: Path) -> Non
     variables = "{SCOPE: shop, SPILO_CONFIGURATION: 'bootstrap: {dcs: {ttl: 40}}'}"
     spec = read(tmp_path, f"services:\n  db: {{image: zalando/spilo-16, environment: {variables}}}\n").spec
     assert (spec.patroni["ttl"], spec.patroni["postgresql"]) == (40, {"use_pg_rewind": True})
+
+
+def test_a_number_with_a_leading_zero_is_octal_as_in_patroni(tmp_path: Path) -> None:
+    found = read(tmp_path, node(local="parameters: {log_file_mode: 0640}"))
+    assert str(found.spec.postgresql.parameters["log_file_mode"]) == str(0o640)

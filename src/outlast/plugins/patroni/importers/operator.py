@@ -48,7 +48,7 @@ _ZALANDO_KEYS: Final = (
 """All that Zalando's operator passes on to Patroni."""
 _SPILO_LAG_BYTES: Final = 33554432
 _CRUNCHY_TIMING: Final = {"ttl": ("leaderLeaseDurationSeconds", 30), "loop_wait": ("syncPeriodSeconds", 10)}
-_DYNAMIC: Final = ("spec", "patroni", "dynamicConfiguration")
+_DYNAMIC: Final = ("patroni", "dynamicConfiguration")
 
 
 class OperatorImporter:
@@ -109,7 +109,7 @@ def _took_pooler(resource: Resource, cluster: Resource | None, draft: Draft) -> 
 
 def _take_cluster(resource: Resource, draft: Draft) -> None:
     kind, name = resource.text("kind"), resource.text("metadata", "name")
-    prepare = _as_crunchy_runs_it if kind in _CRUNCHY else _as_zalando_runs_it
+    prepare = as_crunchy_runs_it if kind in _CRUNCHY else _as_zalando_runs_it
     walk = Walk(resource.document if kind == "Cluster" else prepare(resource, draft), draft, resource.file)
     walk.get("apiVersion"), walk.get("kind"), walk.get("metadata", "name")
     if cluster_name(name):
@@ -117,15 +117,18 @@ def _take_cluster(resource: Resource, draft: Draft) -> None:
     if kind == "Cluster":
         cloudnative.take_cluster(walk, name)
     else:
-        draft.claim("patroni", 9, walk.at("kind"))
-        draft.change(
-            walk.at("kind"), "etcd replaces Kubernetes as Patroni's store; the operator is not tested"
-        )
-        draft.default(("sync",), "off", "the operator's default")
-        draft.default(("checksums",), True, "the operator's default")
-        draft.default(("patroni", "postgresql", "use_pg_rewind"), True, "the operator's default")
+        take_operator(draft, walk.at("kind"))
         (_crunchy if kind in _CRUNCHY else _zalando)(walk, name)
     walk.rest(KUBERNETES_ONLY)
+
+
+def take_operator(draft: Draft, at: At) -> None:
+    """Take Patroni as the manager, with the defaults that all its operators share."""
+    draft.claim("patroni", 9, at)
+    draft.change(at, "etcd replaces Kubernetes as Patroni's store; the operator is not tested")
+    draft.default(("sync",), "off", "the operator's default")
+    draft.default(("checksums",), True, "the operator's default")
+    draft.default(("patroni", "postgresql", "use_pg_rewind"), True, "the operator's default")
 
 
 def _without(document: Document, path: tuple[str, ...], keys: Collection[str]) -> Document:
@@ -172,7 +175,7 @@ def _zalando(walk: Walk, name: str) -> None:
         take_owner(draft, walk.at("spec", "users", user), user)
     pooled = flag(walk, "spec", "enableConnectionPooler")
     if pooled or (pooled is None and walk.get_unseen("spec", "connectionPooler") is not None):
-        _take_pooler(
+        take_pooler(
             walk, walk.at("spec", "enableConnectionPooler"), "transaction", "spec", "connectionPooler", "mode"
         )
     if walk.get("spec", "standby"):
@@ -182,53 +185,70 @@ def _zalando(walk: Walk, name: str) -> None:
             draft.warn(walk.at(*path), f"{shown(variable)} was not read, and may change Patroni's settings")
 
 
-def _as_crunchy_runs_it(resource: Resource, draft: Draft) -> Document:
+def as_crunchy_runs_it(resource: Resource, draft: Draft, root: tuple[str, ...] = ("spec",)) -> Document:
     """Put into ``dynamicConfiguration`` what the operator overrides there, and drop what ``spec.config`` does."""
     walk, document = Walk(resource.document, draft, resource.file), resource.document
+    section = (*root, *_DYNAMIC)
     for key, (own_key, default) in _CRUNCHY_TIMING.items():
-        own, given = whole_number(walk, "spec", "patroni", own_key), walk.get(*_DYNAMIC, key)
+        own, given = whole_number(walk, *root, "patroni", own_key), walk.get(*section, key)
         if given is not None and given != (own or default):
             draft.warn(
-                walk.at(*_DYNAMIC, key),
+                walk.at(*section, key),
                 f"the operator replaces this setting with {own_key}, which is {own or default}",
             )
         if own or given is not None:
-            place = document.place(("spec", "patroni", own_key) if own else (*_DYNAMIC, key))
-            document = document.with_value((*_DYNAMIC, key), own or default, place)
-    document = _without(document, (*_DYNAMIC, "postgresql"), ("use_pg_rewind",))
+            place = document.place((*root, "patroni", own_key) if own else (*section, key))
+            document = document.with_value((*section, key), own or default, place)
+    document = _without(document, (*section, "postgresql"), ("use_pg_rewind",))
     return _without(
-        document, (*_DYNAMIC, "postgresql", "parameters"), walk.mapping("spec", "config", "parameters")
+        document, (*section, "postgresql", "parameters"), walk.mapping(*root, "config", "parameters")
     )
 
 
 def _crunchy(walk: Walk, name: str) -> None:
-    draft, sets = walk.draft, range(len(walk.items("spec", "instances")))
-    counts = [whole_number(walk, "spec", "instances", index, "replicas") for index in sets]
+    take_instances(walk, name, "spec")
+    take_crunchy_settings(walk, "spec")
+    shared_section(walk, "spec", "config")
+
+
+def take_instances(walk: Walk, name: str, *root: str) -> None:
+    """Take the pods of all of Crunchy's instance sets."""
+    draft, sets = walk.draft, range(len(walk.items(*root, "instances")))
+    counts = [whole_number(walk, *root, "instances", index, "replicas") for index in sets]
     if not counts and not draft.nodes and draft.options.nodes is None:
-        raise walk.at("spec").error("has no instances", hint="--nodes sets the number")
+        raise walk.at(*root).error("has no instances", hint="--nodes sets the number")
     if counts:
-        take_pods(draft, walk.at("spec", "instances"), name, sum(1 if n is None else n for n in counts))
-    _take_major(walk, "spec", "postgresVersion")
+        take_pods(draft, walk.at(*root, "instances"), name, sum(1 if n is None else n for n in counts))
+
+
+def take_crunchy_settings(walk: Walk, *root: str) -> None:
+    """Take what a PostgresCluster's spec and a chart's values have in common."""
+    draft = walk.draft
+    _take_major(walk, *root, "postgresVersion")
     for own_key, _ in _CRUNCHY_TIMING.values():
-        walk.get("spec", "patroni", own_key)
+        walk.get(*root, "patroni", own_key)
     draft.default(("patroni", "postgresql", "use_slots"), False, "the operator's default")
     draft.default(("postgresql", "parameters", "wal_level"), "logical", "the operator's default")
-    dynamic(walk, *_DYNAMIC)
-    shared_section(walk, "spec", "config")
-    for index, _ in enumerate(walk.items("spec", "users")):
-        take_owner(draft, walk.at("spec", "users", index), walk.text("spec", "users", index, "name"))
+    dynamic(walk, *root, *_DYNAMIC)
+    for index, _ in enumerate(walk.items(*root, "users")):
+        take_owner(draft, walk.at(*root, "users", index), walk.text(*root, "users", index, "name"))
         if ("database",) not in draft.settings and (
-            databases := walk.items("spec", "users", index, "databases")
+            databases := walk.items(*root, "users", index, "databases")
         ):
-            draft.take(walk.at("spec", "users", index, "databases"), ("database",), databases[0])
-    path = ("spec", "proxy", "pgBouncer")
+            draft.take(walk.at(*root, "users", index, "databases"), ("database",), databases[0])
+    take_crunchy_pooler(walk, *root, "proxy", "pgBouncer")
+    if walk.mapping(*root, "standby") and flag(walk, *root, "standby", "enabled") is not False:
+        warn_of_replica(draft, walk.at(*root, "standby"))
+
+
+def take_crunchy_pooler(walk: Walk, *path: str) -> None:
+    """Take a section for Crunchy's PgBouncer, if it runs one."""
+    draft = walk.draft
     if walk.get_unseen(*path) is not None and whole_number(walk, *path, "replicas") != 0:
-        _take_pooler(walk, walk.at(*path), "session", *path, "config", "global", "pool_mode")
+        take_pooler(walk, walk.at(*path), "session", *path, "config", "global", "pool_mode")
         for key in (key for key in walk.mapping(*path, "config", "global") if key != "pool_mode"):
             setting = (*path, "config", "global", key)
             draft.take(walk.at(*setting), ("pgbouncer", key), walk.text(*setting))
-    if walk.mapping("spec", "standby") and flag(walk, "spec", "standby", "enabled") is not False:
-        warn_of_replica(draft, walk.at("spec", "standby"))
 
 
 def _take_major(walk: Walk, *path: str) -> None:
@@ -238,7 +258,8 @@ def _take_major(walk: Walk, *path: str) -> None:
         walk.draft.unknown(Fact.VERSION, "the manifest names none")
 
 
-def _take_pooler(walk: Walk, at: At, default_mode: str, *mode_path: str) -> None:
+def take_pooler(walk: Walk, at: At, default_mode: str, *mode_path: str) -> None:
+    """Add a PgBouncer. mode_path: where its pool mode may be stated."""
     draft = walk.draft
     draft.service("haproxy", "haproxy", at)
     draft.service("pgbouncer", "pgbouncer", at)

@@ -12,7 +12,7 @@ from outlast.config.document import Document
 from outlast.config.importers.base import At, Source
 from outlast.errors import ConfigError
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name
-from outlast.plugins.postgres.importers.kubernetes import KUBERNETES_ONLY, lookup, subdocument
+from outlast.plugins.postgres.importers.kubernetes import KUBERNETES_ONLY, Resource, lookup, subdocument
 from outlast.plugins.postgres.importers.walk import Walk, switch
 
 Values = Mapping[str, JsonValue]
@@ -49,12 +49,14 @@ class ChartImporter:
         rank: As any importer's.
         matches: Returns whether values are this chart's. It also gets the chart's or the section's name, or "".
         take: Puts the values into a draft. It also gets the cluster's name, or "".
+        prepare: Rewrites the values first, as the chart or its operator does.
     """
 
     name: str
     rank: int
     matches: Callable[[Values, str], bool]
     take: Callable[[Walk, str], None]
+    prepare: Callable[[Resource, Draft], Document] = lambda resource, _: resource.document
 
     def fits(self, source: Source) -> bool:
         """It has this chart's values."""
@@ -74,7 +76,7 @@ class ChartImporter:
         }
         places = {name: At(source.file, one.values.place(()).line, "") for name, one in by_name.items()}
         release = by_name[draft.select(places)]
-        walk = Walk(release.values, draft, source.file)
+        walk = Walk(self.prepare(Resource(release.values, source.file), draft), draft, source.file)
         name = cluster_name(walk.text("fullnameOverride")) or cluster_name(release.name)
         if name:
             draft.take(walk.at("fullnameOverride"), ("name",), name)

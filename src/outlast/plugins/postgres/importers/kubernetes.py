@@ -15,7 +15,12 @@ from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, Source
 from outlast.plugins.postgres.importers.draft import Draft, cluster_name
 from outlast.plugins.postgres.importers.evidence import Fact
-from outlast.plugins.postgres.importers.postgres import note_unfilled_version, take_version, why_no_user
+from outlast.plugins.postgres.importers.postgres import (
+    note_unfilled_version,
+    take_version,
+    warn_of_one_server,
+    why_no_user,
+)
 from outlast.plugins.postgres.importers.walk import Walk, switch
 
 KUBERNETES_ONLY: Final = "for Kubernetes only"
@@ -101,10 +106,8 @@ def take_pods(draft: Draft, at: At, prefix: str, count: int, *, first: int = 0) 
                 f"must be a number of nodes from 1 to {NODES_MAX}, got {count}", hint="--nodes sets another"
             )
         count = draft.options.nodes
-    if count == 1 and draft.options.nodes is None:
-        draft.warn(
-            at, "your cluster has one server and cannot fail over; the lab adds standbys unless --nodes 1"
-        )
+    if count == 1:
+        warn_of_one_server(draft, at)
     known = [node for node in draft.nodes if node.at.key == at.key]
     if known and len(known) != count and draft.options.nodes is None:
         raise at.error(

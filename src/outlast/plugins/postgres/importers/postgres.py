@@ -93,6 +93,14 @@ def take_parameters(
             draft.take(at, ("postgresql", "parameters", to), own, why=why, precedence=precedence)
 
 
+def warn_of_one_server(draft: Draft, at: At) -> None:
+    """Warn that the lab has standbys which the user's cluster lacks."""
+    if draft.options.nodes is None:
+        draft.warn(
+            at, "your cluster has one server and cannot fail over; the lab adds standbys unless --nodes 1"
+        )
+
+
 def _why_not(name: str, value: JsonValue, archives_nowhere: bool) -> str:
     """Return why a parameter has no place in a lab, "" when it has."""
     if name in _LEFT:

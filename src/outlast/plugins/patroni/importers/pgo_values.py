@@ -1,0 +1,75 @@
+"""Values of Crunchy's chart postgrescluster and Percona's pg-db, which both render a manifest for PGO.
+
+Source: the templates of the two charts.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast.config.document import Document
+from outlast.plugins.patroni.importers import operator
+from outlast.plugins.postgres.importers.draft import Draft, cluster_name
+from outlast.plugins.postgres.importers.evidence import Fact, Precedence
+from outlast.plugins.postgres.importers.helm import CHART_DEFAULT, ChartImporter, Values
+from outlast.plugins.postgres.importers.kubernetes import Resource, lookup, take_pods, whole_number
+from outlast.plugins.postgres.importers.walk import Walk
+
+_CRUNCHY_KEYS: Final = {
+    "instanceReplicas",
+    "instanceSize",
+    "pgBouncerReplicas",
+    "pgBouncerConfig",
+    "pgBackRestConfig",
+}
+_PERCONA_KEYS: Final = {"crVersion", "pmm", "proxy", "backups"}
+_PERCONA_NODES: Final = 3
+
+
+def _matches(values: Values, chart: str) -> bool:
+    """Other charts wrap the operator too, with keys of their own, so a version alone is not enough."""
+    instances = values.get("instances")
+    if not isinstance(instances, list | None):
+        return False
+    has_sets = any(lookup(one, "dataVolumeClaimSpec") for one in instances or ())
+    if has_sets or chart in ("postgrescluster", "pg-db") or values.keys() & _CRUNCHY_KEYS:
+        return True
+    is_minimal = values.keys() <= {"postgresVersion", "apiVersion", "name", "patroni", "users"}
+    return "postgresVersion" in values and bool(instances or is_minimal or "crVersion" in values)
+
+
+def _prepare(resource: Resource, draft: Draft) -> Document:
+    """Drop the parameters under ``config``, which neither chart passes on, and do what the operator does."""
+    document = resource.document
+    if lookup(document.data, "config", "parameters"):
+        at = Walk(document, draft, resource.file).at("config", "parameters")
+        draft.warn(
+            at, "the chart does not pass these on, so they are not applied; if yours does, import its output"
+        )
+        document = document.with_value(
+            ("config", "parameters"), None, document.place(("config", "parameters"))
+        )
+    return operator.as_crunchy_runs_it(Resource(document, resource.file), draft, ())
+
+
+def _take(walk: Walk, name: str) -> None:
+    draft = walk.draft
+    if not walk.text("fullnameOverride") and (own := cluster_name(walk.text("name"))):
+        draft.take(walk.at("name"), ("name",), name := own, precedence=Precedence.OVERRIDE)
+    is_percona = any(walk.get_unseen(key) is not None for key in _PERCONA_KEYS)
+    operator.take_operator(draft, walk.at("postgresVersion"))
+    if walk.items("instances"):
+        operator.take_instances(walk, name)
+    elif count := whole_number(walk, "instanceReplicas"):
+        take_pods(draft, walk.at("instanceReplicas"), name, count)
+    else:
+        take_pods(draft, walk.at("instances"), name, _PERCONA_NODES if is_percona else 1)
+        draft.assume(Fact.NODES, CHART_DEFAULT)
+    operator.take_crunchy_settings(walk)
+    if walk.mapping("pgBouncerConfig"):
+        operator.take_crunchy_pooler(walk, "pgBouncerConfig")
+    elif whole_number(walk, "pgBouncerReplicas") or (is_percona and not walk.mapping("proxy", "pgBouncer")):
+        operator.take_pooler(walk, walk.at("pgBouncerReplicas"), "session", "pgBouncerConfig", "pool_mode")
+
+
+CHART: Final = ChartImporter("helm-pgo", 34, _matches, _take, _prepare)
