@@ -11,11 +11,13 @@ from typing import Final, NamedTuple
 
 from outlast.config.importers.base import At
 from outlast.plugins.compose.importer.container import Container
+from outlast.plugins.compose.importer.long_form import as_mapping
 from outlast.plugins.compose.importer.purpose import SERVER, purpose_of
 from outlast.plugins.compose.importer.readers import CONTAINER_READERS, ContainerCluster, ContainerRole
 from outlast.plugins.compose.importer.server_settings import take_server_settings
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.postgres import warn_of_one_server
 
 _COPY: Final = re.compile(r"pg_basebackup(?:\\\n|.)*|primary_conninfo.*")
 _MODE: Final = re.compile(r"\w*(?:REPLICATION_(?:MODE|ROLE)|PG_MODE|ROLE|NODE_TYPE)")
@@ -106,18 +108,24 @@ class StreamingContainers:
                 f"nothing shows replication between the replicas of {primary.name}; in the lab they are one cluster",
             )
         if "pgpool" not in cluster.others and draft.system == "streaming":
-            _note_manager(cluster, draft)
+            is_shown = any(link and not link.is_guess for link in links.values())
+            _note_manager(cluster, draft, shows_replication=is_shown)
+        if len(draft.nodes) == 1 and not links[primary]:
+            warn_of_one_server(draft, primary.at)
         take_server_settings(cluster, draft)
 
 
-def _note_manager(cluster: ContainerCluster, draft: Draft) -> None:
-    """Assume that there is no manager, unless a server uses the kind of store in which managers elect a leader."""
+def _note_manager(cluster: ContainerCluster, draft: Draft, *, shows_replication: bool) -> None:
+    """Assume that there is no manager, unless a server uses a store for elections or its Dockerfile may hide one."""
     stores = [store for kind in ("etcd", "consul", "zookeeper") for store in cluster.others.get(kind, ())]
     for container in cluster.nodes:
         for value in container.env.values():
             if store := next((store for store in stores if store.is_named_in(value)), None):
                 draft.unknown(Fact.MANAGER, f"an unknown program uses {store.name}", value.at)
                 return
+        if container.build and container.stage is None and not shows_replication:
+            draft.unknown(Fact.MANAGER, "it may be in a Dockerfile that is missing", container.place("build"))
+            return
     draft.assume(Fact.MANAGER, "no container shows a failover manager", cluster.primary.at)
 
 
@@ -144,8 +152,22 @@ def _possible_hosts(copy: re.Match[str]) -> str:
     return " ".join(f"host={value}" for value in values)
 
 
+def _inline_copy(container: Container, others: Sequence[Container]) -> _Link | None:
+    """Return the link of a server named like a primary whose own command clones one that it waits for."""
+    waits_for = [other for other in others if other.name in as_mapping(container.service.get("depends_on"))]
+    for found in container.find_all(_COPY) if waits_for else ():
+        hosts = " ".join(re.findall(r"(?:-h\s*|host[= ])\S+", found.match[0]))
+        is_inline = found.at.file == container.at.file
+        for other in waits_for if is_inline and _PRIMARY_NAME.search(container.name) else ():
+            if other.is_named_in(hosts) and not other.find(_COPY):
+                return _Link(other, found.at)
+    return None
+
+
 def _direct_link(container: Container, project: Sequence[Container]) -> _Link | None:
     others = [other for other in project if other is not container]
+    if own := _inline_copy(container, others):
+        return own
     modes = [value for key, value in container.env.items() if _MODE.fullmatch(key)]
     if any(_PRIMARY_NAME.fullmatch(mode) for mode in modes):
         return None
@@ -157,7 +179,7 @@ def _direct_link(container: Container, project: Sequence[Container]) -> _Link | 
         for other in others
         if other.volumes & container.volumes
         and not other.find(r"\bpostgres\s*$|exec\b")
-        and other.name in container.service.get("depends_on", ())
+        and other.name in as_mapping(container.service.get("depends_on"))
     ]
     copies = [found for source in (container, *helpers) for found in source.find_all(_COPY)]
     stated = [(found.match[0], found.at) for found in copies]
@@ -188,6 +210,9 @@ def _direct_link(container: Container, project: Sequence[Container]) -> _Link | 
         signs += [found.at for found in copies]
     elif not signs:
         return None
+    followers = [other for other in others if _PRIMARY_NAME.search(other.name)]
+    if not signs and any(_inline_copy(other, [container]) for other in followers):
+        return None  # the two have changed roles, but not names
     return _Link(_likely_primary(container, others), signs[0] if signs else container.at, is_guess=not signs)
 
 
@@ -208,7 +233,7 @@ def _likely_primary(standby: Container, others: Sequence[Container]) -> Containe
         and (other.keeps_data or other.repositories == standby.repositories)
     ]
     for candidates in (
-        [other for other in alike if other.name in standby.service.get("depends_on", ())],
+        [other for other in alike if other.name in as_mapping(standby.service.get("depends_on"))],
         [other for other in alike if _PRIMARY_NAME.search(other.name)],
         [other for other in alike if standby.name.startswith(other.name)],
         alike,

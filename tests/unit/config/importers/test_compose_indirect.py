@@ -111,3 +111,37 @@ def test_etcd_inside_each_node_gives_a_member_for_each(tmp_path: Path) -> None:
     found = project(tmp_path, f"{pair(service)}  db3: {service}\n", {"p.yml": PATRONI_YML})
     assert "with 3 etcd" in str(found.facts)
     assert "also run etcd" in warnings(found)
+
+
+def test_a_file_of_format_1_is_read_with_its_links_and_its_override(tmp_path: Path) -> None:
+    files = {
+        "docker-compose.yml": "two:\n  build: .\n  dockerfile: Own\n  links: ['one:source']\n"
+        "  environment: [REPLICATE_FROM=source]\none:\n  image: postgres:16\n",
+        "docker-compose.override.yml": "one:\n  command: postgres -c synchronous_standby_names=two\n",
+        "Own": "FROM postgres:16\n",
+    }
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    found = import_files([str(tmp_path / "docker-compose.yml")], Machine())
+    assert (names(found), primary(found), found.spec.sync) == (["two", "one"], "one", "strict")
+    assert "outside" not in warnings(found)
+
+
+def test_a_command_that_clones_a_server_outranks_the_names(tmp_path: Path) -> None:
+    follower = STANDBY.replace("two: {", "main: {depends_on: [replica], ").replace("-h one", "-h replica")
+    found = project(tmp_path, PRIMARY.replace("one", "replica") + follower)
+    assert (primary(found), found.fact("roles").evidence.basis, warnings(found)) == ("replica", "read", "")
+
+
+def test_a_missing_dockerfile_may_hide_a_manager(tmp_path: Path) -> None:
+    server = "{build: ., volumes: ['data:/var/lib/postgresql/data']}"
+    found = project(tmp_path, f"  pg-primary: {server}\n  pg-standby: {server}\n")
+    assert "the manager is unknown" in warnings(found)
+
+
+def test_a_lone_server_gets_standbys_with_a_warning(tmp_path: Path) -> None:
+    assert "has one server" in warnings(project(tmp_path, PRIMARY))
+
+
+def test_the_version_may_follow_a_distribution_in_the_tag(tmp_path: Path) -> None:
+    assert project(tmp_path, "  db: {image: 'crunchydata/crunchy-postgres:ubi8-15.2-0'}\n").spec.version == 15

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from outlast.config.importers.base import At, Source, is_secret, shown
+from outlast.errors import ConfigError
 from outlast.plugins.compose.importer.compose_environment import take_database, take_image_version
 from outlast.plugins.compose.importer.compose_files import LoadedProject, load_project
 from outlast.plugins.compose.importer.container import Container
@@ -20,6 +21,7 @@ from outlast.plugins.compose.importer.selection import Classified, classify, sel
 from outlast.plugins.compose.importer.services import SERVICES, take_node_ports, take_service
 from outlast.plugins.compose.importer.sync_mentions import warn_of_sync_mentions
 from outlast.plugins.compose.importer.variables import Text
+from outlast.plugins.compose.importer.version_1 import is_project
 from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_name, is_address, words_of
 from outlast.plugins.postgres.importers.evidence import Precedence
 
@@ -27,6 +29,10 @@ _LEFT_OUT: Final = {
     JOB: "a client of the cluster, not a server",
     OTHER: "a lab runs databases, their balancers and their monitoring only",
 }
+_TOP_LEVEL: Final = re.compile(
+    r"""^(["']?(services|include)["']?:|\{\s*"(services|version|name)":[\s\S]*"image")""", re.M
+)
+_INDENTED_KEY: Final = re.compile(r"^ +(image|build|extends|environment|command):", re.M)
 _NODE_VARIABLE: Final = re.compile(
     r"PATRONI_NAME|(REPMGR|PG_AUTOCTL)_NODE_NAME|(POSTGRES(QL)?|PG)_REPLICATION_(MODE|ROLE)"
 )
@@ -39,15 +45,13 @@ class ComposeImporter:
     rank = 20
 
     def fits(self, source: Source) -> bool:
-        """It has services, or includes files, at the top."""
-        return (
-            re.search(
-                r"""^(["']?(services|include)["']?:|\{\s*"(services|version|name)":[\s\S]*"image")""",
-                source.text,
-                re.M,
-            )
-            is not None
-        )
+        """It has services, or includes files, at the top; or it is a file of format 1."""
+        if _TOP_LEVEL.search(source.text):
+            return True
+        try:
+            return bool(_INDENTED_KEY.search(source.text)) and is_project(source.yaml().data)
+        except ConfigError:
+            return False
 
     def read(self, source: Source, draft: Draft) -> None:
         """Read a project of one file, and of the override file beside it."""

@@ -18,7 +18,7 @@ from outlast.plugins.postgres.importers.postgres import note_unfilled_version, t
 
 _NUMBER: Final = r"(9\.\d|[12]\d(?:\.\d{1,2})?)(?!\d)"
 _TAG: Final = re.compile(
-    rf"(?:spilo-(?:cdp-)?|(?<![a-z])pg-?|(?:postgres|postgis|pgsql|percona)[\w-]*:|postgres(?:ql)?-?){_NUMBER}"
+    rf"(?:spilo-(?:cdp-)?|(?<![a-z])pg-?|(?:postgres|postgis|pgsql|percona)[\w-]*:(?:(?:ubi|centos)\d+-)?|postgres(?:ql)?-?){_NUMBER}"
 )
 _PACKAGE: Final = re.compile(rf"\bpostgresql-?{_NUMBER}")
 _PGPOOL: Final[Mapping[str, str]] = {

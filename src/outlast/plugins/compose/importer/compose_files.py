@@ -22,6 +22,7 @@ from outlast.config.document import dotted
 from outlast.config.importers.base import At, Source
 from outlast.plugins.compose.importer.long_form import Replaced, Tree, as_list, as_mapping, long_form
 from outlast.plugins.compose.importer.variables import Text, interpolate, read_env_file
+from outlast.plugins.compose.importer.version_1 import upgraded
 
 FILES_MAX: Final = 200
 """Files that a project may load, repeats included, and the length of a chain of ``extends``."""
@@ -111,7 +112,7 @@ class _Loader:
             raise At(source.file, None, "").error(f"the project loads more than {FILES_MAX} files")
         source.yaml()  # refuses bad syntax, and bounds what aliases unfold to
         tree = _value(YAML(typ="safe", pure=True).compose(source.text), source.file, (), variables)
-        return long_form(tree.value if isinstance(tree, Replaced) else tree, folder, variables)
+        return long_form(upgraded(tree.value if isinstance(tree, Replaced) else tree), folder, variables)
 
     def _source(self, path: Text, folder: Path) -> Source | None:
         if os.path.isfile(folder / path):

@@ -133,6 +133,9 @@ class Container:
         hosts = [self.name, self.text("hostname"), self.text("container_name")]
         for network in map(as_mapping, as_mapping(self.service.get("networks")).values()):
             hosts += [network.get("ipv4_address"), *as_list(network.get("aliases"))]
+        for other in map(as_mapping, self.project.model["services"].values()):
+            links = [str(link).partition(":") for link in as_list(other.get("links"))]
+            hosts += [Text(alias, self.at) for name, _, alias in links if name == self.name]
         return {str(host) for host in hosts if host}
 
     def is_named_in(self, text: str) -> bool:
