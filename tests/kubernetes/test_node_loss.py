@@ -62,6 +62,6 @@ def test_a_synchronous_cluster_loses_nothing_with_the_node_of_its_primary(
     assert done.out and "checks" in done.json, done
     assert_sound(done.json["checks"])
     verdicts = {check["name"]: check["verdict"] for check in done.json["checks"]}
-    assert verdicts["acked_lost"] == verdicts["replicas_equal"] == "pass"
+    assert verdicts["lost_writes"] == verdicts["replicas_equal"] == "pass"
     assert database.primary() != primary
     assert database.pods()[primary]["status"]["podIP"] != old_address
