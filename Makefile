@@ -79,11 +79,11 @@ test: dev ## tests without a lab, and smoke drills on real clusters; needs neith
 test-all: lint test ## both of those, then every system, fault and runtime, packaging and the docs site
 	@failed=0; $(call with_labs,$(REST)); exit $$failed
 
-test-kubernetes: ## drills on a real three-node Kubernetes in namespaces of its own; as root
+test-kubernetes: ## drills on a real three-node Kubernetes in namespaces of its own; as root. ALL=1 adds the bad days
 	@[ "$$(id -u)" = 0 ] || { echo "test-kubernetes: Kubernetes nodes need root: sudo make test-kubernetes" >&2; exit 2; }
 	@$(MAKE) --no-print-directory dev kubernetes-programs
 	@sh tools/systems.sh --kubernetes
-	@$(PYTEST) --durations 10 tests/kubernetes
+	@$(PYTEST) --durations 10 $(if $(ALL),,-m "not slow") tests/kubernetes
 
 proof: dev ## what takes longer: drills of known verdict, 100,000 histories a model, 200 kills at random moments
 	@$(PYTEST) -m slow $(EVERY)

@@ -48,12 +48,13 @@ def _one_at_a_time() -> Iterator[None]:
 
 @pytest.fixture
 def database(
-    kubernetes_cluster: Cluster, monkeypatch: pytest.MonkeyPatch, _one_at_a_time: None
+    kubernetes_cluster: Cluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, _one_at_a_time: None
 ) -> Iterator[Database]:
     """Healthy, asynchronous Patroni, seen from outside the pod network by a user with only the role `edit`.
 
     The test itself runs in that network, so `program.outlast(...)` and `kubectl` need no prefix.
     """
+    monkeypatch.chdir(tmp_path)  # attach writes its file there
     database = Database(kubernetes_cluster)
     kubernetes_cluster.restore()
     database.restore()

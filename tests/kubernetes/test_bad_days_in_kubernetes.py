@@ -19,6 +19,8 @@ from kubernetes import images
 from outlast.history.store import load_run
 from outlast.pace import scaled
 
+pytestmark = pytest.mark.slow
+
 LATE_FAULT = """
 workload: {append: {clients: 2, rate: 50/s}}
 timeline: [{at: 6s, fault: pod_delete, on: one-standby, heal: 0s}]

@@ -38,6 +38,7 @@ def test_no_machine_has_a_route_out(database: Database) -> None:
         assert all(one.startswith(("10.200.0.", "10.244.")) for one in destinations), destinations
 
 
+@pytest.mark.slow
 def test_the_host_is_unchanged_after_the_owner_of_a_running_cluster_is_killed() -> None:
     name = f"killed-{os.getpid()}"
     before = host.snapshot(name)
@@ -56,6 +57,7 @@ def test_the_host_is_unchanged_after_the_owner_of_a_running_cluster_is_killed() 
     assert host.snapshot(name) == before
 
 
+@pytest.mark.slow
 def test_the_next_start_removes_a_cluster_whose_owner_and_watcher_were_killed() -> None:
     name = f"abandoned-{os.getpid()}"
     with subprocess.Popen([*lifetime.COMMAND, "start", name], stdout=subprocess.DEVNULL) as owner:

@@ -98,13 +98,15 @@ def test_only_an_asynchronous_primary_loses_writes_when_it_is_cut_off(
     assert attached.primary() != old
 
 
+@pytest.mark.slow
 def test_a_paused_postgres_gives_a_verdict(attached: Database) -> None:
-    run = drill("postgres-pause", heal="4s")
+    run = drill("primary-pause", heal="4s")
     assert "processes of postgres are stopped" in run["faults"][0]["evidence"]
     assert {check["name"]: check["verdict"] for check in run["checks"]}["lost_writes"] == "pass"
     assert run["verdict"] == "pass", run["checks"]
 
 
+@pytest.mark.slow
 def test_a_partition_follows_a_replaced_peer_and_ends_with_its_agent(attached: Database) -> None:
     target, peer = sorted(set(attached.pods()) - {attached.primary()})
 
@@ -125,6 +127,7 @@ def test_a_partition_follows_a_replaced_peer_and_ends_with_its_agent(attached: D
         assert connects(attached, target, new, 8008)
 
 
+@pytest.mark.slow
 def test_patroni_is_paused_below_process_1_and_goes_on_when_outlast_is_killed(attached: Database) -> None:
     target = min(set(attached.pods()) - {attached.primary()})
     stopped = "import glob; print(sum(') T ' in open(f).read() for f in glob.glob('/proc/[0-9]*/stat')))"
@@ -137,6 +140,7 @@ def test_patroni_is_paused_below_process_1_and_goes_on_when_outlast_is_killed(at
     assert containers(attached) == before
 
 
+@pytest.mark.slow
 def test_a_dry_run_and_a_refusal_add_no_container(
     attached: Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -146,7 +150,7 @@ def test_a_dry_run_and_a_refusal_add_no_container(
     label = "pod-security.kubernetes.io/enforce"
     attached.api.request("PATCH", namespace, {"metadata": {"labels": {label: "baseline"}}})
     try:
-        guarded = program.outlast("drill", "postgres-pause", "--lab", LAB)
+        guarded = program.outlast("drill", "primary-pause", "--lab", LAB)
     finally:
         attached.api.request("PATCH", namespace, {"metadata": {"labels": {label: None}}})
     assert "Pod Security" in " ".join(guarded.err.split())

@@ -93,6 +93,7 @@ def test_ten_kills_leave_nothing_without_a_later_command(database: Database, tmp
         assert traces.objects(database) + traces.in_pods(database) + traces.in_database(database) == [], fault
 
 
+@pytest.mark.slow
 def test_another_machine_removes_what_is_left_when_the_janitors_die_too(
     database: Database, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -71,6 +71,7 @@ def test_a_drain_needs_more_than_edit_and_ends_with_an_uncordon(
     assert database.primary() != primary
 
 
+@pytest.mark.slow
 def test_an_eviction_that_a_budget_refuses_is_invalid(database: Database) -> None:
     attach(database, "pod_evict")
     before = uids(database)
@@ -87,6 +88,7 @@ def test_an_eviction_that_a_budget_refuses_is_invalid(database: Database) -> Non
     assert uids(database) == before
 
 
+@pytest.mark.slow
 def test_a_pod_that_stays_pending_is_named_with_the_reason(database: Database) -> None:
     attach(database, "pod_delete")
     primary = str(database.primary())

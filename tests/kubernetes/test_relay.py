@@ -20,6 +20,8 @@ from outlast.clock import now_ns
 from outlast.clusters import lookup
 from outlast.plugins.kubernetes.cluster import KubernetesCluster
 
+pytestmark = pytest.mark.slow
+
 SCHEMAS = "SELECT count(*) FROM pg_namespace WHERE nspname = 'outlast_load'"
 CLIENTS = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'outlast_load'"
 

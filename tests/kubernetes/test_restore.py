@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
 from kubernetes.database import Database
 
 from kubernetes import images
+
+pytestmark = pytest.mark.slow
 
 
 def test_data_and_health_survive_new_pods_a_killed_node_and_a_killed_api_server(database: Database) -> None:

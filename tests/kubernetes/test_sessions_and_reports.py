@@ -127,6 +127,7 @@ def manager_pid(database: Database, pod: str) -> int:
     raise AssertionError(f"no Patroni runs in {pod}")
 
 
+@pytest.mark.slow
 def test_a_missing_service_and_denied_logs_are_noted(
     database: Database, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

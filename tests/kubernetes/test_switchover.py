@@ -96,6 +96,7 @@ def test_a_user_without_pg_monitor_gets_a_verdict_on_a_switchover(database: Data
 
 
 @pytest.mark.usefixtures("guarded_api")
+@pytest.mark.slow
 def test_the_apis_certificates_and_password_come_from_the_pod(database: Database) -> None:
     old = database.primary()
     attached = outlast("attach", database.url, "--user", "plain", "--allow", "switchover")

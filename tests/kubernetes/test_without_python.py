@@ -10,7 +10,7 @@ from program import outlast
 
 from kubernetes import images, traces
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 
 def test_faults_take_effect_from_the_relays_image(

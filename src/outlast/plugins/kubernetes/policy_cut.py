@@ -20,6 +20,7 @@ from outlast.plugins.kubernetes import janitor
 from outlast.plugins.kubernetes.cluster import KubernetesCluster
 from outlast.plugins.kubernetes.cut_peers import api_endpoints
 from outlast.plugins.kubernetes.ephemeral import START_TIMEOUT_S, ContainerUse
+from outlast.plugins.kubernetes.kubectl import KubectlError, KubectlFailure
 from outlast.plugins.kubernetes.pod import Pod
 from outlast.plugins.kubernetes.pod_cut import PodCut
 from outlast.plugins.kubernetes.policy_probe import (
@@ -32,6 +33,8 @@ from outlast.plugins.kubernetes.policy_probe import (
 )
 from outlast.plugins.kubernetes.relay_manifest import relay_manifest
 from outlast.systems.base import Cluster
+
+_NO_ACCESS: Final = (KubectlFailure.UNREACHABLE, KubectlFailure.UNAUTHORIZED)
 
 _POLL_S: Final = 0.5
 _ISOLATE: Final = {"kind": "isolate", "clients": "none", "peers": "all"}
@@ -67,6 +70,9 @@ class PolicyCut(Fault):
             try:
                 self._state.problem = await self._probe()
             except (UnavailableError, HostError) as error:
+                if isinstance(error, KubectlError) and error.failure in _NO_ACCESS:
+                    # A suite skips what is unavailable, and must not pass because the API server is down.
+                    raise HostError(error.message, hint=error.hint) from error
                 self._state.problem = error.message
         if self._state.problem:
             raise self._refused(self._state.problem)
