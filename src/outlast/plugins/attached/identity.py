@@ -31,6 +31,7 @@ class WrongTargetError(UnavailableError):
     def __init__(self, message: str, *, hint: str | None = None) -> None:
         usual = "correct the address in the cluster's file, or attach the cluster again as you first did"
         super().__init__(message, hint=hint or usual)
+        self.is_skippable = False  # a suite would skip every later drill, and pass
 
 
 @dataclass(frozen=True, slots=True)
