@@ -78,7 +78,7 @@ def test_a_users_test_deletes_a_pod_and_the_report_has_its_logs(database: Databa
     assert [note for note in logs["notes"] if "too fast" not in note] == []
 
     page = tmp_path / "report.html"
-    assert outlast("report", run["store"], "--html", str(page)).err == ""
+    assert outlast("report", run["store"], "--html", str(page)).err == f"written: {page}\n"
     assert "&lt;script&gt;x&lt;/script&gt; password=…" in page.read_text()
     password = base64.b64decode(
         database.api.get(f"{database.path}/secrets/orders")["data"]["superuser-password"]
@@ -99,7 +99,7 @@ def test_only_the_pinned_session_finds_an_old_primary_that_keeps_committing(data
             ours = "FROM pg_stat_activity WHERE application_name = 'outlast_load'"
             database.sql(f"SELECT pg_terminate_backend(pid) {ours}", old)
             wait(lambda: database.sql(f"SELECT count(*) {ours}", old) == "1", "the pinned session alone")
-            database.sql("COPY (SELECT) TO PROGRAM 'kill -TERM $(head -1 postmaster.pid)'", old)
+            database.sql("COPY (SELECT) TO PROGRAM 'cat; kill -TERM $(head -1 postmaster.pid)'", old)
             closed_ns = now_ns()
             wait(lambda: now_ns() > closed_ns + scaled(3) * 1e9, "writes during the shutdown")
         finally:

@@ -77,4 +77,6 @@ def _reason(error: str) -> str:
     sqlstate, colon, message = line.partition(": ")
     if colon and len(sqlstate) == 5:  # a SQLSTATE has digits that say something
         return f"{sqlstate}: {_VARYING.sub('…', message)}"[:CHARS_MAX]
-    return _VARYING.sub("…", line).replace(_LOOPBACK, "connection failed")[:CHARS_MAX] or "no reason was given"
+    return (
+        _VARYING.sub("…", line).replace(_LOOPBACK, "connection failed")[:CHARS_MAX] or "no reason was given"
+    )
