@@ -103,7 +103,7 @@ def _attach_s(url: str, file: Path) -> float:
 
 
 async def _outages(database: Any) -> dict[str, list[tuple[float, float]]]:
-    cluster = lookup.attach(database.name)
+    cluster = lookup.attach(database.name, "load")
     assert isinstance(cluster, ManagedKubernetesCluster)
     async with in_use(cluster):
         return {
@@ -126,7 +126,9 @@ async def _outage(database: Any, cluster: ManagedKubernetesCluster, fault: str) 
     async with contextlib.AsyncExitStack() as stack:
         load = Load(cluster, folders[0], 1)
         stack.push_async_callback(load.stop)
-        await load.start((WorkloadSpec(name="append", clients=ClientsSpec(), rate_per_s=RATE_PER_S),))
+        # A pinned session would commit on the new primary before the Service leads there.
+        clients = ClientsSpec(pinned=False)
+        await load.start((WorkloadSpec(name="append", clients=clients, rate_per_s=RATE_PER_S),))
         config = load.routed[0]
         dsn = make_conninfo(config.dsn, host=service, hostaddr=service, port=cluster.section.service_port)
         config = replace(config, dsn=dsn, ops_folder=str(folders[1]), first_process=DIRECT_FIRST_PROCESS)
