@@ -75,7 +75,7 @@ class Node:
         self._connect()
         self._write_configuration()
         machine.spawn(["containerd", f"--config={machine.folder}/containerd.toml"])
-        socket = Path(f"/proc/{machine.pid()}/root/run/containerd/containerd.sock")
+        socket = Path(f"/proc/{machine.pid()}/root", "run/containerd/containerd.sock")
         wait(socket.exists, f"containerd: see {machine.folder}/containerd.log")
         if image_archive:
             machine.run("ctr", "--namespace=k8s.io", "images", "import", str(image_archive), timeout_s=300)

@@ -87,7 +87,7 @@ def test_a_shell_completes_names() -> None:
     names = next(param for param in drill.params if param.name == "names")
     assert isinstance(names.type, Name)
     found = names.shell_complete(click.Context(drill), "primary-p")
-    assert {item.value for item in found} == {"primary-partition", "primary-power-off"}
+    assert {item.value for item in found} == {"primary-partition", "primary-pause", "primary-power-off"}
 
 
 @pytest.mark.parametrize(("name", "parameter"), [key for key in _NAMED if key[0]])

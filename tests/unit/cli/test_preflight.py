@@ -163,11 +163,11 @@ def refused(name: str, param: str, value: object) -> bool:
     return False
 
 
-@pytest.mark.parametrize("suite_name", [name for name in drill_suites() if name != "upgrades"])
+@pytest.mark.parametrize("suite_name", sorted(set(drill_suites()) - {"upgrades", "kubernetes"}))
 def test_every_shipped_timeline_fits_its_own_cluster(
     suite_name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Upgrades depend on the installed versions; tests/drills/test_upgrades.py runs them."""
+    """Upgrades depend on the installed versions (tests/drills/test_upgrades.py), and pods on tests/kubernetes."""
     monkeypatch.setattr(PlannedLab, "lacks", lambda *_: None)
     for service in (HaproxyService, PgbouncerService):
         monkeypatch.setattr(service, "unavailable_reason", lambda *_: None)
