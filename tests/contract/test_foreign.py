@@ -10,7 +10,7 @@ from benchmarks.bare_postgres import Server, programs, running
 from program import outlast
 from skips import require
 
-LOOKS = re.compile("SELECT|SET LOCAL|BEGIN READ|COMMIT|ROLLBACK", re.IGNORECASE)
+LOOKS = re.compile("SELECT|SET LOCAL|BEGIN READ|COMMIT|ROLLBACK|SAVEPOINT|RELEASE", re.IGNORECASE)
 
 
 def test_a_plain_server_is_told_and_only_read(tmp_path: Path) -> None:
