@@ -24,7 +24,7 @@ ATTRIBUTES: Final[Mapping[str, str]] = {
 class ConnectionInfo:
     """Servers by name, in the order in which a client tries them. passfile: None where libpq's own is meant.
 
-    others: further parameters of libpq, as a person gave them. primary: an address that always leads to the primary,
+    others: further parameters of libpq, as you gave them. primary: an address that always leads to the primary,
     such as a Service's; None where clients try each server.
     """
 

@@ -95,7 +95,7 @@ async def attach(
     """Attach a cluster that Outlast did not make, only looking: from then on --lab knows it.
 
     A DSN is libpq's, without a password; a URL is that of Patroni's REST API. Both may be given of one cluster.
-    k8s://NAMESPACE/CLUSTER names a cluster in Kubernetes. What is found is written to a file, which can be mended and
+    k8s://NAMESPACE/CLUSTER names a cluster in Kubernetes. What is found is written to a file, which can be edited and
     attached again.
     """
     allow = parse_grants(allow)

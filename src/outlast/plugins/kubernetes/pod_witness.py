@@ -15,7 +15,7 @@ from outlast.plugins.kubernetes.spec import KubernetesSpec
 
 
 class PodWitness:
-    """See ``identity.Witness``. It asks the API server anew, because a watch can fall behind unnoticed."""
+    """See ``identity.Witness``. It asks the API server again, because a watch can fall behind unnoticed."""
 
     def __init__(self, attached: KubernetesSpec, watch: PodWatch) -> None:
         self._attached, self._watch = attached, watch

@@ -22,6 +22,10 @@ def check_understood(draft: Draft, files: Sequence[str]) -> None:
     has_taken = any(note.action is Action.TAKEN and note.at != named_at for note in draft.notes)
     has_members = bool(draft.nodes or draft.services or draft.dcs)
     if not (has_members or settings or has_read or has_taken or draft.without_servers):
+        if not draft.selected and draft.options.cluster is not None:
+            raise At(f"--cluster {draft.options.cluster}", None, "").error(
+                "the files describe no cluster of that name", hint="import without it to see their clusters"
+            )
         raise At(files[0], None, "").error(
             "has no server or setting that Outlast understands",
             hint="if it was taken for the wrong kind of file, name the right one with --format",
