@@ -14,7 +14,7 @@ from importlib import import_module
 
 from outlast.moved import MovedModuleFinder
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 _OFFERED = {
     "check": "outlast.checkers.offline",

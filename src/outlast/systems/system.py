@@ -9,6 +9,7 @@ from __future__ import annotations
 import inspect
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Generic, Protocol, TypeVar
 
@@ -16,8 +17,10 @@ from outlast.clusters.diagnosis import Diagnosis, Examination, MachineCheck
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.hosts.base import Lab
+from outlast.systems.assessment import Failure, Remedy, Symptom
 from outlast.systems.base import Cluster, Progress
 from outlast.systems.defaults import RenderedSettings
+from outlast.systems.simulation import Simulator
 from outlast.systems.tuning import Knob
 from outlast.systems.weaknesses import Weakness
 from outlast.unavailable import MayBeUnavailable
@@ -148,6 +151,24 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     async def take_baseline(self, cluster: ClusterT) -> ClusterState:
         """Return the present state of a healthy cluster. Raises ClusterError."""
         raise ClusterError(f"the data of a {cluster.spec.system} cluster cannot be reset")
+
+    # Assessment
+
+    def failures(self, spec: ClusterSpec) -> Sequence[Failure]:
+        """Return the failures that ``assess`` tries on this cluster, the most dangerous first."""
+        return ()
+
+    def remedies(self, spec: ClusterSpec, symptom: Symptom) -> Sequence[Remedy]:
+        """Return the changes of settings that may remove a finding, the smallest first."""
+        return ()
+
+    def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
+        """Return why the cluster cannot be simulated, or None if ``simulator`` works."""
+        return f"{spec.system} has no simulation"
+
+    def simulator(self, spec: ClusterSpec) -> AbstractContextManager[Simulator]:
+        """Return a simulation of the cluster. Raises UnavailableError."""
+        raise UnavailableError(f"{spec.system} has no simulation")
 
     # Reports
 

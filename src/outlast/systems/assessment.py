@@ -1,0 +1,53 @@
+"""What ``outlast assess`` asks a system: which failures to try, and which settings remove a finding."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Literal
+
+from outlast.config.drill import DrillSpec
+from outlast.history.assessment import FindingKind
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Failure:
+    """One experiment of an assessment. Its drill changes no setting of the user's cluster.
+
+    Attributes:
+        drill: Its ``name`` identifies the failure, and its ``title`` describes it.
+        tolerated: Whether the cluster should keep its primary, so that a failover is a finding.
+        needs_failover: Whether the fault lasts so long that another node should take over before it is healed.
+        needs_manual_recovery: Why the cluster is not expected to recover until the fault is healed, or "".
+    """
+
+    drill: DrillSpec
+    origin: Literal["standard", "weakness", "simulation"] = "standard"
+    tolerated: bool = False
+    needs_failover: bool = False
+    needs_manual_recovery: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Symptom:
+    """A confirmed finding, for which a system is asked for remedies.
+
+    Attributes:
+        causes: The names of the causes that the run's report gives.
+        rto_s: The user's objective, if one was stated.
+    """
+
+    kind: FindingKind
+    drill: DrillSpec
+    outage_s: float | None = None
+    two_writers_s: float | None = None
+    causes: tuple[str, ...] = ()
+    rto_s: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Remedy:
+    """A change of settings, as keys of the cluster file that ``--set`` takes, and what the user gives up for it."""
+
+    settings: Mapping[str, object]
+    cost: str
