@@ -16,6 +16,7 @@ from typing import Generic, Protocol, TypeVar
 from outlast.clusters.diagnosis import Diagnosis, Examination, MachineCheck
 from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError
+from outlast.history.assessment import UntestedItem
 from outlast.hosts.base import Lab
 from outlast.systems.assessment import Failure, Remedy, Symptom
 from outlast.systems.base import Cluster, Progress
@@ -158,9 +159,17 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return the failures that ``assess`` tries on this cluster, the most dangerous first."""
         return ()
 
+    def untested_failures(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
+        """Return the failures that a user would expect and that ``failures`` leaves out, each with the reason."""
+        return ()
+
     def remedies(self, spec: ClusterSpec, symptom: Symptom) -> Sequence[Remedy]:
         """Return the changes of settings that may remove a finding, the smallest first."""
         return ()
+
+    def advice(self, spec: ClusterSpec, symptom: Symptom) -> str:
+        """Return what helps against a finding that no setting removes, or ""."""
+        return ""
 
     def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
         """Return why the cluster cannot be simulated, or None if ``simulator`` works."""

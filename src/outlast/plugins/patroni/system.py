@@ -100,6 +100,9 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
     monitoring = on_demand(".monitoring:MONITORING")
     machine_checks = on_demand(".doctor:MACHINE_CHECKS")
     trial = on_demand(".doctor:try_cluster")
+    failure_catalog = on_demand(".failures:PatroniFailures")
+    remedy_catalog = on_demand(".remedies:PatroniRemedies")
+    replication_mode = on_demand(".failures:replication_mode")
     health_check = staticmethod(settings.health_check)
 
     def __init__(self, timeouts: PatroniTimeouts = TIMEOUTS) -> None:

@@ -5,9 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from outlast.config.cluster import ClusterSpec
 from outlast.errors import UnavailableError
+from outlast.history.assessment import UntestedItem
 from outlast.plugins.postgres.backups import backup
 from outlast.plugins.postgres.builds.chosen import postgres_of
 from outlast.plugins.postgres.builds.install import PostgresInstall
@@ -19,11 +21,16 @@ from outlast.plugins.postgres.servers.server_group import POSTGRES, POSTMASTER
 from outlast.plugins.postgres.servers.wal_disk import volume_name
 from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
 from outlast.report.postgresql_version import RAN
+from outlast.systems.assessment import Failure, Remedy, Symptom
 from outlast.systems.base import Progress
 from outlast.systems.defaults import RenderedSettings
 from outlast.systems.on_demand import on_demand
 from outlast.systems.system import ClusterState, ClusterT, System
 from outlast.systems.weaknesses import Weakness
+
+if TYPE_CHECKING:
+    from outlast.plugins.postgres.failures import FailureCatalog
+    from outlast.plugins.postgres.remedies import RemedyCatalog
 
 ProgramDefaults = dict[tuple[str, ...], tuple[str | int | bool, str]]
 """By key of the cluster file, a real program's default and a phrase that says whose it is."""
@@ -34,6 +41,9 @@ class PostgresSystem(System[ClusterT]):
 
     Attributes:
         needs_extension: Whether its servers need an extension that a fetched PostgreSQL lacks.
+        failure_catalog: The class that lists the failures of an assessment.
+        remedy_catalog: The class that lists the remedies for a finding.
+        replication_mode: Returns how a cluster's commits wait for its standbys.
     """
 
     needs_extension = False
@@ -44,6 +54,9 @@ class PostgresSystem(System[ClusterT]):
     pid_files: Mapping[str, str] = {POSTGRES: "data/postmaster.pid"}
     machine_checks = on_demand(".doctor:MACHINE_CHECKS")
     examinations = on_demand(".doctor:EXAMINATIONS")
+    failure_catalog: type[FailureCatalog] = on_demand(".failures:FailureCatalog")
+    remedy_catalog: type[RemedyCatalog] = on_demand(".remedies:RemedyCatalog")
+    replication_mode = on_demand(".replication_mode:static_mode")
 
     def check(self, spec: ClusterSpec) -> None:
         """Refuse rows that the dataset cannot generate."""
@@ -106,6 +119,22 @@ class PostgresSystem(System[ClusterT]):
         from outlast.plugins.postgres.servers.baseline import take_baseline  # here: only a kept lab needs it
 
         return await take_baseline(cluster)
+
+    def failures(self, spec: ClusterSpec) -> Sequence[Failure]:
+        """Return the failures of PostgreSQL and its hosts, and those of the manager."""
+        return tuple(self.failure_catalog(spec, self.replication_mode(spec)).failures())
+
+    def untested_failures(self, spec: ClusterSpec) -> Sequence[UntestedItem]:
+        """Return what this cluster's shape rules out, and what no assessment covers."""
+        return tuple(self.failure_catalog(spec, self.replication_mode(spec)).untested())
+
+    def remedies(self, spec: ClusterSpec, symptom: Symptom) -> Sequence[Remedy]:
+        """Return the changes that the cluster accepts, the most likely first."""
+        return self.remedy_catalog(spec, self.replication_mode(spec), symptom).remedies()
+
+    def advice(self, spec: ClusterSpec, symptom: Symptom) -> str:
+        """Return what helps outside the cluster's settings."""
+        return self.remedy_catalog(spec, self.replication_mode(spec), symptom).advice()
 
     def postgres(self, spec: ClusterSpec) -> PostgresInstall:
         """Return the PostgreSQL that the cluster runs. Raises UnavailableError."""

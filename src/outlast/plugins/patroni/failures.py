@@ -1,0 +1,181 @@
+"""The failures that ``outlast assess`` tries on Patroni."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.history.assessment import UntestedItem
+from outlast.plugins.patroni import settings
+from outlast.plugins.patroni.section import PATRONI
+from outlast.plugins.patroni.sites import sites
+from outlast.plugins.postgres.failures import BRIEF_S, START_S, FailureCatalog, Step, step
+from outlast.plugins.postgres.replication_mode import ReplicationMode
+from outlast.plugins.postgres.servers.settings import server_parameters
+from outlast.systems.assessment import Failure
+
+BURST_MB: Final = 64
+"""What the fault ``wal_burst`` writes."""
+SMALL_LAG_BYTES: Final = 16_384
+"""A limit on a candidate's lag that a few seconds of unconfirmed commits can exceed."""
+
+
+def dynamic_settings(spec: ClusterSpec) -> Mapping[str, object]:
+    """Return what Patroni keeps in the DCS."""
+    return settings.dynamic_document(spec, settings.timing(spec))
+
+
+def postgresql_setting(spec: ClusterSpec, name: str) -> object:
+    """Return a key of Patroni's section ``postgresql``, or None. A node's own file outranks the DCS."""
+    sections = (PATRONI.of(spec).get("postgresql"), dynamic_settings(spec)["postgresql"])
+    return next((one[name] for one in sections if isinstance(one, Mapping) and name in one), None)
+
+
+def replication_mode(spec: ClusterSpec) -> ReplicationMode:
+    """Return the mode in force. Patroni waits for fewer standbys when some are lost, and for one at least if strict."""
+    dynamic = dynamic_settings(spec)
+    mode = str(dynamic["synchronous_mode"]).lower()
+    standbys = [node for node in sites(spec)[0].nodes if node.role != "primary"]
+    return ReplicationMode(
+        is_synchronous=mode in ("true", "on", "quorum"),
+        is_quorum=mode == "quorum",
+        is_strict=bool(dynamic["synchronous_mode_strict"]),
+        count=int(str(dynamic.get("synchronous_node_count", 1))),
+        fewest=1,
+        standbys=sum(not settings.member_tags(node).get("nosync") for node in standbys),
+        parameters=server_parameters(settings.as_run_on(spec, spec.primary())),
+    )
+
+
+class PatroniFailures(FailureCatalog):
+    """Adds the failures of Patroni itself and of etcd."""
+
+    restarts_postgres = True
+
+    def __init__(self, spec: ClusterSpec, mode: ReplicationMode) -> None:
+        super().__init__(spec, mode)
+        self.timing = settings.timing(spec)
+        self.standbys = tuple(node for node in sites(spec)[0].nodes if node.role != "primary")
+        # A rewind and a start each take a round of the loop.
+        self.recovery_s = 20 + 2 * self.timing.loop_wait
+
+    def can_fail_over(self) -> bool:
+        """Return whether the tags of some standby allow its promotion."""
+        return any(settings.may_lead(settings.member_tags(node)) for node in self.standbys)
+
+    def tolerated_s(self) -> float:
+        """A primary that cannot reach the DCS for retry_timeout demotes itself."""
+        return self.timing.retry_timeout
+
+    def partition_heal(self) -> float | str:
+        """A primary that still took writes at the failover would go on until Patroni's next round."""
+        return "after_failover"
+
+    def dangerous(self) -> Iterator[Failure]:
+        """Yield the death of Patroni, alone and with the partition that defeats quorum commit."""
+        yield self._manager_lost("process_kill", "manager-kill", "dies")
+        if self.mode.is_quorum and not self.spec.watchdog and self.mode.standbys > 1:
+            yield self._quorum_orphan()
+
+    def _manager_lost(self, fault: str, name: str, verb: str) -> Failure:
+        # The key expires within ttl. The election and the promotion leave a few seconds to write to both nodes.
+        away_s = self.timing.ttl + 10
+        return self.replaced(
+            name,
+            f"Patroni {verb} on the primary while PostgreSQL keeps running",
+            step(fault, "primary", away_s, process="manager"),
+            pinned=True,
+        )
+
+    def _quorum_orphan(self) -> Failure:
+        """The standby loses etcd before the leader key expires, and its own member key outlives the election."""
+        ttl, loop_wait = self.timing.ttl, self.timing.loop_wait
+        cut_s, away_s = max(ttl // 2, ttl - loop_wait - 6), ttl + 14
+        failure = self.failure(
+            "quorum-orphan",
+            "Patroni dies on the primary, and then a standby is cut off from etcd",
+            [
+                step("process_kill", "primary", away_s, process="manager"),
+                step(
+                    "net_partition", self.awaited_standby(), away_s - cut_s, START_S + cut_s, kind="dcs-only"
+                ),
+            ],
+            START_S + away_s + 2,
+            {},
+            pinned=True,
+            rate=2,  # under more load the candidate finds its peer ahead, and is not promoted
+        )
+        return self.weakness(failure)
+
+    def of_manager(self) -> Iterator[Failure]:
+        """Yield the loss of the DCS, for long enough that a primary without failsafe_mode demotes itself."""
+        members = sites(self.spec)[0].dcs
+        majority = ",".join(member.name for member in members[: len(members) // 2 + 1])
+        yield self.survived(
+            "dcs-down",
+            "etcd is down" if len(members) == 1 else "etcd loses its quorum",
+            step("dcs_kill", majority, self.timing.loop_wait + self.timing.retry_timeout + BRIEF_S),
+            outage_s=4,
+        )
+
+    def pitfalls(self) -> Iterator[Failure]:
+        """Yield the pitfalls of docs/pitfalls.md whose setting this cluster has, and a Patroni that hangs."""
+        yield from super().pitfalls()
+        is_only_candidate = self.mode.waits and not self.mode.is_quorum and self.mode.count == 1
+        if is_only_candidate and len(self.standbys) > 1 and self.standby_delay_s() > self.failover_s:
+            yield self.reader_blocks_promotion("sync-standby")
+        if int(str(dynamic_settings(self.spec)["maximum_lag_on_failover"])) < SMALL_LAG_BYTES:
+            yield self._unconfirmed_wal()
+        if self._retained_mb() < BURST_MB:
+            yield self._standby_needs_old_wal()
+        yield self._manager_lost("process_pause", "manager-hang", "hangs")
+
+    def _unconfirmed_wal(self) -> Failure:
+        published_s = self.timing.loop_wait + 5  # until Patroni has published the primary's position
+        return self.weakness(
+            self.replaced(
+                "unconfirmed-wal",
+                "The primary loses power with WAL that no standby has",
+                step("net_partition", "primary", published_s + 1, kind="replication-only"),
+                step("host_power_off", "primary", "after_failover", START_S + published_s),
+            )
+        )
+
+    def _standby_needs_old_wal(self) -> Failure:
+        burst: Step = {"at": START_S + 3, "fault": "wal_burst", "on": "primary"}
+        failure = self.failure(
+            "standby-needs-old-wal",
+            f"The primary writes {BURST_MB} MB of WAL while a standby is shut down",
+            [step("stop_all_start_all", self.standbys[-1].name, "end", dcs=False), burst],
+            START_S + 10,
+            {"leader_changes": 0},
+        )
+        blocked = self.blocked_commits()
+        return replace(failure, origin="weakness", tolerated=True, needs_manual_recovery=blocked)
+
+    def _retained_mb(self) -> float:
+        """Return how much WAL the primary keeps for a standby that is away."""
+        kept = _megabytes(self.mode.parameters["wal_keep_size"])
+        if not postgresql_setting(self.spec, "use_slots"):
+            return kept
+        return max(kept, _megabytes(self.mode.parameters.get("max_slot_wal_keep_size", "-1")))
+
+    def untested(self) -> Iterator[UntestedItem]:
+        """Add the promotion of a standby cluster."""
+        if self.spec.standby_cluster:
+            yield UntestedItem(
+                "The loss of the primary's site",
+                "an operator has to promote the standby cluster: outlast drill site-failover",
+            )
+        yield from super().untested()
+
+
+def _megabytes(size: str) -> float:
+    """Return a size of WAL in postgresql.conf; infinity for -1, which is no limit."""
+    match = re.fullmatch(r"([0-9.]+) *(B|kB|MB|GB|TB)?", size.strip())
+    if match is None:
+        return float("inf")
+    return float(match[1]) * 1024.0 ** (("B", "kB", "MB", "GB", "TB").index(match[2] or "MB") - 2)

@@ -1,0 +1,262 @@
+"""The changes of settings that ``outlast assess`` tries for a finding on Patroni.
+
+Source: Patroni documentation, "Replication modes", "Watchdog support", "DCS Failsafe Mode" and "Dynamic Configuration
+Settings".
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+from dataclasses import asdict
+from typing import Final
+
+from outlast.history.assessment import FindingKind
+from outlast.plugins.patroni import settings
+from outlast.plugins.patroni.failures import dynamic_settings, postgresql_setting
+from outlast.plugins.patroni.section import PATRONI
+from outlast.plugins.postgres.remedies import RemedyCatalog, together
+from outlast.systems.assessment import Remedy
+
+FASTEST: Final = settings.TIMINGS["fast"]
+ELECTION_S: Final = 2
+"""A candidate waits this long for the dead leader's REST API, so no outage is shorter than ttl plus this."""
+DEFAULT_LAG_BYTES: Final = 1_048_576
+
+
+class PatroniRemedies(RemedyCatalog):
+    """Adds the watchdog, the failsafe mode, the timing and pg_rewind."""
+
+    def for_lost_writes(self) -> Iterator[Remedy]:
+        """Yield synchronous replication first, unless the cluster has it and its Patroni was away."""
+        durable, fences = list(self.durability()), list(self.fences())
+        if durable:
+            yield together(*durable)
+        if fences and self._hits_manager():
+            yield together(*durable, *fences)
+        if not self.mode.is_strict and self.mode.standbys:
+            strict = [self._strict(), *(one for one in durable if one != self.sync_on())]
+            yield together(*strict)
+            if fences and self._hits_manager():
+                yield together(*strict, *fences)
+        if self.mode.is_synchronous and self.mode.count < self.mode.standbys:
+            yield together(*durable, self.more_sync_standbys())
+
+    def for_two_writers(self) -> Iterator[Remedy]:
+        """Yield the watchdog, which stops the old primary. A frozen host's watchdog is frozen too."""
+        if self._hits_manager() or not self.hits("host_frozen"):
+            yield from self.fences()
+        yield from super().for_two_writers()
+
+    def for_no_failover(self) -> Iterator[Remedy]:
+        """Yield what makes a standby eligible."""
+        lag_bytes = int(str(dynamic_settings(self.spec)["maximum_lag_on_failover"]))
+        if self.is_caused_by("lag-limit") or lag_bytes < DEFAULT_LAG_BYTES:
+            allowed = DEFAULT_LAG_BYTES if lag_bytes < DEFAULT_LAG_BYTES else 16 * lag_bytes
+            cost = f"A standby that lacks up to {allowed / 2**20:.0f} MB of WAL may be promoted"
+            cost += ", but only a synchronous one." if self.mode.waits else ", and those writes are lost."
+            yield Remedy({"patroni.maximum_lag_on_failover": allowed}, cost)
+        if self.is_caused_by("no-synchronous-candidate") and self.mode.count < self.mode.standbys:
+            yield self.more_sync_standbys()
+        if self.is_caused_by("restarted-in-place", "disk-full-restarted-in-place"):
+            yield self._no_restart()
+        yield from self._candidate()
+        yield from super().for_no_failover()
+
+    def for_no_rejoin(self) -> Iterator[Remedy]:
+        """Yield pg_rewind, slots, and a new clone as the last resort."""
+        if self.is_caused_by("wal-removed") and not postgresql_setting(self.spec, "use_slots"):
+            cost = (
+                "A standby that is away retains WAL on the primary; max_slot_wal_keep_size limits how much."
+            )
+            yield Remedy({"patroni.postgresql.use_slots": True}, cost)
+        if self.is_caused_by("wal-removed", "slot-invalidated"):
+            yield from super().for_no_rejoin()
+        rewind = [] if self.can_rewind() else [self.log_hints()]
+        if not postgresql_setting(self.spec, "use_pg_rewind"):
+            cost = "pg_rewind discards the writes that only the old primary has, so nobody can recover them."
+            rewind.insert(0, Remedy({"patroni.postgresql.use_pg_rewind": True}, cost))
+        if rewind:
+            yield together(*rewind)
+        clone = Remedy(
+            {"patroni.postgresql.remove_data_directory_on_rewind_failure": True},
+            "A node that cannot be rewound is erased and cloned again, which takes as long as a base backup.",
+        )
+        yield together(*rewind, clone)
+
+    def for_slow_recovery(self) -> Iterator[Remedy]:
+        """Yield the failsafe mode first if the primary only lost the DCS."""
+        if self._lost_dcs():
+            yield from self._failsafe()
+        yield from super().for_slow_recovery()
+        if self.is_caused_by("restarted-in-place", "disk-full-restarted-in-place"):
+            yield self._no_restart()
+
+    def for_needless_failover(self) -> Iterator[Remedy]:
+        """Yield the failsafe mode if the primary only lost the DCS, and timeouts that outlast the fault."""
+        yield from super().for_needless_failover()
+        if self._lost_dcs():
+            yield from self._failsafe()
+        now = settings.timing(self.spec)
+        retry_timeout = math.ceil(self.longest_fault_s()) + 5
+        if retry_timeout > now.retry_timeout and not self.hits("recovery_conflict"):
+            ttl = max(now.ttl, now.loop_wait + 2 * retry_timeout)
+            cost = (
+                f"A failover takes {ttl - now.ttl} s longer."
+                if ttl > now.ttl
+                else f"A primary that is cut off takes writes for {retry_timeout - now.retry_timeout} s longer."
+            )
+            yield self._timing(settings.PatroniTiming(ttl, now.loop_wait, retry_timeout), cost)
+
+    def advice(self) -> str:
+        """Say when the RTO is below what Patroni can do."""
+        floor_s, rto_s = FASTEST.ttl + ELECTION_S, self.symptom.rto_s
+        is_slow = self.symptom.kind is FindingKind.SLOW_RECOVERY
+        if is_slow and rto_s is not None and rto_s < floor_s and self._waits_for_ttl():
+            return (
+                f"Patroni accepts no ttl below {FASTEST.ttl} s, so replacing a lost primary takes about {floor_s} s. "
+                f"An RTO of {rto_s:g} s needs another manager."
+            )
+        return super().advice()
+
+    def fences(self) -> Iterator[Remedy]:
+        """Yield the watchdog."""
+        if self.spec.watchdog:
+            return
+        after_s = settings.timing(self.spec).ttl - settings.WATCHDOG_MARGIN_S
+        mode = {"patroni.watchdog.mode": "required"} if "watchdog" in PATRONI.of(self.spec) else {}
+        yield Remedy(
+            {"watchdog": True, **mode},
+            f"The primary's host is reset when its Patroni has been silent for {after_s} s. Every node needs a "
+            "watchdog device, such as softdog, or it cannot become the primary.",
+        )
+
+    def faster_failover(self) -> Iterator[Remedy]:
+        """Yield the longest timing whose outage, ttl + loop_wait + a margin, meets the RTO, and then the shortest."""
+        target_s, now = self.target_s(), settings.timing(self.spec)
+        if target_s is None:
+            return
+        if not self._waits_for_ttl():
+            if (loop_wait := max(1, min(now.loop_wait // 2, int(target_s / 5)))) < now.loop_wait:
+                cost = (
+                    f"Patroni queries PostgreSQL and etcd every {loop_wait} s instead of {now.loop_wait} s."
+                )
+                yield self._timing(settings.PatroniTiming(now.ttl, loop_wait, now.retry_timeout), cost)
+            return
+        if target_s < FASTEST.ttl + ELECTION_S:
+            return
+        loop_wait = max(1, min(now.loop_wait, int(target_s / 10)))
+        longest = int(target_s - loop_wait - settings.FAILOVER_MARGIN_S)
+        for ttl, wait in ((max(FASTEST.ttl, min(now.ttl, longest)), loop_wait), (FASTEST.ttl, 1)):
+            retry_timeout = min(now.retry_timeout, (ttl - wait) // 2)
+            cost = (
+                f"A primary that stalls for {ttl - wait} s may be replaced (now {now.ttl - now.loop_wait} s), and "
+                f"one that cannot reach etcd for {retry_timeout} s demotes itself."
+            )
+            if (ttl, wait) != (now.ttl, now.loop_wait):
+                yield self._timing(settings.PatroniTiming(ttl, wait, retry_timeout), cost)
+
+    def faster_standby_loss(self) -> Iterator[Remedy]:
+        """Patroni replaces a synchronous standby when its member key expires or its connection times out."""
+        yield from self.faster_failover()
+        yield from self.shorter_sender_timeout()
+        if self.mode.waits and not self.mode.is_quorum and self.mode.standbys > self.mode.count:
+            # Quorum commit without a watchdog can lose writes: the drill quorum-orphan.
+            strict = {"sync_strict": True} if self.mode.is_strict else {}
+            quorum = Remedy(
+                {"sync": "quorum", **strict, **self._restated("synchronous_mode", "quorum")},
+                "A failover needs an answer from enough standbys to find the latest commit. It needs Patroni 4.",
+            )
+            yield together(quorum, *self.fences())
+
+    def sync_on(self) -> Remedy:
+        """Return synchronous_mode, which Patroni suspends while no standby is left."""
+        pause_s = settings.timing(self.spec).ttl
+        return Remedy(
+            {"sync": "on", **self._restated("synchronous_mode", True)},
+            f"Each commit waits for a round trip to a standby. When that standby fails, writes pause for up to "
+            f"about {pause_s} s.",
+        )
+
+    def more_sync_standbys(self) -> Remedy:
+        """Also set synchronous_node_count where the cluster file states it."""
+        remedy = super().more_sync_standbys()
+        restated = self._restated("synchronous_node_count", self.mode.count + 1)
+        return Remedy({**remedy.settings, **restated}, remedy.cost)
+
+    def parameter(self, name: str, value: str, cost: str) -> Remedy:
+        """Change a parameter in a node's own file if it is stated there, since that outranks the DCS."""
+        own = postgresql_setting(self.spec, "parameters")
+        is_own = name in settings.file_parameters(self.spec, self.spec.primary())
+        if is_own and isinstance(own, Mapping) and name in own:
+            return Remedy({f"patroni.postgresql.parameters.{name}": value}, cost)
+        return super().parameter(name, value, cost)
+
+    def _strict(self) -> Remedy:
+        change: dict[str, object] = {"sync_strict": True} if self.mode.is_quorum else {"sync": "strict"}
+        if self.spec.sync_strict is False:
+            change["sync_strict"] = True
+        if not self.mode.is_synchronous:
+            change |= self._restated("synchronous_mode", True)
+        waits = "" if self.mode.is_synchronous else "Each commit waits for a round trip to a standby. "
+        change |= self._restated("synchronous_mode_strict", True)
+        return Remedy(change, f"{waits}Writes stop when no standby is left.")
+
+    def _failsafe(self) -> Iterator[Remedy]:
+        if not dynamic_settings(self.spec).get("failsafe_mode"):
+            yield Remedy(
+                {"patroni.failsafe_mode": True},
+                "While etcd is away, the primary must reach the REST API of every other member, or it still "
+                "demotes itself.",
+            )
+
+    def _no_restart(self) -> Remedy:
+        return Remedy(
+            {"patroni.primary_start_timeout": 0},
+            "Every crash of PostgreSQL becomes a failover"
+            + ("." if self.mode.waits else ", which can lose the latest writes."),
+        )
+
+    def _candidate(self) -> Iterator[Remedy]:
+        """Yield the removal of the tags that keep the first standby from leading, if no standby may."""
+        standbys = [(index, node) for index, node in enumerate(self.spec.nodes) if node.role == "standby"]
+        if not standbys or any(settings.may_lead(settings.member_tags(node)) for _, node in standbys):
+            return
+        index, node = standbys[0]
+        change: dict[str, object] = {f"nodes.{index}.priority": 1} if node.priority == 0 else {}
+        if node.tags.get("nofailover"):
+            change[f"nodes.{index}.tags.nofailover"] = False
+        if node.tags.get("failover_priority") == 0:
+            change[f"nodes.{index}.tags.failover_priority"] = 1
+        yield Remedy(change, f"{node.name} must be able to carry the primary's load.")
+
+    def _timing(self, timing: settings.PatroniTiming, cost: str) -> Remedy:
+        now = asdict(settings.timing(self.spec))
+        changed = {f"patroni.{key}": value for key, value in asdict(timing).items() if value != now[key]}
+        return Remedy(changed, cost)
+
+    def _restated(self, name: str, value: object) -> dict[str, object]:
+        """Return the change of one of Patroni's own keys if the cluster file has it, since it outranks ``sync``."""
+        return {f"patroni.{name}": value} if name in PATRONI.of(self.spec) else {}
+
+    def _hits_manager(self) -> bool:
+        processes = {entry.params.get("process") for entry in self.faults()}
+        return bool(processes & {"manager", "patroni"}) or self.is_caused_by("manager-down")
+
+    def _lost_dcs(self) -> bool:
+        """Return whether the primary lost the DCS, but not the other members."""
+        members = {member.name for member in self.spec.dcs}
+        return any(
+            str(entry.on).startswith("dcs-")
+            or set(str(entry.on).split(",")) <= members
+            or entry.params.get("kind") == "dcs-only"
+            or entry.params.get("peers") == "dcs"
+            for entry in self.faults()
+        )
+
+    def _waits_for_ttl(self) -> bool:
+        """Return whether a key had to expire. After a crash or a switchover, Patroni acts in its next round."""
+        return any(
+            entry.fault != "process_kill" or entry.params.get("process") in ("manager", "patroni")
+            for entry in self.faults()
+        )

@@ -1,0 +1,320 @@
+"""The failures that ``outlast assess`` tries on PostgreSQL under any manager.
+
+They are the incidents of the shipped drills, fitted to one cluster: its own settings, route and timeouts, and the
+lightest load that still shows a lost write.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.clusters.unstarted import unstarted
+from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.config.loader import stored_drill
+from outlast.history.assessment import UntestedItem
+from outlast.plugins.postgres.replication_mode import ReplicationMode
+from outlast.routes.base import DelaysClients, services_of
+from outlast.routes.registry import ROUTES
+from outlast.systems.assessment import Failure
+from outlast.systems.registry import system
+from outlast.units import parse_duration_s
+
+Step = dict[str, JsonValue]
+"""An entry of a timeline, as a drill file has it."""
+
+START_S: Final = 2
+"""When the first fault begins. Every client has written by then."""
+BRIEF_S: Final = 8
+"""The length of a fault that no timeout of the manager has to outlast."""
+WATCH_S: Final = 6
+"""How long the load goes on after a fault that should change nothing."""
+BLIP_S: Final = (1, 5)
+"""The shortest and the longest network interruption that a cluster is expected to tolerate."""
+CLIENTS: Final = 2
+RATE_PER_S: Final = 20
+
+_NEVER_TESTED: Final = (
+    UntestedItem(
+        "Full, slow or damaged disks, and data that was not synced at a power loss",
+        "these need root and a disk for each node: outlast suite storage",
+    ),
+    UntestedItem("Backups and the WAL archive", "they have drills of their own: outlast suite backup"),
+    UntestedItem(
+        "Your application's driver and timeouts",
+        "the clients are Outlast's, which give up on a dead server within seconds: outlast suite drivers",
+    ),
+)
+
+
+def step(fault: str, on: str, heal: float | str, at_s: float = START_S, **params: JsonValue) -> Step:
+    """Return a fault as an entry of a timeline."""
+    return {"at": at_s, "fault": fault, "on": on, "heal": heal, "params": params}
+
+
+class FailureCatalog:
+    """The failures of one cluster. A manager's subclass adds its own, and says what its timeouts tolerate.
+
+    Args:
+        spec: The user's cluster.
+        mode: How its commits wait for standbys.
+
+    Attributes:
+        restarts_postgres: Whether the manager restarts a crashed server instead of failing over.
+        recovery_s: How long a node may take to rejoin once its fault is healed.
+    """
+
+    restarts_postgres = False
+    recovery_s: float = 40
+
+    def __init__(self, spec: ClusterSpec, mode: ReplicationMode) -> None:
+        self.spec = spec
+        self.mode = mode
+        self.standbys: tuple[NodeSpec, ...] = tuple(node for node in spec.nodes if node.role != "primary")
+        self.route = next((kind for kind in ("pgbouncer", "haproxy") if self._has_route(kind)), None)
+        route: object = ROUTES[self.route] if self.route else None
+        delay = route.delay(spec) if isinstance(route, DelaysClients) else None
+        self.failover_s = math.ceil(self.outage_s() + (delay.outage_s if delay else 0))
+
+    def _has_route(self, kind: str) -> bool:
+        return all(services_of(self.spec, service) for service in ROUTES[kind].services)
+
+    # What a manager overrides
+
+    def outage_s(self) -> float:
+        """Return the longest failover that the manager's settings allow."""
+        knob = system(self.spec.system).knob
+        return (knob.model(self.spec) if knob else unstarted(self.spec, "client").model).outage_s
+
+    def tolerated_s(self) -> float:
+        """Return the longest stall of the primary that the manager's settings always tolerate."""
+        knob = system(self.spec.system).knob
+        return knob.rule_s(self.spec)[0] if knob else 0
+
+    def partition_heal(self) -> float | str:
+        """Return how long a primary is cut off: past the failover, so that clients can write to both sides."""
+        return self.failover_s + 3
+
+    def dangerous(self) -> Iterator[Failure]:
+        """Yield the manager's own failures that can lose writes."""
+        yield from ()
+
+    def of_manager(self) -> Iterator[Failure]:
+        """Yield the failures of the manager's own parts that should only affect availability."""
+        yield from ()
+
+    def pitfalls(self) -> Iterator[Failure]:
+        """Yield the known weaknesses that this cluster's settings have."""
+        delay_s = self.standby_delay_s()
+        if self.mode.waits and not self.mode.is_quorum and self.mode.commit == "remote_apply":
+            yield self.weakness(
+                self.survived(
+                    "reader-blocks-commits",
+                    "A query blocks replay on the standby that commits wait for",
+                    step("recovery_conflict", "sync-standby", 12),
+                    outage_s=6,
+                )
+            )
+        if delay_s > self.failover_s and len(self.standbys) == 1:
+            yield self.reader_blocks_promotion(self.standbys[0].name)
+
+    def untested(self) -> Iterator[UntestedItem]:
+        """Yield what a DBA would expect among the failures, and why it is not."""
+        if not self.standbys:
+            yield UntestedItem(
+                "Network partitions, the loss of a standby, and a switchover", "the cluster has one node"
+            )
+        elif not self.can_fail_over():
+            yield UntestedItem("Network partitions and a switchover", "no standby may be promoted")
+        if len(self.standbys) > 1:
+            yield UntestedItem(
+                "Two nodes that lose power together",
+                "most clusters need an operator then; see primary-and-candidate-lost in outlast suite pitfalls",
+            )
+        if self.mode.waits:
+            yield UntestedItem(
+                "Commits that are cancelled while they wait for a standby",
+                "PostgreSQL reports them as done under any settings: outlast drill sync-wait-cancelled",
+            )
+        if self.route:
+            yield UntestedItem(
+                "The loss of HAProxy or PgBouncer", "the lab has no virtual address or DNS in front of them"
+            )
+        yield from _NEVER_TESTED
+
+    def can_fail_over(self) -> bool:
+        """Return whether some standby may be promoted."""
+        return any(node.role != "read-only" and node.priority != 0 for node in self.standbys)
+
+    # The list
+
+    def failures(self) -> Iterator[Failure]:
+        """Yield the failures, the most dangerous first."""
+        if not self.can_fail_over():
+            # Nothing can happen while the primary is away, so there is no need to wait for a timeout.
+            power_off = step("host_power_off", "primary", self.failover_s if self.standbys else BRIEF_S)
+            yield self.replaced("primary-power-off", "The primary loses power", power_off)
+            if self.restarts_postgres:
+                yield self._crash()
+            return
+        yield self.replaced(
+            "primary-partition",
+            "The primary is cut off from the network",
+            step("net_partition", "primary", self.partition_heal()),
+            pinned=True,
+        )
+        yield from self.dangerous()
+        yield self.replaced(
+            "primary-power-off",
+            "The primary loses power",
+            step("host_power_off", "primary", "after_failover"),
+        )
+        yield self._crash()
+        yield self._standby_lost()
+        yield from self.of_manager()
+        yield from self._zone_lost()
+        yield self._switchover()
+        yield self._blip()
+        yield self.replaced(
+            "frozen-primary",
+            "The primary's host freezes, and wakes up after the failover",
+            step("host_frozen", "primary", "after_failover"),
+            pinned=True,
+        )
+        yield from self.pitfalls()
+
+    def _crash(self) -> Failure:
+        name, title = "postgres-kill", "PostgreSQL crashes on the primary"
+        if not self.restarts_postgres:
+            return self.replaced(name, title, step("process_kill", "primary", "after_failover"))
+        # A restart and a failover are both right. The load goes on by itself until writes succeed again.
+        return self.failure(name, title, [step("process_kill", "primary", "end")], START_S + BRIEF_S, {})
+
+    def _standby_lost(self) -> Failure:
+        is_awaited = self.mode.waits and not self.mode.is_quorum
+        blocks = self.mode.blocks_without(1)
+        stalls = self.mode.waits and not blocks and (is_awaited or self.mode.standbys <= self.mode.count)
+        failure = self.survived(
+            "standby-power-off",
+            f"{'The synchronous' if is_awaited else 'A'} standby loses power",
+            step(
+                "host_power_off",
+                "sync-standby" if is_awaited else self.awaited_standby(),
+                self.failover_s if stalls else BRIEF_S,
+            ),
+        )
+        return replace(failure, needs_manual_recovery=self.blocked_commits())
+
+    def awaited_standby(self) -> str:
+        """Return the name of a standby that may be promoted and may confirm commits."""
+        return next((node for node in self.standbys if node.role != "read-only"), self.standbys[0]).name
+
+    def _zone_lost(self) -> Iterator[Failure]:
+        primary = self.spec.primary().name
+        for zone, members in self.spec.zones.items():
+            is_redundant = any(node.name not in members for node in self.standbys)
+            if primary in members and len(members) > 1 and is_redundant and not self.spec.standby_cluster:
+                # An election in the DCS renews the dead primary's lease, so the failover may take longer.
+                power_off = step("host_power_off", f"zone:{zone}", self.failover_s + 15)
+                yield self.replaced("zone-lost", f"The primary's zone ({zone}) loses power", power_off)
+
+    def _switchover(self) -> Failure:
+        move: Step = {"at": START_S, "action": "switchover", "on": "primary"}
+        checks: Step = {"leader_changes": 1}
+        return self.failure(
+            "switchover", "A planned switchover", [move], START_S + 15, checks, until="recovered"
+        )
+
+    def _blip(self) -> Failure:
+        shortest_s, longest_s = BLIP_S
+        blip_s = max(shortest_s, min(longest_s, int(self.tolerated_s() / 2)))
+        return self.survived(
+            "network-blip",
+            f"The primary's network drops out for {blip_s} s",
+            step("net_partition", "primary", blip_s),
+        )
+
+    def reader_blocks_promotion(self, candidate: str) -> Failure:
+        """Return the loss of the primary while a query on the only candidate holds up its replay."""
+        held_s = self.failover_s + 3
+        return self.weakness(
+            self.replaced(
+                "reader-blocks-promotion",
+                "The primary loses power while a query blocks replay on its successor",
+                step("recovery_conflict", candidate, held_s + 3),
+                step("host_power_off", "primary", held_s, START_S + 3),
+            )
+        )
+
+    def standby_delay_s(self) -> float:
+        """Return for how long a query may block a standby's replay."""
+        stated = self.mode.parameters.get("max_standby_streaming_delay", "30s").replace(" ", "")
+        if stated.startswith("-"):
+            return math.inf
+        try:
+            return parse_duration_s(f"{stated}ms" if stated.isdecimal() else stated.replace("min", "m"))
+        except ValueError:
+            return 0
+
+    def blocked_commits(self) -> str:
+        """Return why commits block while one node is away, or ""."""
+        if not self.mode.blocks_without(1):
+            return ""
+        return "commits wait for a synchronous standby, and too few are left until the lost node is back"
+
+    # Kinds of failure
+
+    def replaced(self, name: str, title: str, *steps: Step, pinned: bool = False) -> Failure:
+        """Return a failure after which another node should be the primary."""
+        checks: Step = {"leader_changes": 1}
+        failure = self.failure(
+            name, title, list(steps), self._end_s(steps) + 3, checks, pinned=pinned, until="recovered"
+        )
+        return replace(failure, needs_failover=True, needs_manual_recovery=self.blocked_commits())
+
+    def survived(
+        self, name: str, title: str, *steps: Step, pinned: bool = False, outage_s: float | None = None
+    ) -> Failure:
+        """Return a failure that the primary should survive, with at most outage_s of downtime if that is given."""
+        checks: Step = {"leader_changes": 0} | ({} if outage_s is None else {"outage_s": outage_s})
+        failure = self.failure(name, title, list(steps), self._end_s(steps) + WATCH_S, checks, pinned=pinned)
+        return replace(failure, tolerated=True)
+
+    def weakness(self, failure: Failure) -> Failure:
+        """Return a failure marked as a known weakness."""
+        return replace(failure, origin="weakness")
+
+    def failure(
+        self,
+        name: str,
+        title: str,
+        timeline: list[JsonValue],
+        duration_s: float,
+        checks: Mapping[str, JsonValue],
+        **options: JsonValue,
+    ) -> Failure:
+        """Return a failure that must lose no write. options: ``pinned``, ``rate``, and other keys of a drill file."""
+        clients: Step = {"follow": CLIENTS, "pinned": options.pop("pinned", False)}
+        document: Step = {
+            "name": name,
+            "title": title,
+            "workload": {"append": {"clients": clients, "rate": options.pop("rate", RATE_PER_S)}},
+            "route": self.route,
+            "timeline": timeline,
+            "duration": duration_s,
+            "recovery": self.recovery_s,
+            "checks": {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": True, **checks},
+            **options,
+        }
+        return Failure(drill=stored_drill(document, f"failure {name}"))
+
+    def _end_s(self, steps: tuple[Step, ...]) -> float:
+        """Return when the last fault is healed at the latest."""
+        return max(
+            float(str(one["at"])) + (one["heal"] if isinstance(one["heal"], int | float) else self.failover_s)
+            for one in steps
+        )

@@ -1,0 +1,285 @@
+"""The changes of settings that ``outlast assess`` tries for a finding on PostgreSQL under any manager."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final
+
+from outlast.clusters.spec_refusal import spec_refusal
+from outlast.config.cluster import ClusterSpec
+from outlast.config.document import parse_document
+from outlast.config.drill import TimelineEntry
+from outlast.config.overrides import apply_overrides
+from outlast.config.serialise import to_document
+from outlast.config.validate import validate
+from outlast.errors import ConfigError
+from outlast.history.assessment import FindingKind
+from outlast.plugins.postgres.replication_mode import ReplicationMode
+from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
+from outlast.systems.assessment import Remedy, Symptom
+
+STANDBY_TARGETS: Final = ("sync-standby", "one-standby")
+
+
+def with_settings(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
+    """Return a cluster with a remedy's settings. Raises ConfigError."""
+    document = parse_document(json.dumps(to_document(spec)), file="remedy", suffix=".json")
+    overrides = [f"{key}={json.dumps(value)}" for key, value in settings.items()]
+    return validate(
+        ClusterSpec, apply_overrides(document, overrides, has_setting=ClusterSpec.has_setting, what="cluster")
+    )
+
+
+def together(*remedies: Remedy) -> Remedy:
+    """Return several remedies as one."""
+    settings = {key: value for remedy in remedies for key, value in remedy.settings.items()}
+    return Remedy(settings, " ".join(remedy.cost for remedy in remedies))
+
+
+class RemedyCatalog:
+    """The remedies for one finding. A manager's subclass adds its own settings.
+
+    Args:
+        spec: The user's cluster.
+        mode: How its commits wait for standbys.
+        symptom: What was found.
+    """
+
+    def __init__(self, spec: ClusterSpec, mode: ReplicationMode, symptom: Symptom) -> None:
+        self.spec = spec
+        self.mode = mode
+        self.symptom = symptom
+
+    def remedies(self) -> tuple[Remedy, ...]:
+        """Return the candidates that change something and that the cluster accepts, the most likely first."""
+        candidates = {
+            FindingKind.LOST_WRITES: self.for_lost_writes,
+            FindingKind.TWO_WRITERS: self.for_two_writers,
+            FindingKind.NO_FAILOVER: self.for_no_failover,
+            FindingKind.NO_REJOIN: self.for_no_rejoin,
+            FindingKind.SLOW_RECOVERY: self.for_slow_recovery,
+            FindingKind.NEEDLESS_FAILOVER: self.for_needless_failover,
+        }[self.symptom.kind]
+        return tuple(self._legal(candidates()))
+
+    def _legal(self, candidates: Iterable[Remedy]) -> Iterator[Remedy]:
+        seen = [to_document(self.spec)]
+        for remedy in candidates:
+            try:
+                changed = with_settings(self.spec, remedy.settings)
+            except ConfigError:
+                continue
+            if to_document(changed) not in seen and spec_refusal(changed) is None:
+                seen.append(to_document(changed))
+                yield remedy
+
+    def advice(self) -> str:
+        """Return what helps where no setting does, or ""."""
+        kind = self.symptom.kind
+        if len(self.spec.nodes) == 1:
+            return "Add a standby: a cluster of one node has nothing to fail over to."
+        if self.is_caused_by("sync-wait-cancelled"):
+            return (
+                "Treat PostgreSQL's warning about a cancelled wait as an unknown outcome in the application."
+            )
+        if kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS):
+            return (
+                "Fence the old primary before a standby is promoted: power its host off, or move the address "
+                "that all clients use."
+            )
+        if kind is FindingKind.NO_REJOIN:
+            return "Rebuild the node from a base backup of the primary."
+        if self.is_caused_by("clients-without-timeouts"):
+            return "Give clients tcp_user_timeout, TCP keepalives and a timeout for queries."
+        if kind is FindingKind.SLOW_RECOVERY and self.mode.blocks_without(1):
+            return "Add a standby, so that commits can be confirmed while one node is away."
+        if kind is FindingKind.NO_FAILOVER and self.hits("host_power_off", "zone:"):
+            return "Put the members that decide on a failover in three zones, so that any two can decide."
+        return ""
+
+    # What a manager overrides
+
+    def for_lost_writes(self) -> Iterator[Remedy]:
+        """Yield what makes commits durable, and then what stops a second writer."""
+        durable = list(self.durability())
+        if durable:
+            yield together(*durable)
+        if self.symptom.two_writers_s or self.is_caused_by("not-fenced"):
+            for fence in self.fences():
+                yield together(*durable, fence)
+        if self.mode.is_synchronous and self.mode.count < self.mode.standbys:
+            yield together(*durable, self.more_sync_standbys())
+
+    def for_two_writers(self) -> Iterator[Remedy]:
+        """Yield what keeps an old primary from committing: it has no standby, or it is stopped."""
+        waits = list(self.synchronous())
+        if waits:
+            yield together(*waits)
+        for fence in self.fences():
+            yield together(*waits, fence)
+
+    def for_no_failover(self) -> Iterator[Remedy]:
+        """Yield what lets a standby be promoted."""
+        yield from self.unblocked_replay()
+        standbys = [(index, node) for index, node in enumerate(self.spec.nodes) if node.role == "standby"]
+        if standbys and all(node.priority == 0 for _, node in standbys):
+            index, node = standbys[0]
+            yield Remedy(
+                {f"nodes.{index}.priority": 1}, f"{node.name} must be able to carry the primary's load."
+            )
+
+    def for_no_rejoin(self) -> Iterator[Remedy]:
+        """Yield what lets a node follow the primary again."""
+        if self.is_caused_by("slot-invalidated"):
+            yield self.parameter(
+                "max_slot_wal_keep_size",
+                "10GB",
+                "A standby that is away may retain 10 GB of WAL on the primary.",
+            )
+        if self.is_caused_by("wal-removed"):
+            yield self.parameter("wal_keep_size", "1GB", "Every node keeps 1 GB more of WAL.")
+        if not self.can_rewind():
+            yield self.log_hints()
+
+    def for_slow_recovery(self) -> Iterator[Remedy]:
+        """Yield what shortens the outage: in the route if that was slow, else in the manager."""
+        yield from self.unblocked_replay()
+        route = list(self.faster_route())
+        if route and self.is_caused_by("proxy-", "pooler-"):
+            yield together(*route)
+        for faster in self.faster_standby_loss() if self.hits_standby() else self.faster_failover():
+            yield faster
+            if route:
+                yield together(faster, *route)
+        if route:
+            yield together(*route)
+
+    def for_needless_failover(self) -> Iterator[Remedy]:
+        """Yield what makes the manager wait longer."""
+        yield from self.unblocked_replay()
+
+    def fences(self) -> Iterator[Remedy]:
+        """Yield the ways in which the manager can stop an old primary."""
+        yield from ()
+
+    def faster_failover(self) -> Iterator[Remedy]:
+        """Yield the longest timeouts that meet the RTO."""
+        yield from ()
+
+    def faster_standby_loss(self) -> Iterator[Remedy]:
+        """Yield what shortens the wait for a synchronous standby that is gone."""
+        if self.mode.waits and not self.mode.is_quorum and self.mode.standbys > self.mode.count:
+            yield Remedy(
+                {"sync": "quorum"},
+                "Any standby may confirm a commit, so a safe failover has to compare the standbys' positions.",
+            )
+        yield from self.shorter_sender_timeout()
+
+    def sync_on(self) -> Remedy:
+        """Return the change to synchronous replication."""
+        stops = (
+            "Writes stop while the standby is away."
+            if self.mode.standbys == 1
+            else (f"Writes stop when none of the {self.mode.standbys} standbys is left.")
+        )
+        return Remedy({"sync": "on"}, f"Each commit waits for a round trip to a standby. {stops}")
+
+    def more_sync_standbys(self) -> Remedy:
+        """Return the change to one more synchronous standby."""
+        count = self.mode.count + 1
+        return Remedy(
+            {"sync_standbys": count},
+            f"Each commit waits for the slowest of {count} standbys, and stalls when one of them is lost.",
+        )
+
+    def parameter(self, name: str, value: str, cost: str) -> Remedy:
+        """Return a change of postgresql.conf."""
+        return Remedy({f"postgresql.parameters.{name}": value}, cost)
+
+    # What they share
+
+    def synchronous(self) -> Iterator[Remedy]:
+        """Yield the changes that commits need, all together, to wait for a standby."""
+        if not self.mode.is_synchronous and self.mode.standbys:
+            yield self.sync_on()
+        if not self.mode.commit_waits:
+            yield self.parameter(
+                "synchronous_commit", "on", "Each commit waits until its WAL is on disk, on a standby too."
+            )
+
+    def durability(self) -> Iterator[Remedy]:
+        """Yield the changes that commits need, all together, to survive the loss of the primary."""
+        yield from self.synchronous()
+        if self.is_caused_by("fsync-off"):
+            cost = "Each commit waits for the disk."
+            yield self.parameter("fsync", "on", cost) if self.spec.fsync else Remedy({"fsync": True}, cost)
+
+    def shorter_sender_timeout(self) -> Iterator[Remedy]:
+        """Yield the ``wal_sender_timeout`` with which the primary drops a dead standby within the RTO."""
+        if self.mode.waits and self.mode.standbys > self.mode.count and self.symptom.rto_s:
+            timeout_s = max(2, min(30, int(self.symptom.rto_s / 2)))
+            cost = f"A standby that is silent for {timeout_s} s is disconnected, and has to reconnect."
+            yield self.parameter("wal_sender_timeout", f"{timeout_s}s", cost)
+
+    def unblocked_replay(self) -> Iterator[Remedy]:
+        """Yield what ends a query that holds up a standby's replay."""
+        if self.is_caused_by("replay-blocked") or self.hits("recovery_conflict"):
+            cost = "A query on a standby is cancelled once it has blocked replay for 3 s."
+            yield self.parameter("max_standby_streaming_delay", "3s", cost)
+
+    def can_rewind(self) -> bool:
+        """Return whether pg_rewind has the checksums or hint bits that it needs."""
+        hints = self.mode.parameters.get("wal_log_hints", "off").lower()
+        return self.spec.checksums or hints in ("on", "true", "yes", "1")
+
+    def log_hints(self) -> Remedy:
+        """Return the change that pg_rewind needs on a cluster without checksums."""
+        return self.parameter("wal_log_hints", "on", "The servers write more WAL, and need a restart.")
+
+    def faster_route(self) -> Iterator[Remedy]:
+        """Yield the changes, all together, with which the proxies follow a new primary at once."""
+        if self.symptom.drill.route not in ("haproxy", "pgbouncer"):
+            return
+        haproxy = HAPROXY_SECTION.of(self.spec)
+        if not haproxy.shutdown_sessions:
+            cost = "HAProxy ends a node's sessions whenever its health check fails."
+            yield Remedy({"haproxy.shutdown_sessions": True}, cost)
+        if rise_s(haproxy) > 4 * rise_s(HaproxySpec()):
+            checks = {"haproxy.inter": "1s", "haproxy.fastinter": "500ms", "haproxy.downinter": "500ms"}
+            cost = f"HAProxy checks each node every second, and drops one after {haproxy.fall} failed checks."
+            yield Remedy(checks, cost)
+        if self.is_caused_by("pooler-login-retry"):
+            cost = "PgBouncer tries to log in every second while there is no primary."
+            yield Remedy({"pgbouncer.server_login_retry": 1}, cost)
+
+    def target_s(self) -> float | None:
+        """Return how long the manager may take, so that clients are back within the RTO. None without an RTO."""
+        if self.symptom.rto_s is None:
+            return None
+        is_proxied = self.symptom.drill.route in ("haproxy", "pgbouncer")
+        return self.symptom.rto_s - (min(1.0, rise_s(HAPROXY_SECTION.of(self.spec))) if is_proxied else 0)
+
+    # What happened
+
+    def is_caused_by(self, *prefixes: str) -> bool:
+        """Return whether the report names a cause whose rule in ``causes.yaml`` starts with one of these."""
+        return any(cause.startswith(prefixes) for cause in self.symptom.causes)
+
+    def faults(self) -> Iterator[TimelineEntry]:
+        """Yield the drill's faults."""
+        return (entry for entry in self.symptom.drill.timeline if entry.fault)
+
+    def hits(self, fault: str, on: str = "") -> bool:
+        """Return whether the drill has a fault whose name and target start like this."""
+        return any(str(one.fault).startswith(fault) and str(one.on).startswith(on) for one in self.faults())
+
+    def hits_standby(self) -> bool:
+        """Return whether all the drill's faults are on standbys."""
+        standbys = {*STANDBY_TARGETS, *(node.name for node in self.spec.nodes if node.role != "primary")}
+        targets = {entry.on for entry in self.faults()}
+        return bool(targets) and targets <= standbys
+
+    def longest_fault_s(self) -> float:
+        """Return the length of the drill's longest fault that has one."""
+        return max((entry.heal for entry in self.faults() if not isinstance(entry.heal, str)), default=0)

@@ -1,0 +1,68 @@
+"""How a cluster's commits wait for its standbys, whichever keys of its cluster file say so."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.plugins.postgres.servers.settings import server_parameters
+
+_NO_WAIT: Final = ("off", "local", "false", "no", "0")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReplicationMode:
+    """The synchronous replication of a cluster.
+
+    Attributes:
+        is_synchronous: Whether the primary names synchronous standbys.
+        is_quorum: Whether any of them may confirm a commit.
+        is_strict: Whether commits block when fewer than ``fewest`` standbys are left.
+        count: How many standbys confirm a commit.
+        fewest: How far the manager lowers that number when standbys are lost.
+        standbys: How many standbys may confirm a commit.
+        parameters: The primary's postgresql.conf.
+    """
+
+    is_synchronous: bool
+    is_quorum: bool
+    is_strict: bool
+    count: int
+    fewest: int
+    standbys: int
+    parameters: Mapping[str, str]
+
+    @property
+    def commit(self) -> str:
+        """The value of ``synchronous_commit``."""
+        return self.parameters.get("synchronous_commit", "on").lower()
+
+    @property
+    def commit_waits(self) -> bool:
+        """Whether ``synchronous_commit`` lets a commit wait for a standby."""
+        return self.commit not in _NO_WAIT
+
+    @property
+    def waits(self) -> bool:
+        """Whether commits wait for a standby."""
+        return self.is_synchronous and self.commit_waits and self.standbys > 0
+
+    def blocks_without(self, lost: int) -> bool:
+        """Return whether commits block for as long as this many nodes are away."""
+        return self.waits and self.is_strict and self.standbys - lost < self.fewest
+
+
+def static_mode(spec: ClusterSpec) -> ReplicationMode:
+    """Return the mode of a cluster whose manager never changes ``synchronous_standby_names``."""
+    standbys = sum(node.role == "standby" for node in spec.nodes)
+    return ReplicationMode(
+        is_synchronous=spec.sync != "off",
+        is_quorum=spec.sync == "quorum",
+        is_strict=True,
+        count=spec.sync_standbys,
+        fewest=spec.sync_standbys,
+        standbys=standbys,
+        parameters=server_parameters(spec),
+    )
