@@ -7,7 +7,7 @@ schema is Jenkins's, https://github.com/jenkinsci/xunit-plugin (junit-10.xsd). T
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 from xml.etree import ElementTree as xml
 
@@ -27,9 +27,15 @@ _NO_XML = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")  
 
 def junit(members: Sequence[MemberReport]) -> str:
     """Return runs, or the members of a suite, as one JUnit document."""
+    return junit_xml(
+        [_skipped(member) if isinstance(member, SkippedReport) else _suite(member) for member in members]
+    )
+
+
+def junit_xml(suites: Sequence[xml.Element]) -> str:
+    """Return ``<testsuite>`` elements as one document."""
     root = xml.Element("testsuites", name=program_name())
-    for member in members:
-        root.append(_skipped(member) if isinstance(member, SkippedReport) else _suite(member))
+    root.extend(suites)
     xml.indent(root)
     return xml.tostring(root, encoding="unicode", xml_declaration=True) + "\n"
 
@@ -49,39 +55,61 @@ def _skipped(member: SkippedReport) -> xml.Element:
 def _suite(run: RunReport | CodeCheckReport) -> xml.Element:
     document = run.to_document()
     cases = [
-        _case(run.drill, check.name, check.elapsed_s, check.verdict, _lines(check)) for check in run.checks
+        case_element(run.drill, check.name, check.elapsed_s, check.verdict, _lines(check))
+        for check in run.checks
     ]
     for case, check in zip(cases, run.checks, strict=True):
         if not check.judged:
-            xml.SubElement(case, "skipped", message=_clean(check.summary))
+            mark_skipped(case, check.summary)
     told = f"{run.title or run.drill}\nrepeat: {run.replay}\nstore: {document['store']}"
-    cases.append(_case(run.drill, "verdict", run.duration_s, run.verdict, [run.verdict.value, told]))
-    suite = xml.Element(
-        "testsuite",
-        name=_clean(f"{run.drill} on {run.system}"),
-        tests=str(len(cases)),
-        failures=str(sum(case.find("failure") is not None for case in cases)),
-        errors=str(sum(case.find("error") is not None for case in cases)),
-        skipped=str(sum(not check.judged for check in run.checks)),
-        time=_seconds(run.duration_s),
-        timestamp=f"{datetime.fromisoformat(run.started):%Y-%m-%dT%H:%M:%S}",
-    )
-    properties = xml.SubElement(suite, "properties")
+    cases.append(case_element(run.drill, "verdict", run.duration_s, run.verdict, [run.verdict.value, told]))
     figures = {key: document.get(key) for key in _PROPERTIES}
     if isinstance(run, RunReport) and run.fast_forward:
         figures["fast_forward"] = run.fast_forward_note
     for check in run.checks:
         figures |= {f"{check.name}.value": check.value, f"{check.name}.limit": check.limit}
-    for name, figure in figures.items():
+    started = datetime.fromisoformat(run.started)
+    return suite_element(f"{run.drill} on {run.system}", cases, run.duration_s, started, figures)
+
+
+def suite_element(
+    name: str,
+    cases: Sequence[xml.Element],
+    took_s: Number | None,
+    started: datetime | None,
+    figures: Mapping[str, object],
+) -> xml.Element:
+    """Return a ``<testsuite>`` that counts its cases. The figures that are not None become its properties."""
+    suite = xml.Element(
+        "testsuite",
+        name=_clean(name),
+        tests=str(len(cases)),
+        failures=str(sum(case.find("failure") is not None for case in cases)),
+        errors=str(sum(case.find("error") is not None for case in cases)),
+        skipped=str(sum(case.find("skipped") is not None for case in cases)),
+        time=_seconds(took_s),
+    )
+    if started is not None:
+        suite.set("timestamp", f"{started:%Y-%m-%dT%H:%M:%S}")
+    properties = xml.SubElement(suite, "properties")
+    for key, figure in figures.items():
         if figure is not None:
-            xml.SubElement(properties, "property", name=_clean(name), value=_clean(str(figure)))
+            xml.SubElement(properties, "property", name=_clean(key), value=_clean(str(figure)))
     suite.extend(cases)
     return suite
 
 
-def _case(drill: str, name: str, took_s: Number | None, verdict: Verdict, lines: list[str]) -> xml.Element:
+def mark_skipped(case: xml.Element, reason: str) -> None:
+    """Mark a ``<testcase>`` as skipped."""
+    xml.SubElement(case, "skipped", message=_clean(reason))
+
+
+def case_element(
+    group: str, name: str, took_s: Number | None, verdict: Verdict, lines: list[str]
+) -> xml.Element:
+    """Return a ``<testcase>``. Unless it passed, the first line is its message and all lines are its text."""
     case = xml.Element(
-        "testcase", classname=_clean(f"{program_name()}.{drill}"), name=name, time=_seconds(took_s)
+        "testcase", classname=_clean(f"{program_name()}.{group}"), name=_clean(name), time=_seconds(took_s)
     )
     if verdict is not Verdict.PASS:
         kind = "failure" if verdict is Verdict.FAIL else "error"

@@ -11,10 +11,13 @@ import click
 
 from outlast.checkers.base import worst
 from outlast.cli.console import ERR, OUT
-from outlast.cli.options import json_option
-from outlast.cli.output import EXIT_CODES, print_json
+from outlast.cli.options import json_option, junit_option
+from outlast.cli.output import EXIT_CODES, print_json, write_file
+from outlast.cli.results.assessments import show_assessment
 from outlast.cli.results.unfinished import report_unfinished
 from outlast.errors import ConfigError, HistoryError
+from outlast.history.assessment_store import FILE as ASSESSMENT_FILE
+from outlast.history.assessment_store import load_assessment
 from outlast.history.campaigns import FILE as CAMPAIGN_FILE
 from outlast.history.campaigns import CampaignStore
 from outlast.history.history import JSON
@@ -26,6 +29,7 @@ from outlast.history.store import load_run
 from outlast.hosts.state import run_folder
 from outlast.report.campaign import print_campaign
 from outlast.report.campaign_report import campaign_report
+from outlast.report.junit import junit
 from outlast.report.literal import literal_text
 from outlast.report.matrix import print_matrix
 from outlast.report.matrix_report import MatrixReport
@@ -96,9 +100,31 @@ def _report_campaign(folder: Path, html_file: str | None, as_json: bool) -> int:
     metavar="FILE",
     help="Write a self-contained HTML page; several runs are compared.",
 )
+@junit_option
 @json_option
-def report(stores: Sequence[str], html_file: str | None, as_json: bool) -> int:
-    """Show the report of stored runs, a matrix or a campaign."""
+def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_file: str | None = None) -> int:
+    """Show the report of stored runs, a matrix, a campaign or an assessment.
+
+    For an assessment, -v adds timelines and details.
+    """
+    for store in stores:
+        if (folder := _holding(ASSESSMENT_FILE, store)) is None:
+            continue
+        if len(stores) > 1:
+            raise ConfigError(f"{store} is an assessment, which cannot be compared", hint="report it alone")
+        return show_assessment(
+            load_assessment(folder),
+            html_file=html_file,
+            junit_file=junit_file,
+            as_json=as_json,
+            as_text=html_file is None,
+        )
+    if junit_file is not None and (other := next((s for s in stores if not _holding("run.json", s)), None)):
+        raise ConfigError(
+            f"{other[:200]} is neither a finished run nor an assessment",
+            key="--junit",
+            hint="outlast ls runs lists them",
+        )
     if len(stores) == 1 and (folder := _holding(CAMPAIGN_FILE, stores[0])) is not None:
         return _report_campaign(folder, html_file, as_json)
     if len(stores) == 1 and (matrix := find_matrix(stores[0])) is not None:
@@ -120,6 +146,8 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool) -> int:
         run_report(history, document, folder)
         for (history, document), folder in zip(runs, folders, strict=True)
     ]
+    if junit_file is not None:
+        write_file(junit_file, junit(reports))
     if html_file is not None:
         from outlast.report.html import write_page
 

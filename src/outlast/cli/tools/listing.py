@@ -13,6 +13,8 @@ from outlast.cli.console import OUT, table
 from outlast.cli.options import json_option
 from outlast.cli.output import print_json, run_async, warn
 from outlast.errors import ConfigError, HistoryError, PluginError, UnavailableError
+from outlast.history.assessment_store import FILE as ASSESSMENT_FILE
+from outlast.history.assessment_store import load_assessment
 from outlast.history.campaigns import FILE as CAMPAIGN_FILE
 from outlast.history.campaigns import CampaignStore
 from outlast.history.envelope import RUN_VERSION, read_envelope
@@ -187,6 +189,8 @@ def _run(folder: Path) -> dict[str, JSON]:
 
 
 def _readable_run(folder: Path) -> dict[str, JSON]:
+    if (folder / ASSESSMENT_FILE).exists():
+        return {"name": folder.name, "system": None, "verdict": load_assessment(folder).verdict}
     if (folder / MATRIX_FILE).exists():
         load_matrix(folder)
     if (folder / "run.json").exists():

@@ -1,0 +1,34 @@
+"""Shows an assessment in the forms that were asked for, for ``outlast assess`` and ``outlast report``."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from outlast.cli.console import ERR, OUT
+from outlast.cli.output import EXIT_CODES, MANNER, print_json, write_file
+from outlast.history.assessment import Assessment
+from outlast.report.assessment import document, html, junit, print_assessment
+from outlast.report.literal import literal_text
+
+
+def show_assessment(
+    assessment: Assessment,
+    *,
+    html_file: str | None,
+    junit_file: str | None,
+    as_json: bool,
+    as_text: bool = True,
+) -> int:
+    """Write the files, print the JSON document or else the text, and return the verdict's exit code."""
+    if as_text and not as_json:
+        print_assessment(OUT, assessment, verbose=MANNER.verbose)  # first: a file may fail to be written
+    if junit_file is not None:
+        write_file(junit_file, junit(assessment))
+    if html_file is not None:
+        from outlast.report.html.write import write_html
+
+        write_html(Path(html_file), html(assessment))
+        ERR.print(literal_text(f"written: {html_file}"))
+    if as_json:
+        print_json(document(assessment))
+    return EXIT_CODES[assessment.verdict]

@@ -1,0 +1,45 @@
+"""The stored result of an assessment: one document beside its drill files. Its runs have stores of their own."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Final
+
+from outlast.errors import HistoryError
+from outlast.files import write_atomic
+from outlast.history.assessment import Assessment
+from outlast.history.documents import document_of
+from outlast.history.envelope import read_envelope
+
+FILE: Final = "assessment.json"
+FORMAT: Final = "outlast-assessment"
+VERSION: Final = 1
+
+
+def save_assessment(folder: Path, assessment: Assessment) -> None:
+    """Write an assessment into an existing directory, atomically. Raises HistoryError."""
+    stored = {"format": FORMAT, "version": VERSION, "document": document_of(assessment)}
+    try:
+        write_atomic(folder / FILE, json.dumps(stored, indent=1))
+    except OSError as error:
+        raise HistoryError(f"cannot store the assessment: {error}", file=str(folder)) from error
+
+
+def load_assessment(folder: Path) -> Assessment:
+    """Return a stored assessment. Raises HistoryError if its file is damaged or of a newer version."""
+    from pydantic import (
+        TypeAdapter,
+        ValidationError,
+    )  # here: it is slow to import, and most listings do without
+
+    path = folder / FILE
+    document = read_envelope(path, "assessment", VERSION).get("document")
+    try:
+        return TypeAdapter(Assessment).validate_json(json.dumps(document, allow_nan=False), strict=True)
+    except ValidationError as error:
+        first = error.errors()[0]
+        where = ".".join(map(str, ("document", *first["loc"])))
+        raise HistoryError(f"is damaged: {where}: {first['msg']}", file=str(path)) from error
+    except ValueError as error:
+        raise HistoryError("is damaged: it holds a number that is not finite", file=str(path)) from error

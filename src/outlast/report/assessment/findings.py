@@ -1,0 +1,94 @@
+"""The findings in the order of the report, each with its labels and its fix."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
+from outlast.report.assessment.wording import count, seconds, sentence
+
+_TITLES: Final = {
+    FindingKind.LOST_WRITES: "Data loss",
+    FindingKind.TWO_WRITERS: "Two writers (split brain)",
+    FindingKind.NO_FAILOVER: "No failover",
+    FindingKind.NO_REJOIN: "A node does not rejoin",
+    FindingKind.SLOW_RECOVERY: "Slow recovery",
+    FindingKind.NEEDLESS_FAILOVER: "Needless failover",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class FindingEntry:
+    """A finding as the report shows it.
+
+    Attributes:
+        status: Whether it is confirmed, and by how many runs.
+        marks: "accepted" and "by design", where they apply.
+        same_fix_as: The number of an earlier finding that has the same fix, and shows its cost and diff.
+        is_recommended: Whether the recommendation includes its fix.
+        is_recommendation: Whether the recommendation is exactly its fix, and so shows the diff.
+    """
+
+    number: int
+    finding: AssessedFinding
+    title: str
+    status: str
+    marks: tuple[str, ...]
+    fails: bool
+    same_fix_as: int | None
+    is_recommended: bool
+    is_recommendation: bool
+
+
+def fails(finding: AssessedFinding) -> bool:
+    """Return whether a finding fails the assessment."""
+    return finding.status == "confirmed" and not finding.accepted
+
+
+def by_severity(findings: Iterable[AssessedFinding]) -> tuple[AssessedFinding, ...]:
+    """Return failing findings, then accepted ones, then suspected ones; in each group the most severe first."""
+    kinds = list(FindingKind)
+    return tuple(sorted(findings, key=lambda f: (f.status != "confirmed", f.accepted, kinds.index(f.kind))))
+
+
+def finding_entries(assessment: Assessment) -> list[FindingEntry]:
+    """Return the findings by severity, numbered from 1."""
+    recommended = assessment.recommendation.settings if assessment.recommendation else {}
+    findings = by_severity(assessment.findings)
+    fixes = [finding.remedy.settings if finding.remedy else {} for finding in findings]
+    entries = []
+    for number, (finding, fix) in enumerate(zip(findings, fixes, strict=True), 1):
+        first = fixes.index(fix) + 1
+        marks = {"accepted": finding.accepted, "by design": finding.by_design}
+        entries.append(
+            FindingEntry(
+                number=number,
+                finding=finding,
+                title=_TITLES[finding.kind],
+                status=_status(finding),
+                marks=tuple(mark for mark, applies in marks.items() if applies),
+                fails=fails(finding),
+                same_fix_as=first if fix and first < number else None,
+                is_recommended=bool(fix) and fix.items() <= recommended.items(),
+                is_recommendation=bool(fix) and fix == recommended,
+            )
+        )
+    return entries
+
+
+def _status(finding: AssessedFinding) -> str:
+    runs = count(finding.runs, "real run")
+    if finding.status == "confirmed":
+        return f"confirmed in {finding.failed:,} of {runs}"
+    return f"suspected: simulated, but not seen in {runs}" if finding.runs else "suspected: only simulated"
+
+
+def rerun_result(remedy: TriedRemedy) -> str:
+    """Return what the drill showed with a fix applied, or why it did not run."""
+    if remedy.result:
+        return sentence(remedy.result)
+    measured = [] if remedy.acked_lost is None else [f"{count(remedy.acked_lost, 'write')} lost"]
+    measured += [] if remedy.outage_s is None else [f"downtime {seconds(remedy.outage_s)}"]
+    return f"With this change: {', '.join(measured)}." if measured else ""

@@ -1,0 +1,17 @@
+"""An assessment as the document that ``--json`` prints."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from outlast.history.assessment import Assessment
+from outlast.history.documents import document_of
+from outlast.history.history import JSON
+from outlast.report.assessment.findings import by_severity
+from outlast.report.assessment.summary import answer
+
+
+def document(assessment: Assessment) -> dict[str, JSON]:
+    """Return every field of an assessment, with its findings by severity and its answer as ``summary``."""
+    ordered = replace(assessment, findings=by_severity(assessment.findings))
+    return document_of(ordered) | {"summary": answer(assessment)}

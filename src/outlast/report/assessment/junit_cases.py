@@ -1,0 +1,92 @@
+"""An assessment as JUnit XML: a case for each finding, each other failure, each untested item and the verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from xml.etree.ElementTree import Element
+
+from outlast.checkers.base import Verdict
+from outlast.history.assessment import Assessment
+from outlast.report.assessment.findings import FindingEntry, finding_entries, rerun_result
+from outlast.report.assessment.recovery import recovery_rows
+from outlast.report.assessment.summary import answer, early_end, started_at
+from outlast.report.assessment.wording import assignments
+from outlast.report.junit import case_element, junit_xml, mark_skipped, suite_element
+
+
+def junit(assessment: Assessment) -> str:
+    """Return an assessment as one JUnit document. It is free of failures and errors only for a ``pass``."""
+    cases = [
+        *map(_finding_case, finding_entries(assessment)),
+        *_failure_cases(assessment),
+        *(_skipped("assess.not_tested", item.what, item.reason) for item in assessment.not_tested),
+        _verdict_case(assessment),
+    ]
+    objectives = assessment.objectives
+    figures = {
+        "replay": assessment.replay,
+        "store": assessment.store,
+        "ended": assessment.ended,
+        "rto_s": objectives.rto_s,
+        "rpo_writes": objectives.rpo_writes,
+        "rpo_s": objectives.rpo_s,
+        "simulated_scenarios": assessment.simulated.scenarios if assessment.simulated else None,
+        **{f"warning.{number}": text for number, text in enumerate(assessment.warnings, 1)},
+    }
+    for failure in assessment.tested:
+        figures[f"{failure.name}.acked_lost"] = failure.acked_lost
+        figures[f"{failure.name}.outage_s"] = failure.outage_s
+    name = f"assess {assessment.cluster}"
+    return junit_xml([suite_element(name, cases, assessment.duration_s, started_at(assessment), figures)])
+
+
+def _finding_case(entry: FindingEntry) -> Element:
+    finding = entry.finding
+    name = f"{finding.kind}: {finding.failure}"
+    if finding.status == "suspected":
+        return _skipped("assess.findings", name, f"{entry.status}. {finding.summary}")
+    lines = [finding.summary, ", ".join((entry.status, *entry.marks))]
+    details = {"cause": finding.cause, "no fix": finding.no_remedy}
+    if remedy := finding.remedy:
+        details["fix"] = " ".join(assignments(remedy.settings))
+        details["verified"] = f"{'yes' if remedy.verified else 'no'}. {rerun_result(remedy)}"
+        details["cost"] = remedy.cost
+    details["reproduce"] = finding.replay
+    lines += [f"{label}: {text}" for label, text in details.items() if text]
+    if finding.accepted:
+        name += " (accepted)"
+    return case_element("assess.findings", name, None, Verdict.FAIL if entry.fails else Verdict.PASS, lines)
+
+
+def _failure_cases(assessment: Assessment) -> Iterator[Element]:
+    """Yield a case for each tested failure that no finding stands for."""
+    for row in recovery_rows(assessment):
+        if row.findings:
+            continue
+        measured = f"data loss: {row.rpo.text}; downtime: {row.rto.text}"
+        measured += f"; two writers: {row.two_writers}" if row.two_writers else ""
+        if row.failed and assessment.verdict != "fail":
+            yield _skipped("assess.failures", row.title, f"not confirmed. {measured}")
+        else:
+            verdict = Verdict.FAIL if row.failed else Verdict.PASS
+            lines = [measured, f"reproduce: {row.failure.replay}"]
+            yield case_element("assess.failures", row.title, None, verdict, lines)
+
+
+def _verdict_case(assessment: Assessment) -> Element:
+    verdict = Verdict(assessment.verdict)
+    if verdict is Verdict.PASS and not assessment.tested:
+        verdict = Verdict.UNKNOWN
+    lines = [
+        answer(assessment),
+        early_end(assessment),
+        f"repeat: {assessment.replay}",
+        f"store: {assessment.store}",
+    ]
+    return case_element("assess", "verdict", assessment.duration_s, verdict, [line for line in lines if line])
+
+
+def _skipped(group: str, name: str, reason: str) -> Element:
+    case = case_element(group, name, None, Verdict.PASS, [])
+    mark_skipped(case, reason)
+    return case

@@ -1,0 +1,36 @@
+"""An assessment as one self-contained web page."""
+
+from __future__ import annotations
+
+from outlast.history.assessment import Assessment
+from outlast.report.assessment import recovery, summary, wording
+from outlast.report.assessment.diffs import diff_lines
+from outlast.report.assessment.findings import finding_entries, rerun_result
+from outlast.report.assessment.timeline import draw_timeline
+
+
+def html(assessment: Assessment) -> str:
+    """Return the page of an assessment."""
+    from outlast.report.html.page import (
+        render,
+    )  # here: it imports Jinja and Arrow, which the other forms do without
+
+    outages_s = [failure.outage_s or 0 for failure in assessment.tested]
+    return render(
+        "assessment.html.j2",
+        assessment=assessment,
+        answer=summary.answer(assessment),
+        early_end=summary.early_end(assessment),
+        started=summary.started_at(assessment),
+        rows=recovery.recovery_rows(assessment),
+        rpo_objective=recovery.rpo_objective(assessment.objectives),
+        rto_objective=recovery.rto_objective(assessment.objectives),
+        scale_s=max([*outages_s, assessment.objectives.rto_s or 0]) or 1,
+        entries=finding_entries(assessment),
+        untested=summary.untested_by_reason(assessment),
+        simulation_note=summary.simulation_note(assessment),
+        wording=wording,
+        diff_lines=diff_lines,
+        draw_timeline=draw_timeline,
+        rerun_result=rerun_result,
+    )

@@ -1,0 +1,83 @@
+"""The table of measured RPO and RTO for each failure, against the user's objectives."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from outlast.history.assessment import Assessment, RecoveryObjectives, TestedFailure
+from outlast.report.assessment.findings import by_severity, fails
+from outlast.report.assessment.wording import count, seconds
+
+
+@dataclass(frozen=True, slots=True)
+class Measurement:
+    """One cell of the table. ``met`` is None if it was not judged against an objective."""
+
+    text: str
+    met: bool | None
+
+
+@dataclass(frozen=True, slots=True)
+class RecoveryRow:
+    """One tested failure.
+
+    Attributes:
+        two_writers: How long two primaries accepted writes, or "" if they never did.
+        findings: The numbers of the confirmed findings that this failure led to.
+        failed: Whether it missed an objective, had two writers, or led to a finding that fails the assessment.
+    """
+
+    failure: TestedFailure
+    title: str
+    rpo: Measurement
+    rto: Measurement
+    two_writers: str
+    findings: tuple[int, ...]
+    failed: bool
+
+
+def recovery_rows(assessment: Assessment) -> list[RecoveryRow]:
+    """Return a row for each tested failure, in the order of the assessment."""
+    findings = by_severity(assessment.findings)
+    rows = []
+    for failure in assessment.tested:
+        own = {
+            number: finding
+            for number, finding in enumerate(findings, 1)
+            if finding.status == "confirmed" and finding.failure in (failure.title, failure.name)
+        }
+        missed = False in (failure.meets_rpo, failure.meets_rto)
+        outage = "not measured" if failure.outage_s is None else seconds(failure.outage_s)
+        rows.append(
+            RecoveryRow(
+                failure=failure,
+                title=failure.title or failure.name,
+                rpo=Measurement(_loss(failure), failure.meets_rpo),
+                rto=Measurement(outage, failure.meets_rto),
+                two_writers=seconds(failure.two_writers_s) if failure.two_writers_s else "",
+                findings=tuple(own),
+                failed=missed or bool(failure.two_writers_s) or any(map(fails, own.values())),
+            )
+        )
+    return rows
+
+
+def _loss(failure: TestedFailure) -> str:
+    if failure.acked_lost is None:
+        return "not measured"
+    if not failure.acked_lost:
+        return "none"
+    window = f" ({seconds(failure.lost_window_s)})" if failure.lost_window_s else ""
+    return count(failure.acked_lost, "write") + window
+
+
+def rpo_objective(objectives: RecoveryObjectives) -> str:
+    """Return the data loss that the user accepts. Without an objective, no loss is accepted."""
+    limits = [count(objectives.rpo_writes, "write")] if objectives.rpo_writes else []
+    limits += [f"{objectives.rpo_s:,g} s"] if objectives.rpo_s else []
+    return f"at most {' and '.join(limits)}" if limits else "no loss"
+
+
+def rto_objective(objectives: RecoveryObjectives) -> str:
+    """Return the downtime that the user accepts."""
+    return "not stated" if objectives.rto_s is None else f"at most {objectives.rto_s:,g} s"

@@ -1,0 +1,83 @@
+"""What a report states about an assessment as a whole: the answer, what limits it, and what was simulated."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import Final
+
+from outlast.history.assessment import Assessment, FindingKind
+from outlast.report.assessment.findings import by_severity, fails
+from outlast.report.assessment.wording import count, elapsed, listed
+
+_WHAT_HAPPENED: Final = {
+    FindingKind.LOST_WRITES: "lost committed writes",
+    FindingKind.TWO_WRITERS: "let two primaries accept writes",
+    FindingKind.NO_FAILOVER: "did not fail over",
+    FindingKind.NO_REJOIN: "left a node unable to rejoin",
+    FindingKind.SLOW_RECOVERY: "recovered too slowly",
+    FindingKind.NEEDLESS_FAILOVER: "failed over needlessly",
+}
+_ENDED_EARLY: Final = {
+    "interrupted": "The assessment was interrupted. These are the results so far.",
+    "budget": "The time budget ran out. These are the results so far; a larger --budget tests the rest.",
+}
+
+
+def answer(assessment: Assessment) -> str:
+    """Return the result in one sentence."""
+    findings = by_severity(assessment.findings)
+    if failing := [finding for finding in findings if fails(finding)]:
+        happened = listed(list(dict.fromkeys(_WHAT_HAPPENED[finding.kind] for finding in failing)))
+        fixed = sum(finding.remedy is not None and finding.remedy.verified for finding in failing)
+        return f"This configuration {happened}; {_fixes(fixed, len(failing))}."
+    if not assessment.tested:
+        return "There is no verdict, because no failure was tested on a real cluster."
+    tested = count(len(assessment.tested), "tested failure")
+    if assessment.verdict != "pass":
+        return f"There is no verdict: the results of {tested} are not enough to judge this configuration."
+    text = f"This configuration survived {tested}"
+    if any(finding.accepted and finding.status == "confirmed" for finding in findings):
+        text += ", with data loss that your RPO accepts"
+    if suspected := sum(finding.status == "suspected" for finding in findings):
+        text += f"; {count(suspected, 'suspected finding')} {'is' if suspected == 1 else 'are'} unconfirmed"
+    return f"{text}."
+
+
+def _fixes(fixed: int, total: int) -> str:
+    if not fixed:
+        return "no fix was verified"
+    if fixed < total:
+        return f"a fix was verified for {fixed} of the {total} findings"
+    return "a fix was verified" if total == 1 else "a fix was verified for each finding"
+
+
+def early_end(assessment: Assessment) -> str:
+    """Return why the results are incomplete, or "" if the assessment ran to its end."""
+    return _ENDED_EARLY.get(assessment.ended, "")
+
+
+def untested_by_reason(assessment: Assessment) -> dict[str, list[str]]:
+    """Return what was not tested, grouped so that each reason is given once."""
+    groups: dict[str, list[str]] = {}
+    for item in assessment.not_tested:
+        groups.setdefault(item.reason, []).append(item.what)
+    return groups
+
+
+def simulation_note(assessment: Assessment) -> str:
+    """Return how much was simulated, and what that proves."""
+    effort = assessment.simulated
+    if effort is None or not effort.scenarios:
+        return "Nothing was simulated."
+    return (
+        f"Simulated {count(effort.scenarios, 'scenario')} in {elapsed(effort.seconds)}. "
+        "A simulation gives no verdict: it only proposes drills for a real cluster."
+    )
+
+
+def started_at(assessment: Assessment) -> datetime | None:
+    """Return when the assessment began, in UTC, or None if that was not recorded."""
+    try:
+        return datetime.fromisoformat(assessment.started)
+    except ValueError:
+        return None

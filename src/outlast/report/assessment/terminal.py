@@ -1,0 +1,198 @@
+"""An assessment for a terminal. Prose is wrapped; commands and diffs never are, so that they can be copied."""
+
+from __future__ import annotations
+
+import shlex
+import textwrap
+from collections.abc import Sequence
+from typing import Final
+
+from rich.console import Console
+from rich.segment import Segment, Segments
+from rich.style import Style
+
+from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
+from outlast.report.assessment.diffs import diff_lines
+from outlast.report.assessment.findings import FindingEntry, finding_entries, rerun_result
+from outlast.report.assessment.recovery import Measurement, recovery_rows, rpo_objective, rto_objective
+from outlast.report.assessment.summary import answer, early_end, simulation_note, untested_by_reason
+from outlast.report.assessment.wording import assignments, sentence
+from outlast.report.literal import literal
+
+WIDTH_MAX: Final = 100
+_TEXT_WIDTH_MIN: Final = 24
+_LABEL_WIDTH: Final = 11
+_VERDICT_STYLES: Final = {"pass": "bold green", "fail": "bold red", "unknown": "bold yellow"}
+_DIFF_STYLES: Final = {"file": "bold", "hunk": "cyan", "added": "green", "removed": "red", "context": ""}
+
+Span = tuple[str, str]
+"""A piece of text and its style."""
+
+
+class _Lines:
+    """Collects styled lines. They become segments, because Rich's Text would expand the tabs of a diff."""
+
+    def __init__(self, width: int) -> None:
+        self.width = width
+        self.segments: list[Segment] = []
+
+    def line(self, *spans: Span) -> None:
+        self.segments += [Segment(literal(text), Style.parse(style or "none")) for text, style in spans]
+        self.segments.append(Segment.line())
+
+    def prose(self, text: str, style: str = "", lead: Span = ("", "")) -> None:
+        """Add wrapped text after a lead, under which the following lines are indented. Empty text adds nothing."""
+        for row in _wrap(text, self.width - len(lead[0])):
+            self.line(lead, (row, style))
+            lead = (" " * len(lead[0]), "")
+
+    def field(self, label: str, text: str, style: str = "") -> None:
+        self.prose(text, style, _label(label))
+
+    def command(self, label: str, text: str) -> None:
+        if text:
+            self.line(_label(label), (text, ""))
+
+    def heading(self, text: str) -> None:
+        self.line()
+        self.prose(text, "bold")
+
+
+def _label(text: str) -> Span:
+    return f"   {text:<{_LABEL_WIDTH}}", "dim"
+
+
+def _wrap(text: str, width: int) -> list[str]:
+    text = literal(" ".join(text.split()))
+    return textwrap.wrap(text, max(width, _TEXT_WIDTH_MIN), break_long_words=False, break_on_hyphens=False)
+
+
+def print_assessment(console: Console, assessment: Assessment, *, verbose: bool = False) -> None:
+    """Print an assessment. ``verbose`` adds timelines, each fix's own diff, and why things were not tested."""
+    out = _Lines(min(console.width, WIDTH_MAX))
+    verdict = (f"{assessment.verdict.upper()}  ", _VERDICT_STYLES[assessment.verdict])
+    indent = (" " * len(verdict[0]), "")
+    out.prose(answer(assessment), "bold", verdict)
+    out.prose(early_end(assessment), "bold yellow", indent)
+    out.prose(assessment.cluster, "dim", indent)
+    _recovery_table(out, assessment)
+    for entry in finding_entries(assessment):
+        _finding(out, entry, verbose)
+    if assessment.recommendation is not None:
+        _recommendation(out, assessment.recommendation, verbose)
+    _limits(out, assessment, verbose)
+    out.line()
+    out.prose(simulation_note(assessment))
+    if verbose and assessment.replay:
+        out.line(("Repeat: ", "dim"), (assessment.replay, ""))
+    if assessment.store:
+        label, command = ("Stored: ", "") if verbose else ("Details: ", "outlast report -v ")
+        out.line((label, "dim"), (command + shlex.quote(assessment.store), ""))
+    console.print(Segments(out.segments), soft_wrap=True, end="")
+
+
+def _recovery_table(out: _Lines, assessment: Assessment) -> None:
+    rows = recovery_rows(assessment)
+    if not rows:
+        return
+    objectives = assessment.objectives
+    table: list[list[Span]] = [
+        [("Failure", "bold"), ("Data loss (RPO)", "bold"), ("Downtime (RTO)", "bold")],
+        [(text, "dim") for text in ("Your objective", rpo_objective(objectives), rto_objective(objectives))],
+    ]
+    for row in rows:
+        title = row.title + (f" (two writers for {row.two_writers})" if row.two_writers else "")
+        table.append([(title, ""), _cell(row.rpo), _cell(row.rto)])
+    rpo_width, rto_width = (max(len(cells[column][0]) for cells in table) for column in (1, 2))
+    titles = [_wrap(cells[0][0], out.width - rpo_width - rto_width - 6) or [""] for cells in table]
+    title_width = max(len(line) for title in titles for line in title) + 2
+    out.line()
+    for (first, *rest), ((_, style), rpo, rto) in zip(titles, table, strict=True):
+        out.line((first.ljust(title_width), style), (rpo[0].ljust(rpo_width + 2), rpo[1]), rto)
+        for line in rest:
+            out.line((f"  {line}", style))
+
+
+def _cell(measured: Measurement) -> Span:
+    if measured.met is False:
+        return f"{measured.text} MISSED", "red"
+    return measured.text, "green" if measured.met else ""
+
+
+def _finding(out: _Lines, entry: FindingEntry, verbose: bool) -> None:
+    finding = entry.finding
+    style = "bold red" if entry.fails else "bold yellow"
+    out.line()
+    out.prose(
+        f"{entry.title}: {', '.join((entry.status, *entry.marks))}", style, (f"{entry.number}. ", style)
+    )
+    out.prose(sentence(finding.summary), lead=("   ", ""))
+    if finding.failure.lower() not in finding.summary.lower():
+        out.field("Failure", finding.failure)
+    if entry.fails or verbose:
+        out.field("Cause", sentence(finding.cause))
+    if verbose:
+        _timeline(out, entry)
+    if finding.remedy is None:
+        out.field("No fix", sentence(finding.no_remedy) if entry.fails or verbose else "")
+    else:
+        _fix(out, entry, finding.remedy, verbose)
+    out.command("Reproduce", finding.replay)
+    if verbose:
+        out.command("Stored run", finding.store)
+
+
+def _timeline(out: _Lines, entry: FindingEntry) -> None:
+    label = "Timeline" if entry.finding.status == "confirmed" else "Simulated"
+    for event in sorted(entry.finding.timeline, key=lambda event: event.at_s):
+        text = event.text if event.node in event.text else f"{event.node}: {event.text}"
+        out.prose(text, lead=(f"{_label(label)[0]}{event.at_s:5.1f} s  ", "dim"))
+        label = ""
+
+
+def _fix(out: _Lines, entry: FindingEntry, remedy: TriedRemedy, verbose: bool) -> None:
+    is_first = entry.same_fix_as is None
+    out.field(
+        "Fix", ", ".join(assignments(remedy.settings)) if is_first else f"As for finding {entry.same_fix_as}."
+    )
+    _verification(out, remedy)
+    if is_first and not entry.is_recommendation:
+        out.field("Cost", sentence(remedy.cost))
+        if verbose or (remedy.verified and not entry.is_recommended):
+            _changes(out, remedy.changes)
+    if verbose:
+        out.command("Rerun", remedy.replay)
+
+
+def _verification(out: _Lines, remedy: TriedRemedy) -> None:
+    text = f"{'Yes' if remedy.verified else 'No'}. {rerun_result(remedy)}"
+    out.field("Verified", text, "green" if remedy.verified else "yellow")
+
+
+def _recommendation(out: _Lines, remedy: TriedRemedy, verbose: bool) -> None:
+    out.heading("Recommended change")
+    out.field("Settings", ", ".join(assignments(remedy.settings)))
+    _verification(out, remedy)
+    out.field("Cost", sentence(remedy.cost))
+    if verbose:
+        out.command("Rerun", remedy.replay)
+    _changes(out, remedy.changes)
+
+
+def _changes(out: _Lines, changes: Sequence[ConfigChange]) -> None:
+    for change in changes:
+        for kind, line in diff_lines(change.diff):
+            out.line((line, _DIFF_STYLES[kind]))
+    for step in dict.fromkeys(step for change in changes for step in change.steps):
+        out.line(("   - ", "dim"), (step, ""))
+
+
+def _limits(out: _Lines, assessment: Assessment, verbose: bool) -> None:
+    if assessment.warnings:
+        out.heading("Warnings")
+    for warning in assessment.warnings:
+        out.prose(sentence(warning), lead=("   - ", "yellow"))
+    if assessment.not_tested:
+        out.heading("Not tested")
+    for reason, items in untested_by_reason(assessment).items():
+        out.prose(sentence(f"{'; '.join(items)}: {reason}"), lead=("   - ", "dim"))

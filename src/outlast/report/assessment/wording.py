@@ -1,0 +1,42 @@
+"""Rounded figures and small pieces of English that every form of the report shares."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+
+
+def count(number: int, noun: str) -> str:
+    """Return "1 write" or "2,410 writes"."""
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"
+
+
+def seconds(value_s: float) -> str:
+    """Return a measured time, rounded. A time above zero is never shown as zero."""
+    if 0 < value_s < 0.05:
+        return "<0.1 s"
+    return f"{value_s:.1f} s" if value_s < 100 else f"{value_s:,.0f} s"
+
+
+def elapsed(value_s: float) -> str:
+    """Return how long a piece of work took: "42 s" or "9 min 12 s"."""
+    minutes, rest_s = divmod(max(1, round(value_s)), 60)
+    return " ".join(f"{number:,} {unit}" for number, unit in ((minutes, "min"), (rest_s, "s")) if number)
+
+
+def listed(items: Sequence[str]) -> str:
+    """Return "a", "a and b" or "a, b and c"."""
+    return " and ".join(filter(None, (", ".join(items[:-1]), *items[-1:])))
+
+
+def sentence(text: str) -> str:
+    """Return text with a full stop. Its first letter stays, because it may begin a node's or a setting's name."""
+    text = text.strip()
+    return text if not text or text.endswith((".", "!", "?")) else f"{text}."
+
+
+def assignments(settings: Mapping[str, object]) -> list[str]:
+    """Return settings as ``KEY=VALUE``, as ``--set`` takes them."""
+    return [
+        f"{key}={value if isinstance(value, str) else json.dumps(value)}" for key, value in settings.items()
+    ]

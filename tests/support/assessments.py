@@ -1,0 +1,129 @@
+"""A made-up assessment of an asynchronous cluster, for the tests of its report."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from outlast.history.assessment import (
+    AssessedFinding,
+    Assessment,
+    ConfigChange,
+    FindingKind,
+    RecoveryObjectives,
+    SimulationEffort,
+    TestedFailure,
+    TimelineEvent,
+    TriedRemedy,
+    UntestedItem,
+)
+
+STORE = "/srv/outlast/runs/20260102T030405Z-assess-1a2b"
+PARTITION = "The primary is cut off from the network"
+MANAGER_KILL = "Patroni dies on the primary"
+SYNC_DIFF = (
+    "--- patroni.yml\n+++ patroni.yml\n@@ -3,2 +3,3 @@\n   dcs:\n+    synchronous_mode: true\n \tttl: 30\n"
+)
+WATCHDOG_DIFF = (
+    "--- patroni.yml\n+++ patroni.yml\n@@ -9,2 +9,2 @@\n watchdog:\n-  mode: off\n+  mode: required\n"
+)
+STEP = "On a running cluster: patronictl -c patroni.yml edit-config --force --set synchronous_mode=true"
+SYNC = TriedRemedy(
+    settings={"sync": "on"},
+    cost="Each commit waits for a standby.",
+    verified=True,
+    acked_lost=0,
+    outage_s=22.14,
+    changes=(ConfigChange("patroni.yml", SYNC_DIFF, (STEP,)),),
+    replay=f"outlast drill {STORE}/partition.yaml --set sync=on",
+)
+WATCHDOG = TriedRemedy(
+    settings={"patroni.watchdog": True},
+    cost="A host whose Patroni hangs is reset.",
+    verified=True,
+    result="The old primary was reset before the promotion",
+    changes=(ConfigChange("patroni.yml", WATCHDOG_DIFF),),
+)
+LOSS = AssessedFinding(
+    kind=FindingKind.LOST_WRITES,
+    status="confirmed",
+    summary="2,410 committed writes were lost",
+    failure=PARTITION,
+    drill_file=f"{STORE}/partition.yaml",
+    runs=1,
+    failed=1,
+    acked_lost=2410,
+    by_design=True,
+    cause="Replication is asynchronous, so the old primary acknowledged writes that no standby had received",
+    timeline=(
+        TimelineEvent(2.0, "pg-node-1", "is cut off from the network"),
+        TimelineEvent(6.6, "pg-node-1", "stops accepting writes"),
+        TimelineEvent(23.9, "pg-node-2", "takes the leader lock"),
+        TimelineEvent(24.0, "pg-node-2", "is promoted"),
+        TimelineEvent(33.5, "pg-node-1", "rejoins as a standby"),
+    ),
+    replay=f"outlast drill {STORE}/partition.yaml --system {STORE}/cluster.yaml --seed 7",
+    remedy=SYNC,
+)
+TWO_WRITERS = replace(
+    LOSS,
+    kind=FindingKind.TWO_WRITERS,
+    summary="Two primaries accepted writes for 9.2 s",
+    failure=MANAGER_KILL,
+    by_design=False,
+    cause="No watchdog stops PostgreSQL when Patroni is gone",
+    remedy=WATCHDOG,
+)
+SUSPECT = replace(
+    LOSS,
+    status="suspected",
+    summary="Committed writes may be lost",
+    failure="Both standbys restart during a switchover",
+    runs=0,
+    failed=0,
+    by_design=False,
+    remedy=None,
+)
+SWITCHOVER = TestedFailure(
+    name="switchover",
+    title="A planned switchover",
+    origin="standard",
+    acked=5000,
+    acked_lost=0,
+    lost_window_s=None,
+    two_writers_s=0.0,
+    outage_s=1.6049,
+    meets_rpo=True,
+    meets_rto=True,
+)
+
+
+def failing_assessment(**changes: Any) -> Assessment:
+    """Return an assessment with two confirmed findings and a suspected one, listed out of order."""
+    lossy = replace(SWITCHOVER, acked_lost=2410, lost_window_s=4.61, outage_s=32.24, meets_rpo=False)
+    assessment = Assessment(
+        verdict="fail",
+        cluster="Patroni 4.1.5, PostgreSQL 18.4, 3 nodes, asynchronous",
+        store=STORE,
+        replay="outlast assess patroni.yml --rto 30s --seed 7",
+        simulated=SimulationEffort(2140, 61.2),
+        findings=(SUSPECT, TWO_WRITERS, LOSS),
+        objectives=RecoveryObjectives(rto_s=30),
+        tested=(
+            replace(lossy, name="partition", title=PARTITION, meets_rto=False),
+            replace(SWITCHOVER, name="manager-kill", title=MANAGER_KILL, two_writers_s=9.2, outage_s=5.3),
+            SWITCHOVER,
+        ),
+        not_tested=(UntestedItem("A full disk", "the lab has no disks of its own"),),
+        warnings=("archive_command is not run in the lab",),
+        recommendation=TriedRemedy(
+            settings={**SYNC.settings, **WATCHDOG.settings},
+            cost=f"{SYNC.cost} {WATCHDOG.cost}",
+            verified=True,
+            changes=(*SYNC.changes, *WATCHDOG.changes),
+        ),
+        sources=("patroni.yml", "haproxy.cfg"),
+        started="20260102T030405Z",
+        duration_s=412.0,
+    )
+    return replace(assessment, **changes)
