@@ -108,7 +108,7 @@ def failing_assessment(**changes: Any) -> Assessment:
         replay="outlast assess patroni.yml --rto 30s --seed 7",
         simulated=SimulationEffort(2140, 61.2),
         findings=(SUSPECT, TWO_WRITERS, LOSS),
-        objectives=RecoveryObjectives(rto_s=30),
+        objectives=RecoveryObjectives(rto_s=30.0),
         tested=(
             replace(lossy, name="partition", title=PARTITION, meets_rto=False),
             replace(SWITCHOVER, name="manager-kill", title=MANAGER_KILL, two_writers_s=9.2, outage_s=5.3),

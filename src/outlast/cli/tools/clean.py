@@ -14,6 +14,8 @@ import click
 from outlast.cli.options import Duration, json_option
 from outlast.cli.output import print_json, say
 from outlast.clusters import lookup
+from outlast.errors import HistoryError
+from outlast.history.assessment_store import load_assessment
 from outlast.history.store import is_stored
 from outlast.hosts.state import cache_folder, runs_folder
 from outlast.plugins.postgres.builds.install import fetched_folder
@@ -100,7 +102,15 @@ def _entries(folder: Path, older_than_s: float | None) -> tuple[Path, ...]:
 
 def _finished(run: Path) -> bool:
     """Return whether nothing writes to a run any more: it has its document, or its lab is gone."""
-    return is_stored(run) or not lookup.labs()
+    return is_stored(run) or _is_ended_assessment(run) or not lookup.labs()
+
+
+def _is_ended_assessment(folder: Path) -> bool:
+    """Return whether an assessment has ended. One that is still running is stored as interrupted."""
+    try:
+        return load_assessment(folder).ended != "interrupted"
+    except HistoryError:
+        return False
 
 
 def _is_idle(entry: Path) -> bool:

@@ -82,7 +82,7 @@ def _status(finding: AssessedFinding) -> str:
     runs = count(finding.runs, "real run")
     if finding.status == "confirmed":
         return f"confirmed in {finding.failed:,} of {runs}"
-    return f"suspected: simulated, but not seen in {runs}" if finding.runs else "suspected: only simulated"
+    return f"suspected, not confirmed in {runs}" if finding.runs else "suspected, simulated only"
 
 
 def rerun_result(remedy: TriedRemedy) -> str:

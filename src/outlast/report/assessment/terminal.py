@@ -68,7 +68,7 @@ def _wrap(text: str, width: int) -> list[str]:
 
 
 def print_assessment(console: Console, assessment: Assessment, *, verbose: bool = False) -> None:
-    """Print an assessment. ``verbose`` adds timelines, each fix's own diff, and why things were not tested."""
+    """Print an assessment. ``verbose`` adds timelines, each fix's own diff, and the commands that rerun it."""
     out = _Lines(min(console.width, WIDTH_MAX))
     verdict = (f"{assessment.verdict.upper()}  ", _VERDICT_STYLES[assessment.verdict])
     indent = (" " * len(verdict[0]), "")

@@ -1,0 +1,171 @@
+"""The report of an assessment: its answer, its order, and that every form agrees with the verdict."""
+
+from __future__ import annotations
+
+import io
+import json
+from dataclasses import replace
+from xml.etree import ElementTree as xml
+
+import pytest
+from assessments import (
+    LOSS,
+    PARTITION,
+    STEP,
+    SUSPECT,
+    SWITCHOVER,
+    SYNC,
+    SYNC_DIFF,
+    TWO_WRITERS,
+    failing_assessment,
+)
+from rich.console import Console
+
+from outlast.history.assessment import Assessment, FindingKind, RecoveryObjectives, TimelineEvent
+from outlast.report.assessment import document, html, junit, print_assessment
+from outlast.report.assessment.diffs import diff_lines
+from outlast.report.assessment.summary import answer
+from outlast.report.assessment.timeline import draw_timeline
+
+PASSING = failing_assessment(verdict="pass", findings=(), tested=(SWITCHOVER,), recommendation=None)
+UNTESTED = replace(PASSING, verdict="unknown", tested=(), not_tested=(), simulated=None, started="")
+ACCEPTED = replace(LOSS, accepted=True)
+
+
+def text(assessment: Assessment, *, verbose: bool = False) -> str:
+    out = io.StringIO()
+    print_assessment(Console(file=out, width=80, force_terminal=False), assessment, verbose=verbose)
+    return out.getvalue()
+
+
+def outcomes(assessment: Assessment) -> dict[str, str]:
+    cases = xml.fromstring(junit(assessment).encode()).iter("testcase")
+    return {case.attrib["name"]: case[0].tag if len(case) else "pass" for case in cases}
+
+
+@pytest.mark.parametrize(
+    ("assessment", "expected"),
+    [
+        (failing_assessment(), "writes and let two primaries accept writes; a fix was verified for each"),
+        (failing_assessment(findings=(LOSS, replace(TWO_WRITERS, remedy=None))), "verified for 1 of the 2 findings"),
+        (failing_assessment(findings=(replace(LOSS, remedy=replace(SYNC, verified=False)),)), "no fix was verified"),
+        (failing_assessment(findings=(ACCEPTED, TWO_WRITERS)), "This configuration let two primaries"),
+        (PASSING, "survived 1 tested failure."),
+        (replace(PASSING, findings=(ACCEPTED,)), "with data loss that your RPO accepts"),
+        (replace(PASSING, findings=(SUSPECT,)), "1 suspected finding is unconfirmed"),
+        (replace(PASSING, verdict="unknown"), "There is no verdict"),
+        (UNTESTED, "no failure was tested"),
+    ],
+)  # fmt: skip
+def test_the_answer_claims_only_what_real_runs_showed(assessment: Assessment, expected: str) -> None:
+    assert expected in answer(assessment)
+    assert answer(assessment) in html(assessment)
+    assert answer(assessment) in " ".join(text(assessment).split())
+
+
+def test_the_text_follows_the_order_of_the_report() -> None:
+    printed = text(failing_assessment())
+    landmarks = [
+        "FAIL", "at most 30 s", "2,410 writes (4.6 s) MISSED", "1. Data loss: confirmed", "by design",
+        "2. Two writers", "3. Data loss: suspected", "Recommended change", "Warnings", "Not tested",
+        "Simulated 2,140 scenarios", "gives no verdict", "outlast report -v",
+    ]  # fmt: skip
+    places = [printed.index(landmark) for landmark in landmarks]
+    assert places == sorted(places)
+
+
+def test_only_commands_are_wider_than_the_terminal_and_diffs_stay_exact() -> None:
+    printed = text(failing_assessment())
+    assert f"\n{SYNC_DIFF}" in printed and STEP in printed and LOSS.replay in printed
+    for line in printed.splitlines():
+        assert line == line.rstrip()
+        assert len(line) <= 80 or "outlast " in line or STEP in line
+
+
+def test_timelines_are_printed_only_on_request() -> None:
+    assert "is promoted" not in text(failing_assessment())
+    verbose = text(failing_assessment(), verbose=True)
+    assert "24.0 s  pg-node-2" in verbose and SYNC.replay in verbose
+
+
+@pytest.mark.parametrize("recommended", [True, False])
+def test_a_fix_that_findings_share_has_its_diff_shown_once(recommended: bool) -> None:
+    findings = tuple(replace(LOSS, failure=f"failure {number}") for number in range(5))
+    assessment = failing_assessment(findings=findings, recommendation=SYNC if recommended else None)
+    for report in (text(assessment), text(assessment, verbose=True), html(assessment)):
+        assert report.count("+    synchronous_mode: true") == 1
+        assert report.count(SYNC.cost) == 1
+
+
+@pytest.mark.parametrize(
+    ("ended", "notice"), [("budget", "budget ran out"), ("interrupted", "was interrupted")]
+)
+def test_an_early_end_is_stated_before_any_result(ended: str, notice: str) -> None:
+    assessment = failing_assessment(ended=ended)
+    for report in (text(assessment), html(assessment)):
+        assert report.index(notice) < report.index("Data loss (RPO)")
+
+
+def test_control_characters_reach_neither_the_terminal_nor_the_xml() -> None:
+    odd = "\x1b[2J[red]\x00"
+    assessment = failing_assessment(cluster=odd, findings=(replace(LOSS, failure=odd, replay=odd),))
+    assert "\x1b" not in text(assessment) and text(assessment).count("\\x1b[2J[red]") == 3
+    assert outcomes(assessment)["lost_writes: \ufffd[2J[red]\ufffd"] == "failure"
+
+
+def test_junit_fails_confirmed_findings_and_skips_what_is_unproved() -> None:
+    assert outcomes(failing_assessment()) == {
+        f"lost_writes: {LOSS.failure}": "failure",
+        f"two_writers: {TWO_WRITERS.failure}": "failure",
+        f"lost_writes: {SUSPECT.failure}": "skipped",
+        SWITCHOVER.title: "pass",
+        "A full disk": "skipped",
+        "verdict": "failure",
+    }
+
+
+def test_junit_fails_a_missed_objective_that_has_no_finding_of_its_own() -> None:
+    assert outcomes(failing_assessment(findings=(TWO_WRITERS,)))[PARTITION] == "failure"
+
+
+def test_junit_passes_an_accepted_loss() -> None:
+    accepting = replace(PASSING, findings=(ACCEPTED, SUSPECT), objectives=RecoveryObjectives(rpo_s=5))
+    assert set(outcomes(accepting).values()) == {"pass", "skipped"}
+    assert "at most 5 s" in text(accepting) and "accepted" in text(accepting)
+
+
+@pytest.mark.parametrize("verdict", ["unknown", "pass"])
+def test_junit_is_never_green_when_nothing_was_tested(verdict: str) -> None:
+    assert outcomes(replace(UNTESTED, verdict=verdict)) == {"verdict": "error"}
+
+
+def test_the_json_has_plain_unrounded_values_and_findings_by_severity() -> None:
+    slow = replace(LOSS, kind=FindingKind.SLOW_RECOVERY, remedy=None)
+    printed = json.loads(json.dumps(document(failing_assessment(findings=(SUSPECT, ACCEPTED, slow, LOSS)))))
+    assert list(printed)[:6] == ["verdict", "cluster", "store", "replay", "simulated", "findings"]
+    assert printed["simulated"] == {"scenarios": 2140, "seconds": 61.2}
+    assert [(one["kind"], one["status"], one["accepted"]) for one in printed["findings"]] == [
+        ("lost_writes", "confirmed", False),
+        ("slow_recovery", "confirmed", False),
+        ("lost_writes", "confirmed", True),
+        ("lost_writes", "suspected", False),
+    ]
+    loss, without_remedy, *_ = printed["findings"]
+    assert {"summary", "drill_file", "runs", "failed", "acked_lost", "outage_s"} <= set(loss)
+    assert {"settings": {"sync": "on"}, "cost": SYNC.cost, "verified": True}.items() <= loss["remedy"].items()
+    assert without_remedy["remedy"] is None and document(UNTESTED)["simulated"] is None
+    assert printed["tested"][-1]["outage_s"] == SWITCHOVER.outage_s
+
+
+def test_a_removed_sql_comment_is_not_taken_for_a_file_header() -> None:
+    kinds = [kind for kind, _ in diff_lines("--- a\n+++ a\n@@ -1 +1 @@\n--- note\n+x\n")]
+    assert kinds == ["file", "file", "hunk", "removed", "added"]
+
+
+@pytest.mark.parametrize("times_s", [(0.0,), (2.0, 2.0, 2.1), (-0.4, 33.5), (5.0, 9000.0)])
+def test_markers_stay_on_the_axis_and_never_cover_each_other(times_s: tuple[float, ...]) -> None:
+    drawn = draw_timeline([TimelineEvent(at_s, "node", "event") for at_s in times_s])
+    assert drawn is not None and 2 <= len(drawn.ticks) <= 7
+    markers = drawn.lanes["node"]
+    assert all(0 <= marker.left <= 100 for marker in markers)
+    assert len({(marker.left, marker.row) for marker in markers}) == len(times_s)
