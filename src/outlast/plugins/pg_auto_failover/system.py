@@ -65,6 +65,9 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
     needs_extension = True
     target_needs: Mapping[str, str] = {"monitor": "a monitor: --system pg_auto_failover"}
     rendered_programs = on_demand(".defaults:rendered")
+    failure_catalog = on_demand(".assessment:KeeperFailures")
+    remedy_catalog = on_demand(".assessment:KeeperRemedies")
+    replication_mode = on_demand(".assessment:replication_mode")
     compose = on_demand(".compose:EXPORT")
     monitoring = on_demand(".monitoring:MONITORING")
 

@@ -54,6 +54,8 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         (WATCHDOG_LEADER, WATCHDOG_STANDBY), "Pgpool-II's watchdog: --system pgpool-watchdog"
     )
     rendered_programs = on_demand(".defaults:rendered")
+    failure_catalog = on_demand(".assessment:PgpoolFailures")
+    remedy_catalog = on_demand(".assessment:PgpoolRemedies")
     config_files = on_demand(".export:config_files")
     config_coverage = on_demand(".export:config_coverage")
     compose = on_demand(".compose:EXPORT")

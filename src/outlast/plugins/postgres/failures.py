@@ -168,11 +168,7 @@ class FailureCatalog:
             pinned=True,
         )
         yield from self.dangerous()
-        yield self.replaced(
-            "primary-power-off",
-            "The primary loses power",
-            step("host_power_off", "primary", "after_failover"),
-        )
+        yield self.power_off()
         yield self._crash()
         yield self._standby_lost()
         yield from self.of_manager()
@@ -187,6 +183,15 @@ class FailureCatalog:
         )
         yield from self.pitfalls()
 
+    def power_off(self) -> Failure:
+        """Return the loss of the primary's host. No client is pinned, so its outage is that of the user's route."""
+        lost = step("host_power_off", "primary", "after_failover")
+        return self.replaced("primary-power-off", "The primary loses power", lost)
+
+    def standby_loss_stalls(self) -> bool:
+        """Return whether writes wait for a timeout when a standby is lost."""
+        return self.mode.waits and (not self.mode.is_quorum or self.mode.standbys <= self.mode.count)
+
     def _crash(self) -> Failure:
         name, title = "postgres-kill", "PostgreSQL crashes on the primary"
         if not self.restarts_postgres:
@@ -196,8 +201,7 @@ class FailureCatalog:
 
     def _standby_lost(self) -> Failure:
         is_awaited = self.mode.waits and not self.mode.is_quorum
-        blocks = self.mode.blocks_without(1)
-        stalls = self.mode.waits and not blocks and (is_awaited or self.mode.standbys <= self.mode.count)
+        stalls = self.standby_loss_stalls() and not self.mode.blocks_without(1)
         failure = self.survived(
             "standby-power-off",
             f"{'The synchronous' if is_awaited else 'A'} standby loses power",

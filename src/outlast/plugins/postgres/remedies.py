@@ -105,9 +105,11 @@ class RemedyCatalog:
         durable = list(self.durability())
         if durable:
             yield together(*durable)
-        if self.symptom.two_writers_s or self.is_caused_by("not-fenced"):
+        if self.symptom.two_writers_s or self.hits("net_") or self.is_caused_by("not-fenced"):
             for fence in self.fences():
                 yield together(*durable, fence)
+        if self.mode.is_synchronous and not self.mode.is_strict:
+            yield together(*durable, Remedy({"sync": "strict"}, "Writes stop when no standby is left."))
         if self.mode.is_synchronous and self.mode.count < self.mode.standbys:
             yield together(*durable, self.more_sync_standbys())
 
@@ -178,12 +180,11 @@ class RemedyCatalog:
 
     def sync_on(self) -> Remedy:
         """Return the change to synchronous replication."""
-        stops = (
-            "Writes stop while the standby is away."
-            if self.mode.standbys == 1
-            else (f"Writes stop when none of the {self.mode.standbys} standbys is left.")
+        return Remedy(
+            {"sync": "on"},
+            "Each commit waits for a round trip to a standby. Writes pause when that standby fails, until it is "
+            "given up.",
         )
-        return Remedy({"sync": "on"}, f"Each commit waits for a round trip to a standby. {stops}")
 
     def more_sync_standbys(self) -> Remedy:
         """Return the change to one more synchronous standby."""

@@ -54,13 +54,13 @@ class ReplicationMode:
         return self.waits and self.is_strict and self.standbys - lost < self.fewest
 
 
-def static_mode(spec: ClusterSpec) -> ReplicationMode:
-    """Return the mode of a cluster whose manager never changes ``synchronous_standby_names``."""
+def stated_mode(spec: ClusterSpec) -> ReplicationMode:
+    """Return the mode that ``sync`` states: with ``on``, commits stop waiting when no standby is left."""
     standbys = sum(node.role == "standby" for node in spec.nodes)
     return ReplicationMode(
         is_synchronous=spec.sync != "off",
         is_quorum=spec.sync == "quorum",
-        is_strict=True,
+        is_strict=spec.sync in ("strict", "quorum"),
         count=spec.sync_standbys,
         fewest=spec.sync_standbys,
         standbys=standbys,

@@ -56,7 +56,7 @@ class PostgresSystem(System[ClusterT]):
     examinations = on_demand(".doctor:EXAMINATIONS")
     failure_catalog: type[FailureCatalog] = on_demand(".failures:FailureCatalog")
     remedy_catalog: type[RemedyCatalog] = on_demand(".remedies:RemedyCatalog")
-    replication_mode = on_demand(".replication_mode:static_mode")
+    replication_mode = on_demand(".replication_mode:stated_mode")
 
     def check(self, spec: ClusterSpec) -> None:
         """Refuse rows that the dataset cannot generate."""

@@ -47,6 +47,9 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
     needs_extension = True
     manager_starts_server = False
     rendered_programs = on_demand(".defaults:rendered")
+    failure_catalog = on_demand(".assessment:RepmgrFailures")
+    remedy_catalog = on_demand(".assessment:RepmgrRemedies")
+    replication_mode = on_demand(".assessment:replication_mode")
 
     def timing_settings(self, spec: ClusterSpec) -> Mapping[tuple[str, ...], str]:
         """Return how often repmgrd checks the primary, and how it retries."""

@@ -36,6 +36,8 @@ class StreamingSystem(PostgresSystem[StreamingCluster]):
     name = "streaming"
     cluster_type = StreamingCluster
     rendered_programs = on_demand(".defaults:rendered")
+    failure_catalog = on_demand(".assessment:StreamingFailures")
+    remedy_catalog = on_demand(".assessment:StreamingRemedies")
     compose = on_demand(".compose:EXPORT")
 
     def program_defaults(self) -> ProgramDefaults:

@@ -1,0 +1,113 @@
+"""The failures and remedies that ``outlast assess`` tries on pg_auto_failover.
+
+Source: its documentation, "Failover and Fault Tolerance" and "Configuring pg_auto_failover".
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import replace
+
+from outlast.config.cluster import ClusterSpec
+from outlast.history.assessment import FindingKind, UntestedItem
+from outlast.plugins.pg_auto_failover import settings
+from outlast.plugins.postgres.failures import FailureCatalog, step
+from outlast.plugins.postgres.remedies import RemedyCatalog
+from outlast.plugins.postgres.replication_mode import ReplicationMode, stated_mode
+from outlast.systems.assessment import Failure, Remedy
+
+
+def replication_mode(spec: ClusterSpec) -> ReplicationMode:
+    """Return the mode in force: any standby with a vote may confirm a commit."""
+    return replace(stated_mode(spec), is_quorum=spec.sync != "off")
+
+
+class KeeperFailures(FailureCatalog):
+    """Adds the failures of the monitor and of pg_autoctl."""
+
+    restarts_postgres = True
+
+    def of_manager(self) -> Iterator[Failure]:
+        """Yield the loss of the monitor, for longer than a keeper waits before it assumes a partition."""
+        away_s = settings.pace(self.spec)["network_partition_timeout"] + 5
+        yield self.survived(
+            "monitor-down", "The monitor loses power", step("host_power_off", "monitor", away_s), outage_s=4
+        )
+
+    def pitfalls(self) -> Iterator[Failure]:
+        """Yield the death of pg_autoctl last: the monitor keeps a primary whose server answers."""
+        yield from super().pitfalls()
+        away_s = math.ceil(settings.detection_s(self.spec)) + 5
+        yield self.survived(
+            "manager-kill",
+            "pg_autoctl dies on the primary while PostgreSQL keeps running",
+            step("process_kill", "primary", away_s, process="manager"),
+            pinned=True,
+        )
+
+    def untested(self) -> Iterator[UntestedItem]:
+        """Add the failure that no setting survives."""
+        yield UntestedItem(
+            "The loss of the primary while the monitor is down",
+            "only the monitor can start a failover, so writes stop until one of the two is back",
+        )
+        yield from super().untested()
+
+
+class KeeperRemedies(RemedyCatalog):
+    """Adds the timeouts of the monitor and the keepers."""
+
+    def faster_failover(self) -> Iterator[Remedy]:
+        """Yield timeouts that share the RTO between detecting the failure and the old primary's demotion."""
+        target_s, now = self.target_s(), settings.pace(self.spec)
+        if target_s is None:
+            return
+        for available_s in (target_s - settings.MARGIN_S, (target_s - settings.MARGIN_S) / 2):
+            detect_ms = max(1500, int(available_s * 0.5) * 1000)
+            wanted = {
+                "node_considered_unhealthy_timeout": detect_ms,
+                "primary_demote_timeout": max(1000, int(available_s * 0.4) * 1000),
+                "network_partition_timeout": max(2, detect_ms // 1000),
+                # A check and all its retries must fit into the same time.
+                **dict.fromkeys(
+                    ("health_check_period", "health_check_timeout", "health_check_retry_delay"),
+                    max(100, detect_ms // (2 * now["health_check_max_retries"] + 2) // 100 * 100),
+                ),
+            }
+            lowered = {f"pg_auto_failover.{key}": value for key, value in wanted.items() if value < now[key]}
+            cost = (
+                f"A primary that stalls for {detect_ms / 1000:g} s is replaced (now "
+                f"{settings.detection_s(self.spec):g} s), and it has less time to stop before its successor starts."
+            )
+            yield Remedy(lowered, cost)
+
+    def faster_standby_loss(self) -> Iterator[Remedy]:
+        """The monitor has to find the last standby unhealthy before commits stop waiting for it."""
+        return self.faster_failover()
+
+    def for_no_failover(self) -> Iterator[Remedy]:
+        """Also yield a higher limit on the candidate's lag."""
+        if self.is_caused_by("lag-limit"):
+            allowed = max(2**24, 16 * settings.pace(self.spec)["promote_wal_log_threshold"])
+            cost = f"A standby that lacks up to {allowed // 2**20} MB of WAL may be promoted."
+            yield Remedy({"pg_auto_failover.promote_wal_log_threshold": allowed}, cost)
+        yield from super().for_no_failover()
+
+    def for_needless_failover(self) -> Iterator[Remedy]:
+        """Yield timeouts that outlast the fault."""
+        yield from super().for_needless_failover()
+        wait_s, now_s = math.ceil(self.longest_fault_s()) + 5, settings.detection_s(self.spec)
+        if wait_s > now_s:
+            partition_s = max(wait_s, settings.pace(self.spec)["network_partition_timeout"])
+            longer = {
+                "pg_auto_failover.node_considered_unhealthy_timeout": wait_s * 1000,
+                "pg_auto_failover.network_partition_timeout": partition_s,
+            }
+            yield Remedy(longer, f"A failover takes {wait_s - now_s:g} s longer.")
+
+    def advice(self) -> str:
+        """Say where the monitor belongs."""
+        if self.symptom.kind is FindingKind.NO_FAILOVER and self.hits("host_power_off", "zone:"):
+            return "Put the monitor in a zone without a data node: only the monitor can start a failover."
+        return super().advice()

@@ -1,0 +1,180 @@
+"""The failures and remedies that ``outlast assess`` tries on Pgpool-II.
+
+Source: Pgpool-II manual, "Health Check" and "Watchdog"; docs/track-record.md has the weaknesses.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from typing import Final
+
+from outlast.config.drill import WATCHDOG_LEADER
+from outlast.history.assessment import FindingKind, UntestedItem
+from outlast.plugins.pgpool import settings
+from outlast.plugins.pgpool.section import PGPOOL
+from outlast.plugins.postgres.failures import START_S, FailureCatalog, step
+from outlast.plugins.postgres.remedies import RemedyCatalog
+from outlast.systems.assessment import Failure, Remedy
+
+LEASE_S: Final = 5
+
+
+class PgpoolFailures(FailureCatalog):
+    """Adds the failures of Pgpool-II itself and of its link to the primary."""
+
+    def standby_loss_stalls(self) -> bool:
+        """Pgpool-II connects each session to every server, so clients wait until it has detached the standby."""
+        return True
+
+    def partition_heal(self) -> float | str:
+        """Leave time for the lease that a remedy adds."""
+        return self.failover_s + LEASE_S
+
+    def dangerous(self) -> Iterator[Failure]:
+        """Yield the cut after which Pgpool-II promotes a standby and cannot stop the primary."""
+        balancers = ",".join(balancer.name for balancer in settings.balancers(self.spec))
+        yield self.weakness(
+            self.replaced(
+                "balancer-loses-primary",
+                "Pgpool-II is cut off from a healthy primary",
+                step("net_partition", "primary", self.partition_heal(), peers=balancers),
+                pinned=True,
+            )
+        )
+
+    def of_manager(self) -> Iterator[Failure]:
+        """Yield the loss of the Pgpool-II that holds the virtual address."""
+        if settings.uses_watchdog(self.spec):
+            heartbeats = {**settings.HEARTBEATS[self.spec.profile], **settings.own_parameters(self.spec)}
+            moved_s = int(heartbeats["wd_heartbeat_deadtime"]) + 20  # an election follows the detection
+            yield self.survived(
+                "watchdog-leader-power-off",
+                "The Pgpool-II that holds the virtual address loses power",
+                step("host_power_off", WATCHDOG_LEADER, moved_s),
+                outage_s=moved_s - 2,
+            )
+
+    def pitfalls(self) -> Iterator[Failure]:
+        """Yield the stalled failover, if a replication check begins before the health check gives up."""
+        yield from super().pitfalls()
+        stated = {**settings.parameters(self.spec), **settings.own_parameters(self.spec)}["sr_check_period"]
+        if stated.isdecimal() and 0 < int(stated) < self.tolerated_s():
+            primary, hang_s = self.spec.primary().name, int(stated) + 0.5
+            yield self.weakness(
+                self.replaced(
+                    "hang-then-power-off",
+                    "The primary hangs, and then loses power",
+                    step("process_pause", primary, hang_s + self.failover_s + 1),
+                    step("host_power_off", primary, self.failover_s, START_S + hang_s),
+                )
+            )
+
+    def untested(self) -> Iterator[UntestedItem]:
+        """Add the loss of the only Pgpool-II."""
+        if not settings.uses_watchdog(self.spec):
+            yield UntestedItem(
+                "The loss of Pgpool-II", "there is only one, so no client gets through until it is back"
+            )
+        yield from super().untested()
+
+
+class PgpoolRemedies(RemedyCatalog):
+    """Adds the health check, the watchdog's heartbeat and the primary's lease."""
+
+    def fences(self) -> Iterator[Remedy]:
+        """Yield the lease, which needs Outlast's failover command."""
+        if not settings.lease_s(self.spec):
+            yield Remedy(
+                {f"pgpool.{settings.LEASE}": LEASE_S},
+                f"Pgpool-II has no such lease: it takes an agent on each server that stops a primary which has lost "
+                f"Pgpool-II for {LEASE_S} s, and a failover command that waits that long.",
+            )
+
+    def for_no_failover(self) -> Iterator[Remedy]:
+        """Yield a health check, and no replication check that can block the failover."""
+        if not settings.pace(self.spec).period_s:
+            checks = settings.PACES["default"]
+            yield self._health_check(checks, f"Pgpool-II connects to every server every {checks.period_s} s.")
+        yield from self._no_replication_check()
+        yield from super().for_no_failover()
+
+    def for_slow_recovery(self) -> Iterator[Remedy]:
+        """First yield what ends a stalled failover."""
+        yield from self._no_replication_check()
+        yield from super().for_slow_recovery()
+
+    def for_no_rejoin(self) -> Iterator[Remedy]:
+        """Also yield that Pgpool-II attaches a standby by itself."""
+        if self.is_caused_by("standby-detached"):
+            yield Remedy(
+                {"pgpool.auto_failback": True},
+                "Pgpool-II attaches any standby that streams, even one that you have detached on purpose.",
+            )
+        yield from super().for_no_rejoin()
+
+    def for_needless_failover(self) -> Iterator[Remedy]:
+        """Yield retries that outlast the fault."""
+        yield from super().for_needless_failover()
+        now = settings.pace(self.spec)
+        delay_s = max(1, now.delay_s)
+        retries = math.ceil(self.longest_fault_s() / delay_s) + 2
+        if retries > now.retries and not self.hits("host_power_off", WATCHDOG_LEADER):
+            longer_s = (retries - now.retries) * (now.timeout_s + delay_s)
+            checks = settings.HealthCheckPace(now.period_s, now.timeout_s, retries, delay_s)
+            yield self._health_check(checks, f"A failover takes up to {longer_s} s longer.")
+
+    def faster_failover(self) -> Iterator[Remedy]:
+        """Yield a health check, or a heartbeat between the Pgpool-II, that gives up within the RTO."""
+        if (target_s := self.target_s()) is None:
+            return
+        if self.hits("host_power_off", WATCHDOG_LEADER):
+            dead_s = max(4, int(target_s) - 15)
+            yield Remedy(
+                {"pgpool.wd_heartbeat_keepalive": 1, "pgpool.wd_heartbeat_deadtime": dead_s},
+                f"A Pgpool-II that is silent for {dead_s} s loses the virtual address.",
+            )
+            return
+        now = settings.pace(self.spec)
+        available_s = target_s - settings.MARGIN_S - settings.lease_s(self.spec)
+        period_s = max(1, min(now.period_s or 5, int(available_s / 5)))
+        timeout_s = max(2, min(now.timeout_s or 4, int(available_s / 5)))
+        retries = max(1, min(now.retries, int((available_s - period_s - timeout_s) / (timeout_s + 1))))
+        for checks in (settings.HealthCheckPace(period_s, timeout_s, retries, 1), settings.PACES["fast"]):
+            stall_s = checks.retries * (checks.timeout_s + checks.delay_s)
+            yield self._health_check(
+                checks, f"A server that stalls for more than {stall_s} s may be detached."
+            )
+
+    def faster_standby_loss(self) -> Iterator[Remedy]:
+        """Clients wait until the health check has given up on the standby."""
+        yield from self.faster_failover()
+        yield from super().faster_standby_loss()
+
+    def advice(self) -> str:
+        """Say what belongs in the user's own failover command."""
+        is_unsafe = self.symptom.kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS)
+        if is_unsafe and "failover_command" in PGPOOL.of(self.spec):
+            return "Have failover_command power the old primary's host off before it promotes a standby."
+        if self.is_caused_by("no-watchdog-quorum"):
+            return "Run three Pgpool-II, on hosts that do not fail together."
+        return super().advice()
+
+    def _no_replication_check(self) -> Iterator[Remedy]:
+        if self.is_caused_by("failover-hangs") or self.hits("process_pause"):
+            yield Remedy(
+                {"pgpool.sr_check_period": 0},
+                "Pgpool-II no longer measures replication lag, so delay_threshold and auto_failback stop working.",
+            )
+
+    def _health_check(self, checks: settings.HealthCheckPace, cost: str) -> Remedy:
+        now = settings.pace(self.spec)
+        values = {
+            "period": (checks.period_s, now.period_s),
+            "timeout": (checks.timeout_s, now.timeout_s),
+            "max_retries": (checks.retries, now.retries),
+            "retry_delay": (checks.delay_s, now.delay_s),
+        }
+        return Remedy(
+            {f"pgpool.health_check_{key}": new for key, (new, old) in values.items() if new != old}, cost
+        )

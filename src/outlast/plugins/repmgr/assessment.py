@@ -1,0 +1,186 @@
+"""The failures and remedies that ``outlast assess`` tries on repmgr.
+
+Source: repmgr documentation, "Automatic failover with repmgrd"; docs/track-record.md has the weaknesses.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+
+from outlast.config.cluster import ClusterSpec
+from outlast.config.serialise import to_document
+from outlast.history.assessment import FindingKind, UntestedItem
+from outlast.plugins.postgres.failures import FailureCatalog, step
+from outlast.plugins.postgres.importers.synchronous import parse_standby_names
+from outlast.plugins.postgres.remedies import RemedyCatalog
+from outlast.plugins.postgres.replication_mode import ReplicationMode, stated_mode
+from outlast.plugins.postgres.servers.settings import text
+from outlast.plugins.repmgr import settings
+from outlast.plugins.repmgr.section import REPMGR
+from outlast.systems.assessment import Failure, Remedy
+
+
+def replication_mode(spec: ClusterSpec) -> ReplicationMode:
+    """Return the mode in force. repmgr never changes ``synchronous_standby_names``, so it is always strict."""
+    mode = replace(stated_mode(spec), is_strict=True)
+    with suppress(ValueError):
+        if names := parse_standby_names(mode.parameters.get("synchronous_standby_names", "")):
+            return replace(
+                mode, is_synchronous=True, is_quorum=names.quorum, count=names.count, fewest=names.count
+            )
+    return mode
+
+
+class RepmgrFailures(FailureCatalog):
+    """Adds the partitions in which a standby promotes itself beside a healthy primary."""
+
+    def dangerous(self) -> Iterator[Failure]:
+        """Yield the cut that a standby cannot tell from the loss of its primary."""
+        if settings.witnesses(self.spec):
+            failure = self.survived(
+                "witness-sees-primary",
+                "The standbys lose the primary, while the witness still sees it",
+                step("net_partition", "primary", self.failover_s, kind="replication-only"),
+                pinned=True,
+            )
+            blocked = "commits wait for a standby until the link is back" if self.mode.waits else ""
+            yield replace(failure, origin="weakness", needs_manual_recovery=blocked)
+        elif len(self.standbys) == 1:
+            failure = self.survived(
+                "standby-cut-off",
+                "The only standby is cut off from the network",
+                step("net_partition", self.standbys[0].name, self.failover_s),
+                pinned=True,
+            )
+            yield replace(failure, origin="weakness", needs_manual_recovery=self.blocked_commits())
+
+    def untested(self) -> Iterator[UntestedItem]:
+        """Add what depends on the user's service manager."""
+        if not settings.rejoin_delay_s(self.spec):
+            yield UntestedItem(
+                "An old primary that starts PostgreSQL at boot",
+                "Outlast rejoins it first; if your hosts start it by themselves, add --set repmgr.rejoin_delay=10",
+            )
+        yield UntestedItem(
+            "The death of repmgrd",
+            "nothing fails over then, and its node cannot be promoted until it is restarted",
+        )
+        yield from super().untested()
+
+    def power_off(self) -> Failure:
+        """With ``rejoin_delay`` the old primary boots as a primary, so clients are pinned to it."""
+        if not (delay_s := settings.rejoin_delay_s(self.spec)):
+            return super().power_off()
+        failure = self.replaced(
+            "primary-power-off",
+            "The primary loses power, and starts PostgreSQL when it boots",
+            step("host_power_off", "primary", "after_failover"),
+            pinned=True,
+        )
+        return replace(failure, drill=replace(failure.drill, duration_s=failure.drill.duration_s + delay_s))
+
+
+class RepmgrRemedies(RemedyCatalog):
+    """Adds repmgrd's fencing, its consensus on the primary, and its attempts to reconnect."""
+
+    def for_lost_writes(self) -> Iterator[Remedy]:
+        """If the primary was healthy, first yield what keeps a standby from replacing it."""
+        yield from self._no_lone_promotion()
+        yield from super().for_lost_writes()
+
+    def for_two_writers(self) -> Iterator[Remedy]:
+        """If the primary was healthy, first yield what keeps a standby from replacing it."""
+        yield from self._no_lone_promotion()
+        yield from super().for_two_writers()
+
+    def for_no_failover(self) -> Iterator[Remedy]:
+        """Yield automatic failover, connections that time out, and a witness."""
+        if REPMGR.of(self.spec).get("failover") == "manual":
+            yield Remedy(
+                {"repmgr.failover": "automatic"},
+                "repmgrd promotes a standby without an operator, and does not stop the old primary.",
+            )
+        if self.is_caused_by("connection-check-hung"):
+            yield Remedy(
+                {"repmgr.connection_check_type": "ping"},
+                "repmgrd no longer notices a primary that accepts connections but cannot run a query.",
+            )
+        yield from super().for_no_failover()
+
+    def for_needless_failover(self) -> Iterator[Remedy]:
+        """Yield a second opinion on the primary, and attempts that outlast the fault."""
+        yield from self._no_lone_promotion()
+        yield from super().for_needless_failover()
+        _, attempts, pause_s = settings.timing(self.spec).values()
+        wanted = math.ceil(self.longest_fault_s() / pause_s) + 2
+        if wanted > attempts:
+            longer_s = (wanted - attempts) * (pause_s + settings.connect_timeout_s(self.spec))
+            yield Remedy({"repmgr.reconnect_attempts": wanted}, f"A failover takes {longer_s} s longer.")
+
+    def sync_on(self) -> Remedy:
+        """Return synchronous replication, which repmgr never suspends."""
+        stop = "while the standby is away" if self.mode.standbys == 1 else "when no standby is left"
+        return Remedy({"sync": "on"}, f"Each commit waits for a round trip to a standby. Writes stop {stop}.")
+
+    def fences(self) -> Iterator[Remedy]:
+        """Yield a primary that stops itself when it has lost all its standbys, before one of them is promoted."""
+        _, attempts, pause_s = settings.timing(self.spec).values()
+        third_s = max(1, (attempts - 1) * pause_s // 3)
+        fence: dict[str, object] = {
+            "repmgr.child_nodes_disconnect_command": "fence",
+            "repmgr.child_nodes_disconnect_timeout": third_s,
+            "repmgr.child_nodes_check_interval": min(5, third_s),
+            "postgresql.parameters.wal_sender_timeout": f"{max(3, third_s)}s",
+        }
+        yield Remedy(
+            fence,
+            f"The primary stops itself about {third_s + max(3, third_s)} s after it has lost its last standby, even "
+            "if only the standbys failed. The command must stop PostgreSQL, as pg_ctl stop -m immediate does.",
+        )
+
+    def faster_failover(self) -> Iterator[Remedy]:
+        """Yield as many attempts to reconnect as fit into the RTO."""
+        if (target_s := self.target_s()) is None:
+            return
+        look_s, attempts, pause_s = settings.timing(self.spec).values()
+        connect_s = settings.connect_timeout_s(self.spec)
+        pause = max(1, min(pause_s, int(target_s / 10)))
+        fitting = int((target_s - settings.ELECTION_S - look_s) / (pause + connect_s))
+        for count, wait in ((max(2, fitting), pause), (1, 1)):
+            if count * (wait + connect_s) < attempts * (pause_s + connect_s):
+                yield Remedy(
+                    {"repmgr.reconnect_attempts": count, "repmgr.reconnect_interval": wait},
+                    f"A primary that is unreachable for about {count * wait} s is replaced "
+                    f"(now {attempts * pause_s} s).",
+                )
+
+    def advice(self) -> str:
+        """Say what repmgr leaves to others."""
+        if self.symptom.kind is FindingKind.NO_FAILOVER and self.is_caused_by("no-majority"):
+            return (
+                "repmgrd promotes a standby only if it sees a majority and a node of the primary's location. "
+                "Add a witness there, or give all nodes one location."
+            )
+        if self.symptom.kind is FindingKind.NO_REJOIN:
+            return "Run repmgr node rejoin --force-rewind on the node, or clone it again."
+        return super().advice()
+
+    def _no_lone_promotion(self) -> Iterator[Remedy]:
+        """Yield what tells a standby that its primary is alive."""
+        consensus = {"repmgr.primary_visibility_consensus": True}
+        is_link_cut = any(entry.params.get("kind") == "replication-only" for entry in self.faults())
+        has_consensus = text(REPMGR.of(self.spec).get("primary_visibility_consensus")) in ("on", "yes")
+        if is_link_cut and not has_consensus:
+            yield Remedy(
+                consensus, "No standby is promoted while another node or the witness sees the primary."
+            )
+        if self.hits_standby() and not settings.witnesses(self.spec):
+            services = to_document(self.spec)["services"]
+            assert isinstance(services, list)
+            yield Remedy(
+                {"services": [*services, {"name": "witness", "kind": "witness"}], **consensus},
+                "It takes a third host, in the primary's location, with a small PostgreSQL server as the witness.",
+            )
