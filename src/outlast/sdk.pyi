@@ -22,6 +22,8 @@ from outlast.clusters.diagnosis import Diagnosis as Diagnosis
 from outlast.config.cluster import ClusterSpec as ClusterSpec
 from outlast.config.cluster import NodeSpec as NodeSpec
 from outlast.config.cluster import ServiceSpec as ServiceSpec
+from outlast.config.drill import DrillSpec as DrillSpec
+from outlast.config.drill import TimelineEntry as TimelineEntry
 from outlast.config.fields import DurationS as DurationS
 from outlast.config.fields import Switch as Switch
 from outlast.config.importers.base import At as At
@@ -50,6 +52,9 @@ from outlast.faults.base import number as number
 from outlast.faults.base import of_target as of_target
 from outlast.faults.process.agent_fault import AgentFault as AgentFault
 from outlast.faults.scope import Scope as Scope
+from outlast.history.assessment import FindingKind as FindingKind
+from outlast.history.assessment import TimelineEvent as TimelineEvent
+from outlast.history.assessment import UntestedItem as UntestedItem
 from outlast.history.formats.definition import FormatDefinition as FormatDefinition
 from outlast.history.history import JSON as JSON
 from outlast.history.history import Ending as Ending
@@ -70,6 +75,9 @@ from outlast.pace import scaled as scaled
 from outlast.registry import MachineProgram as MachineProgram
 from outlast.registry import Plugin as Plugin
 from outlast.routes.base import Route as Route
+from outlast.systems.assessment import Failure as Failure
+from outlast.systems.assessment import Remedy as Remedy
+from outlast.systems.assessment import Symptom as Symptom
 from outlast.systems.base import Cluster as Cluster
 from outlast.systems.base import ClusterView as ClusterView
 from outlast.systems.base import Configurable as Configurable
@@ -113,6 +121,9 @@ from outlast.systems.programs import missing as missing
 from outlast.systems.programs import program as program
 from outlast.systems.service import Refreshable as Refreshable
 from outlast.systems.service import Service as Service
+from outlast.systems.simulation import SimulatedRun as SimulatedRun
+from outlast.systems.simulation import SimulationError as SimulationError
+from outlast.systems.simulation import Simulator as Simulator
 from outlast.systems.system import System as System
 from outlast.systems.system import publish as publish
 from outlast.systems.wait import wait_for as wait_for

@@ -55,6 +55,13 @@ def test_the_report_is_that_of_the_release(name: str, capsys, tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("name", RUNS)
+def test_a_stored_run_is_written_as_junit(name: str, capsys, tmp_path: Path) -> None:
+    code, _ = ask(capsys, "report", name, "--junit", str(tmp_path / "run.xml"))
+    written = (tmp_path / "run.xml").read_text()
+    assert 'name="verdict"' in written and ("<failure" in written) == (code == 1)
+
+
+@pytest.mark.parametrize("name", RUNS)
 def test_a_run_is_judged_again_with_the_same_verdict(name: str, capsys) -> None:
     code, result = ask(capsys, "check", "--format", "holdfast", name)
     assert (result["verdict"], code) == (RUNS[name]["verdict"], CODES[result["verdict"]])

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import json
 import re
 from dataclasses import fields
 from pathlib import Path
 
+from assessments import failing_assessment
 from histories import fault, ops, steady
 
 from outlast.checkers.base import Finding, Verdict
 from outlast.clusters.service_registry import BalancerView
 from outlast.history.history import History
 from outlast.history.store import RunDocument
+from outlast.report import assessment
 from outlast.report.findings import finding_document
 from outlast.report.run_report import run_report
 from outlast.systems.base import NodeView, Role, RouteView
@@ -34,6 +37,11 @@ def test_every_field_of_a_run_is_named() -> None:
     (done,) = document["faults"]
     assert isinstance(done, dict) and set(done) <= NAMED
     assert set(finding_document(Finding("x", Verdict.PASS, ""))) <= NAMED
+
+
+def test_every_field_of_an_assessment_is_named() -> None:
+    printed = json.dumps(assessment.document(failing_assessment()))
+    assert set(re.findall(r'"(\w+)": ', printed)) <= NAMED
 
 
 def test_every_field_and_role_of_a_node_a_balancer_and_a_route_is_named() -> None:
