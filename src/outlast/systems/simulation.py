@@ -24,6 +24,7 @@ class SimulatedRun:
         leaderless_s: The longest time in which no node was a primary, although no fault was in effect.
         events: Faults, heals and changes of role or leadership, in order.
         log: The manager's own log, if it was asked for.
+        ineffective: The steps that were refused or did not take effect. A real run would be ``invalid``.
     """
 
     acked: int
@@ -36,6 +37,7 @@ class SimulatedRun:
     leaderless_s: float
     events: tuple[TimelineEvent, ...]
     log: tuple[TimelineEvent, ...] = ()
+    ineffective: tuple[str, ...] = ()
 
 
 class Simulator(Protocol):
