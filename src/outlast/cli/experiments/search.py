@@ -7,20 +7,46 @@ import random
 import shlex
 import shutil
 from dataclasses import asdict, dataclass
+from pathlib import Path
 from typing import Final
 
 import click
+from click.core import ParameterSource
 
 from outlast.cli.console import Reporter
 from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
 from outlast.cli.failure import INTERRUPTED
-from outlast.cli.options import RunOptions, collect, json_option, profile_option, seed_option, set_option
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say
+from outlast.cli.options import (
+    Duration,
+    OutputFile,
+    RunOptions,
+    bin_option,
+    collect,
+    json_option,
+    profile_option,
+    seed_option,
+    set_option,
+)
+from outlast.cli.output import EXIT_CODES, print_json, run_async, say
 from outlast.clusters.lifecycle import dry_lab
 from outlast.config import load_cluster
+from outlast.errors import ConfigError
 from outlast.experiments.campaigns.search import Explorer, FaultSpace, ScheduleSearch
 from outlast.hosts.state import new_run_folder, runs_folder
 from outlast.registry import default_system
+
+REAL_RUNS_MAX: Final = 100_000
+SIMULATED_RUNS_MAX: Final = 1_000_000_000
+
+
+class OutputDirectory(OutputFile):
+    """A directory for files that are written at the end."""
+
+    name = "directory"
+
+    def convert(self, value: object, param: click.Parameter | None, context: click.Context | None) -> str:
+        """Return its path, if a file can be made in it."""
+        return str(Path(super().convert(Path(str(value), "drill.yaml"), param, context)).parent)
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +58,11 @@ class SearchOptions(RunOptions):
     keep_going: bool = False
     executor: str = LOCAL
     jobs: int | None = None
+    simulate: bool = False
+    duration: float | None = None
+    out: str | None = None
+    replay: str | None = None
+    batch: str | None = None
 
 
 @click.command()
@@ -39,9 +70,35 @@ class SearchOptions(RunOptions):
     SearchOptions,
     click.option("--system", metavar="S", help="Preset or cluster file; patroni by default."),
     profile_option,
+    bin_option,
     set_option,
-    click.option("--runs", type=click.IntRange(1, 100_000), default=30, show_default=True, help="At most."),
-    click.option("--keep-going", is_flag=True, help="Do not stop at the first failure."),
+    click.option("--simulate", is_flag=True, help="Search in virtual time, and propose drills. No verdict."),
+    click.option(
+        "--runs",
+        type=click.IntRange(1, SIMULATED_RUNS_MAX),
+        default=30,
+        help="At most so many runs: 30 by default, or with --simulate as many as fit into --duration.",
+    ),
+    click.option(
+        "--duration",
+        type=Duration(),
+        metavar="D",
+        help="With --simulate: the time budget; 2m without --runs.",
+    ),
+    click.option(
+        "--keep-going",
+        is_flag=True,
+        help="Do not stop at the first failure, or with --simulate at the first lost write.",
+    ),
+    click.option(
+        "--out", type=OutputDirectory(), metavar="DIR", help="With --simulate: where drill files go."
+    ),
+    click.option(
+        "--replay",
+        metavar="SEED|DRILL",
+        help="With --simulate: run one scenario or drill, and print its trace and the manager's log.",
+    ),
+    click.option("--batch", hidden=True),
     click.option(
         "--strategy",
         type=click.Choice(["guided", "random"]),
@@ -54,12 +111,47 @@ class SearchOptions(RunOptions):
     seed_option(top=2**62),
     json_option,
 )
-@asynchronous
-async def search(options: SearchOptions) -> int:
+def search(options: SearchOptions) -> int:
     """Look for faults under which a cluster loses a write, has two writers, or does not recover.
 
     Single faults come first. Further ones are added at the moments at which the cluster did something new.
+
+    --simulate runs thousands of random schedules on the manager's own code in virtual time, and writes a drill file for
+    each suspect. It exits with 2 if something is suspected, and else with 0.
     """
+    if not options.simulate:
+        _refuse("needs --simulate", "duration", "out", "replay", "batch")
+        if options.runs > REAL_RUNS_MAX:
+            raise ConfigError(f"is at most {REAL_RUNS_MAX:,} without --simulate", key="--runs")
+        return run_async(_search_labs(options))
+    from outlast.cli.experiments import simulated_search  # here: a search of labs needs none of it
+
+    if options.batch is not None:
+        return simulated_search.work_on_batch(options.batch)
+    if options.replay is not None:
+        searching = ("runs", "duration", "keep_going", "out", "strategy", "executor", "jobs")
+        _refuse("does not go with --replay, which makes one run here", *searching)
+        if options.replay.isdecimal():
+            _refuse("does not go with --replay SEED, which is the seed", "seed")
+        return simulated_search.replay(options, options.replay)
+    if options.strategy != "random":
+        _refuse("guided does not go with --simulate, which draws its scenarios at random", "strategy")
+    return run_async(
+        simulated_search.search_simulation(options, options.runs if _is_stated("runs") else None)
+    )
+
+
+def _is_stated(name: str) -> bool:
+    return click.get_current_context().get_parameter_source(name) is not ParameterSource.DEFAULT
+
+
+def _refuse(reason: str, *names: str) -> None:
+    """Raise ConfigError for the first of these options that the user stated."""
+    for name in filter(_is_stated, names):
+        raise ConfigError(reason, key=f"--{name.replace('_', '-')}")
+
+
+async def _search_labs(options: SearchOptions) -> int:
     async with dry_lab(
         load_cluster(options.system or default_system(), ["ports={}", *options.overrides()])
     ) as cluster:

@@ -1,0 +1,223 @@
+"""``outlast search --simulate``: search a simulated cluster, or replay one of its runs.
+
+A simulation gives no verdict, so it never exits with 1. It exits with 2, as for ``unknown``, if something is
+suspected.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+import signal
+import tempfile
+from collections.abc import Sequence
+from dataclasses import asdict
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+from outlast.cli.console import Reporter
+from outlast.cli.experiments.executors import LOCAL, executors
+from outlast.cli.failure import INTERRUPTED, OUR_FAULT
+from outlast.cli.output import EXIT_CODES, print_json, say, write_file
+from outlast.clusters.spec_refusal import spec_refusal
+from outlast.config import ClusterSpec, DrillSpec, load_cluster
+from outlast.config.document import read_text
+from outlast.config.writing import written_drill
+from outlast.errors import ConfigError, OutlastError
+from outlast.experiments.simulated.batch import BATCH_JSON, RESULT_JSON, run_batch, simulation
+from outlast.experiments.simulated.findings import scenario_drill
+from outlast.experiments.simulated.search import (
+    BatchExecutor,
+    SearchLimits,
+    SimulatedSearch,
+    SimulatedSearchResult,
+    Suspect,
+)
+from outlast.hosts.state import new_run_folder
+from outlast.registry import default_system
+from outlast.systems.simulation import SimulatedRun, SimulationError
+
+if TYPE_CHECKING:
+    from outlast.cli.experiments.search import SearchOptions
+
+SUSPECTED: Final = EXIT_CODES["unknown"]
+DEFAULT_S: Final = 120.0
+ERRORS_SHOWN: Final = 5
+
+
+async def search_simulation(options: SearchOptions, runs: int | None) -> int:
+    """Search, write a drill file for each suspect, report, and return the exit code."""
+    spec = _cluster(options)
+    _check_out(options.out)
+    seconds = options.duration or (None if runs else DEFAULT_S)
+    stopped: BaseException | None = None
+    async with executors(options.executor, options.jobs) as executor_for:
+        with tempfile.TemporaryDirectory(prefix="outlast-search-") as name, Reporter("search") as progress:
+            is_local, stores = options.executor == LOCAL, Path(name)
+            executor = BatchExecutor(options.jobs, stores) if is_local else executor_for(stores)
+            search = SimulatedSearch(spec, executor, options.seed, progress)
+            try:
+                await search.run(SearchLimits(scenarios=runs, seconds=seconds, keep_going=options.keep_going))
+            except (asyncio.CancelledError, OutlastError) as error:
+                stopped = error
+    found = search.result()
+    if isinstance(stopped, OutlastError) and not found.scenarios:
+        raise stopped
+    document = _document(found, _write_drills(found.suspects, spec, options.out), options)
+    document["interrupted"] = isinstance(stopped, asyncio.CancelledError)
+    if isinstance(stopped, OutlastError):  # hours of results are worth more than the usual error document
+        document["errors"].append({"seed": None, "message": stopped.message, "replay": None})
+    if options.as_json:
+        print_json(document)
+    else:
+        _print_search(document, found.suspects)
+    if document["interrupted"]:
+        return INTERRUPTED
+    return OUR_FAULT if document["errors"] else SUSPECTED if found.suspects else 0
+
+
+def replay(options: SearchOptions, what: str) -> int:
+    """Simulate the scenario of a seed, or a drill, and print its trace with the manager's log."""
+    drill: DrillSpec | None = None
+    if what.isdecimal():
+        spec, seed = _cluster(options), int(what)
+    else:
+        from outlast.cli.experiments.drills import plan  # here: a search needs none of it
+
+        planned, spec = plan(what, options, options.overrides())
+        drill, seed = planned.drill, options.seed
+    with simulation(spec) as (simulator, space):
+        drill = drill or scenario_drill(space, space.draw(seed))
+        try:
+            run = simulator.run(drill, seed, log=True)
+        except SimulationError as error:
+            raise SimulationError(f"seed {seed}: {error.message}", hint=error.hint) from error
+        limits = {"not_modelled": list(simulator.not_modelled), "warnings": list(simulator.warnings)}
+        document: dict[str, Any] = {"simulated": simulator.version, "seed": seed, **limits}
+    document |= {"drill": written_drill(drill, spec), "run": asdict(run)}
+    if options.as_json:
+        print_json(document)
+        return 0
+    for line in document["drill"].splitlines():
+        say(line)
+    say("")
+    trace = [*((event, "*") for event in run.events), *((event, " ") for event in run.log)]
+    for event, mark in sorted(trace, key=lambda line: line[0].at_s):
+        say(f"{event.at_s:8.3f} {mark} {event.node:<10} {event.text}")
+    say(f"\nSIMULATED  {document['simulated']}, seed {seed}: {_figures(run)}")
+    _print_limits(document)
+    return 0
+
+
+def work_on_batch(file: str) -> int:
+    """Do the batch that a search has written to a file, and print the result."""
+    try:
+        batch = BATCH_JSON.validate_json(read_text(Path(file)))
+    except ValueError as error:
+        raise ConfigError("is not a batch of this version of Outlast", file=file) from error
+    signals: list[int] = []
+    signal.signal(signal.SIGTERM, lambda number, _frame: signals.append(number))
+    print_json(RESULT_JSON.dump_python(run_batch(batch, lambda: bool(signals)), mode="json"))
+    return 0
+
+
+def _cluster(options: SearchOptions) -> ClusterSpec:
+    spec = load_cluster(options.system or default_system(), ["ports={}", *options.overrides()])
+    if refusal := spec_refusal(spec):
+        raise ConfigError(refusal)
+    return spec
+
+
+def _check_out(out: str | None) -> None:
+    """Refuse a directory with the drills of another search, which would be mixed up with these."""
+    if out is not None and any(Path(out).glob("suspect-*.yaml")):
+        raise ConfigError(
+            f"{out} has the drill files of another search", key="--out", hint="name another directory"
+        )
+
+
+def _write_drills(suspects: Sequence[Suspect], spec: ClusterSpec, out: str | None) -> list[str]:
+    if not suspects:
+        return []
+    folder = new_run_folder("search") if out is None else Path(out)
+    files = [str(folder / f"{suspect.drill.name}.yaml") for suspect in suspects]
+    for file, suspect in zip(files, suspects, strict=True):
+        write_file(file, written_drill(suspect.drill, spec))
+    return files
+
+
+def _document(found: SimulatedSearchResult, files: Sequence[str], options: SearchOptions) -> dict[str, Any]:
+    simulate = ["outlast", "search", "--simulate"]
+    cluster = options.words()[:-2]  # without the seed
+    suspects = [
+        {
+            "kind": suspect.kind.value,
+            "title": suspect.drill.title,
+            "shape": list(suspect.shape),
+            "times": suspect.times,
+            "shown": suspect.shown,
+            "tried": suspect.tried,
+            "seed": suspect.seed,
+            "drill_file": file,
+            "confirm": shlex.join(["outlast", "drill", file]),
+            "replay": shlex.join([*simulate, "--replay", file, "--seed", str(suspect.seed)]),
+            "run": asdict(suspect.run),
+        }
+        for suspect, file in zip(found.suspects, files, strict=True)
+    ]
+    return {
+        "simulated": found.version,
+        "seed": options.seed,
+        "scenarios": found.scenarios,
+        "seconds": round(found.seconds, 1),
+        "suspects": suspects,
+        "errors": [
+            {**asdict(error), "replay": shlex.join([*simulate, *cluster, "--replay", str(error.seed)])}
+            for error in found.errors
+        ],
+        "not_modelled": list(found.not_modelled),
+        "warnings": list(found.warnings),
+    }
+
+
+def _print_search(document: dict[str, Any], suspects: Sequence[Suspect]) -> None:
+    of = f" of {document['simulated']}" if document["simulated"] else ""
+    ended = ", interrupted" if document["interrupted"] else ""
+    say(
+        f"SIMULATED  {document['scenarios']:,} scenarios{of} in {document['seconds']:.0f} s "
+        f"(seed {document['seed']}{ended}): {len(suspects) or 'nothing'} suspected"
+    )
+    for suspect, shown in zip(suspects, document["suspects"], strict=True):
+        share = (
+            f"{suspect.shown} of {suspect.tried} other seeds show it" if suspect.tried else "not shrunk fully"
+        )
+        say(f"\nsuspected  {suspect.drill.title}")
+        say(f"  seen {suspect.times:,} ×; {share}; {_figures(suspect.run)}")
+        say(f"  confirm  {shown['confirm']}")
+        say(f"  trace    {shown['replay']}")
+    errors = document["errors"]
+    if errors:
+        say(f"\nThe simulation itself failed {len(errors):,} ×, so this search is incomplete:")
+    for error in [*errors[:-1][: ERRORS_SHOWN - 1], *errors[-1:]]:
+        say(f"  seed {error['seed']}: {error['message']}" if error["replay"] else f"  {error['message']}")
+        if error["replay"]:
+            say(f"    {error['replay']}")
+    _print_limits(document)
+
+
+def _print_limits(document: dict[str, Any]) -> None:
+    say("\nA simulation gives no verdict. Only a drill on a real cluster does.")
+    for heading, key in (("Not modelled", "not_modelled"), ("Warnings", "warnings")):
+        if document[key]:
+            say(f"{heading}:")
+        for line in document[key]:
+            say(f"  {line}")
+
+
+def _figures(run: SimulatedRun) -> str:
+    parts = [f"{run.acked_lost:,} of {run.acked:,} acknowledged writes lost", f"outage {run.outage_s:.1f} s"]
+    parts += [f"two writers for {run.two_writers_s:.1f} s"] if run.two_writers_s else []
+    parts += [] if run.has_primary else ["no single primary at the end"]
+    parts += [f"not rejoined: {', '.join(run.not_rejoined)}"] if run.not_rejoined else []
+    parts += [f"no effect: {step}" for step in run.ineffective]
+    return ", ".join(parts)

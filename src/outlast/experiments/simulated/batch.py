@@ -1,0 +1,165 @@
+"""The work of one worker process: a range of seeds to explore, or findings to polish.
+
+An executor runs it as ``outlast search --simulate --batch FILE``.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from pydantic import TypeAdapter
+
+from outlast.config import ClusterSpec
+from outlast.config.stored import stored_cluster
+from outlast.errors import UnavailableError
+from outlast.experiments.simulated.findings import ScenarioShape, findings, scenario_drill
+from outlast.experiments.simulated.scenarios import RandomScenario, ScenarioSpace
+from outlast.experiments.simulated.shrinking import Polisher, SimulatedFinding, reduced
+from outlast.history.assessment import FindingKind
+from outlast.systems.registry import system
+from outlast.systems.simulation import SimulatedRun, SimulationError, Simulator
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SimulationBatch:
+    """What a worker is asked for.
+
+    Attributes:
+        cluster: As ``to_document`` writes it.
+        seconds: After this time it starts nothing more, once it has done one thing.
+        keep_going: Whether it goes on after a lost write or an error.
+        polish_runs: The runs that each finding in ``polish`` may take.
+    """
+
+    cluster: Mapping[str, Any]
+    first_seed: int = 0
+    scenarios: int = 0
+    seconds: float | None = None
+    keep_going: bool = True
+    polish: tuple[SimulatedFinding, ...] = ()
+    polish_runs: int = 0
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class ScenarioError:
+    """The simulation itself failed on the scenario of this seed, or on a part of it."""
+
+    seed: int
+    message: str
+
+
+@dataclass(slots=True)
+class ShapeTally:
+    """The findings of one shape. ``first`` has the lowest seed."""
+
+    shape: ScenarioShape
+    first: SimulatedFinding
+    times: int = 0
+
+
+@dataclass(slots=True, kw_only=True)
+class BatchResult:
+    """What a worker found. ``polished`` is in the order of the request, and may end early."""
+
+    version: str
+    warnings: tuple[str, ...]
+    not_modelled: tuple[str, ...]
+    scenarios: int = 0
+    tallies: list[ShapeTally] = field(default_factory=list)
+    polished: list[SimulatedFinding] = field(default_factory=list)
+    errors: list[ScenarioError] = field(default_factory=list)
+
+    @property
+    def is_alarming(self) -> bool:
+        """Whether it ends a search that is not to keep going."""
+        return bool(self.errors) or any(one.shape.kind is FindingKind.LOST_WRITES for one in self.tallies)
+
+
+BATCH_JSON: Final = TypeAdapter(SimulationBatch)
+RESULT_JSON: Final = TypeAdapter(BatchResult)
+
+
+def check_simulation(spec: ClusterSpec) -> None:
+    """Raise UnavailableError if a cluster cannot be simulated."""
+    if obstacle := system(spec.system).simulation_obstacle(spec):
+        raise UnavailableError(obstacle, hint="without --simulate, outlast search uses real clusters")
+
+
+@contextlib.contextmanager
+def simulation(spec: ClusterSpec) -> Iterator[tuple[Simulator, ScenarioSpace]]:
+    """Yield a cluster's simulator and its scenarios. Raises UnavailableError."""
+    check_simulation(spec)
+    with system(spec.system).simulator(spec) as simulator:
+        yield simulator, ScenarioSpace.of(spec, simulator.faults)
+
+
+def run_batch(batch: SimulationBatch, is_cancelled: Callable[[], bool] = lambda: False) -> BatchResult:
+    """Do a batch. Raises ConfigError and UnavailableError, and KeyboardInterrupt once it is cancelled."""
+    started_s = time.monotonic()
+    with simulation(stored_cluster(batch.cluster, "the simulated cluster")) as (simulator, space):
+        worker = _BatchWorker(simulator, space, is_cancelled)
+        result = worker.result
+
+        def is_late() -> bool:
+            return batch.seconds is not None and time.monotonic() - started_s > batch.seconds
+
+        for seed in range(batch.first_seed, batch.first_seed + batch.scenarios):
+            worker.explore(seed)
+            if is_late() or (result.is_alarming and not batch.keep_going):
+                break
+        for finding in batch.polish:
+            worker.polish(finding, batch.polish_runs)
+            if is_late():
+                break
+    return result
+
+
+class _BatchWorker:
+    def __init__(self, simulator: Simulator, space: ScenarioSpace, is_cancelled: Callable[[], bool]) -> None:
+        self._simulator, self._space, self._is_cancelled = simulator, space, is_cancelled
+        self._runs: dict[tuple[str, int], SimulatedRun] = {}
+        self.result = BatchResult(
+            version=simulator.version,
+            warnings=(*simulator.warnings, *space.left_out),
+            not_modelled=simulator.not_modelled,
+        )
+
+    def explore(self, seed: int) -> None:
+        """Run the scenario of a seed, and count each of its findings under the shape that it reduces to."""
+        space, scenario = self._space, self._space.draw(seed)
+        self.result.scenarios += 1
+        with self._for_seed(seed):
+            run = self._simulate(scenario, seed)
+            for kind in findings(space, scenario, run):
+                finding = reduced(space, self._simulate, SimulatedFinding(kind, scenario, seed, run))
+                shape = ScenarioShape.of(space, kind, finding.scenario)
+                tally = next((tally for tally in self.result.tallies if tally.shape == shape), None)
+                if tally is None:
+                    self.result.tallies.append(tally := ShapeTally(shape, finding))
+                tally.times += 1
+
+    def polish(self, finding: SimulatedFinding, runs: int) -> None:
+        """Polish a finding. After an error it stays as it was."""
+        with self._for_seed(finding.seed):
+            finding = Polisher(self._space, self._simulate, finding, runs).polished()
+        self.result.polished.append(finding)
+
+    @contextlib.contextmanager
+    def _for_seed(self, seed: int) -> Iterator[None]:
+        self._runs.clear()
+        try:
+            yield
+        except SimulationError as error:
+            self.result.errors.append(ScenarioError(seed, error.message))
+
+    def _simulate(self, scenario: RandomScenario, seed: int) -> SimulatedRun:
+        if self._is_cancelled():
+            raise KeyboardInterrupt
+        key = (repr(scenario), seed)
+        if key not in self._runs:
+            self._runs[key] = self._simulator.run(scenario_drill(self._space, scenario), seed)
+        return self._runs[key]

@@ -1,0 +1,161 @@
+"""What a simulated run shows, and the drill whose checks fail when a real cluster shows the same."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from itertools import combinations
+from typing import Final
+
+from outlast.checkers.definition import Limit
+from outlast.config import ClientsSpec, DrillSpec, WorkloadSpec
+from outlast.experiments.simulated.scenarios import (
+    PRIMARY,
+    RESTART_S,
+    STANDBY,
+    RandomScenario,
+    ScenarioSpace,
+    ScenarioStep,
+)
+from outlast.history.assessment import FindingKind
+from outlast.run.stated_limits import judgeable
+from outlast.systems.simulation import SimulatedRun
+
+MARGIN_S: Final = 2.0
+"""By how much a simulated outage must pass its limit: the model is no more exact than that."""
+TAIL_S: Final = 8.0
+"""How long the load may outlast the allowed outage, so that a longer one can be measured."""
+_ANY_COUNT: Final = 1_000_000
+_TITLE_CHARS: Final = 200
+
+HEADINGS: Final = {
+    FindingKind.LOST_WRITES: "Lost writes",
+    FindingKind.TWO_WRITERS: "Two writers",
+    FindingKind.NO_FAILOVER: "No writable primary",
+    FindingKind.NO_REJOIN: "A node does not rejoin",
+    FindingKind.SLOW_RECOVERY: "Slow recovery",
+}
+
+Window = tuple[float, float]
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class ScenarioShape:
+    """What makes two suspects the same: the kind of finding, and each step's fault and role, in order."""
+
+    kind: FindingKind
+    steps: tuple[str, ...]
+
+    @classmethod
+    def of(cls, space: ScenarioSpace, kind: FindingKind, scenario: RandomScenario) -> ScenarioShape:
+        """Return the shape of a scenario."""
+        return cls(kind, tuple(f"{step.label} on {space.role(step)}" for step in scenario.steps))
+
+    @property
+    def rank(self) -> tuple[int, int]:
+        """Sorts the most severe first, and then those that take the fewest faults."""
+        return list(FindingKind).index(self.kind), len(self.steps)
+
+    def contains(self, other: ScenarioShape) -> bool:
+        """Whether it is the other shape, perhaps with more steps."""
+        remaining = iter(self.steps)
+        return self.kind is other.kind and all(step in remaining for step in other.steps)
+
+
+def findings(space: ScenarioSpace, scenario: RandomScenario, run: SimulatedRun) -> tuple[FindingKind, ...]:
+    """Return what went wrong in a run, the most severe first. Nothing, if a real run of it would be invalid."""
+    if run.ineffective:
+        return ()
+    windows = _excused_windows(space, scenario)
+    is_late = run.outage_s > _longest_s(windows) + MARGIN_S
+    outlasts_excuse = any(
+        not any(start <= step.end_s <= end for start, end in windows) for step in scenario.steps
+    )
+    is_stuck = not run.has_primary or (is_late and (outlasts_excuse or run.leaderless_s > space.failover_s))
+    shown = {
+        FindingKind.LOST_WRITES: run.acked_lost > 0,
+        FindingKind.TWO_WRITERS: run.two_writers_s > 0,
+        FindingKind.NO_FAILOVER: is_stuck,
+        FindingKind.NO_REJOIN: run.has_primary and bool(run.not_rejoined),
+        FindingKind.SLOW_RECOVERY: is_late and not is_stuck,
+    }
+    return tuple(kind for kind, is_shown in shown.items() if is_shown)
+
+
+def scenario_drill(space: ScenarioSpace, scenario: RandomScenario) -> DrillSpec:
+    """Return a scenario as a drill that fails on any finding."""
+    windows = _excused_windows(space, scenario)
+    last_s = max(*(end for _, end in windows), *(step.end_s for step in scenario.steps))
+    clients = ClientsSpec(follow=2, pinned=scenario.pinned)
+    return DrillSpec(
+        name="scenario",
+        workload={
+            space.workload: WorkloadSpec(name=space.workload, clients=clients, rate_per_s=scenario.rate_per_s)
+        },
+        timeline=tuple(step.entry() for step in scenario.steps),
+        duration_s=math.ceil(last_s + TAIL_S),
+        until="recovered",
+        recovery_s=math.ceil(3 * space.failover_s),
+        checks={"outage_s": math.ceil(_longest_s(windows))},
+    )
+
+
+def suspect_drill(space: ScenarioSpace, kind: FindingKind, scenario: RandomScenario) -> DrillSpec:
+    """Return a scenario as a drill that fails on this kind of finding. The limits on other kinds are lifted."""
+    drill = scenario_drill(space, scenario)
+    any_time_s = drill.duration_s + drill.recovery_s
+    is_outage = kind in (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
+    limits: dict[str, Limit] = {
+        "acked_lost": 0 if kind is FindingKind.LOST_WRITES else _ANY_COUNT,
+        "two_writers_s": 0 if kind is FindingKind.TWO_WRITERS else any_time_s,
+        "outage_s": drill.checks["outage_s"] if is_outage else any_time_s,
+        "replicas_equal": kind is FindingKind.NO_REJOIN,
+    }
+    return replace(
+        drill,
+        title=f"{HEADINGS[kind]}: {', then '.join(map(_phrase, scenario.steps))}"[:_TITLE_CHARS],
+        description="Proposed by a simulation. The limits on other kinds of finding are lifted.",
+        checks=judgeable(limits, space.workload),
+    )
+
+
+def _phrase(step: ScenarioStep) -> str:
+    if step.lasts_s is None and step.on == PRIMARY:
+        return f"{step.label} to {step.params['to']}" if step.params.get("to") else step.label
+    return f"{step.label} on {step.on}" + (f" for {step.lasts_s:g} s" if step.lasts_s else "")
+
+
+def _excused_windows(space: ScenarioSpace, scenario: RandomScenario) -> list[Window]:
+    """Return the times in which no writes are expected, merged and in order.
+
+    Each step may cost one failover, and so may a heal that interrupts it. While the DCS has no majority, or two hosts
+    are hit at once, the cluster need not recover until a failover's time after that has ended.
+    """
+    failover_s, windows = space.failover_s, []
+    for step in scenario.steps:
+        is_beyond_help = space.role(step) not in (PRIMARY, STANDBY) and (
+            step.on != "dcs-leader" or len(space.spec.dcs) < 3
+        )
+        waits_for_heal = is_beyond_help or step.end_s < step.at_s + failover_s
+        windows.append((step.at_s, (step.end_s if waits_for_heal else step.at_s) + failover_s))
+    for first, second in combinations([step for step in scenario.steps if step.lasts_s], 2):
+        is_one_host = first.on == second.on or space.role(first) == space.role(second) == PRIMARY
+        if not is_one_host and second.at_s < first.end_s + RESTART_S:
+            # The host that returns first may be too far behind to take over.
+            windows.append((second.at_s, max(first.end_s, second.end_s) + failover_s))
+    return _merged(windows)
+
+
+def _merged(windows: Iterable[Window]) -> list[Window]:
+    merged: list[Window] = []
+    for start, end in sorted(windows):
+        if merged and start <= merged[-1][1]:
+            merged[-1] = (merged[-1][0], max(end, merged[-1][1]))
+        else:
+            merged.append((start, end))
+    return merged
+
+
+def _longest_s(windows: Iterable[Window]) -> float:
+    return max(end - start for start, end in windows)

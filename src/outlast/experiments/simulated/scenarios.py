@@ -1,0 +1,214 @@
+"""Random schedules of faults that a real lab can run, drawn from what a simulator models."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import combinations
+from typing import Any, Final
+
+from outlast.clusters.unstarted import unstarted
+from outlast.config import ClusterSpec, DrillSpec, TimelineEntry
+from outlast.errors import UnavailableError
+from outlast.experiments.campaigns.chaos import own_workload
+from outlast.faults.base import Mechanism
+from outlast.faults.registry import fault
+from outlast.run.load import CLIENT_HOST
+from outlast.run.timeline_fit import check_timeline_fits
+from outlast.systems.base import Cluster
+
+FIRST_S: Final = 2.0
+RESTART_S: Final = 5.0
+"""How long after a heal its host may still be starting."""
+RATES_PER_S: Final = (2.0, 2.0, 10.0, 50.0)
+"""Light loads matter: between two writes all standbys are level, so any of them can win an election."""
+
+PRIMARY: Final = "primary"
+STANDBY: Final = "standby"
+_STANDBY_TARGETS: Final = ("one-standby", "sync-standby")
+_DCS_TARGETS: Final = ("dcs-leader", "dcs-majority", "dcs-all")
+_STEP_COUNTS: Final = (1, 2, 2, 2, 2, 3, 3, 3, 4, 4)
+_DRAWS_MAX: Final = 20
+
+
+@dataclass(frozen=True, slots=True)
+class ScenarioStep:
+    """A fault, or an action if ``lasts_s`` is None."""
+
+    name: str
+    on: str
+    params: Mapping[str, Any]
+    at_s: float = FIRST_S
+    lasts_s: float | None = None
+
+    @property
+    def end_s(self) -> float:
+        """When it is healed."""
+        return self.at_s + (self.lasts_s or 0.0)
+
+    @property
+    def label(self) -> str:
+        """Its name with the parameters that tell it from other faults of that name."""
+        details = ", ".join(str(value) for key, value in self.params.items() if key != "to")
+        return f"{self.name} ({details})" if details else self.name
+
+    def entry(self) -> TimelineEntry:
+        """Return it as an entry of a drill's timeline."""
+        kind: dict[str, Any] = (
+            {"action": self.name} if self.lasts_s is None else {"fault": self.name, "heal": self.lasts_s}
+        )
+        return TimelineEntry(at_s=self.at_s, on=self.on, params=dict(self.params), **kind)
+
+
+@dataclass(frozen=True, slots=True)
+class RandomScenario:
+    """Steps in order of time, under a load. ``pinned`` adds a client on each node, whatever its role."""
+
+    steps: tuple[ScenarioStep, ...]
+    rate_per_s: float
+    pinned: bool
+
+    def with_steps(self, steps: Sequence[ScenarioStep]) -> RandomScenario:
+        """Return it with other steps, sorted and moved so that the first comes at the usual time."""
+        shift_s = min(step.at_s for step in steps) - FIRST_S
+        moved = (replace(step, at_s=round(step.at_s - shift_s, 2)) for step in steps)
+        return replace(self, steps=tuple(sorted(moved, key=lambda step: step.at_s)))
+
+
+@dataclass(frozen=True, slots=True)
+class ScenarioSpace:
+    """What the scenarios of one cluster are made of.
+
+    Attributes:
+        failover_s: The outage that the cluster's settings allow for one failover.
+        choices: For each fault or action, the steps that aim it at each target that it fits.
+        left_out: The faults that no lab of this cluster can have here, each with the reason.
+    """
+
+    spec: ClusterSpec
+    workload: str
+    failover_s: float
+    choices: tuple[tuple[ScenarioStep, ...], ...]
+    left_out: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, spec: ClusterSpec, faults: Sequence[TimelineEntry]) -> ScenarioSpace:
+        """Return the space of a simulator's faults. Raises UnavailableError if none of them fits the cluster."""
+        cluster = unstarted(spec, CLIENT_HOST)
+        choices, left_out = [], []
+        for entry in faults:
+            steps = list(_aimed(entry, spec))
+            refusals = [_refusal(step, cluster) for step in steps]
+            if fitting := tuple(step for step, refusal in zip(steps, refusals, strict=True) if not refusal):
+                choices.append(fitting)
+            else:
+                left_out.append(f"{steps[0].label} is not tried: {refusals[0]}")
+        if not choices:
+            raise UnavailableError(f"none of the simulated faults fits this cluster; {left_out[0]}")
+        return cls(spec, own_workload(spec), cluster.model.outage_s, tuple(choices), tuple(left_out))
+
+    @classmethod
+    def without_faults(cls, spec: ClusterSpec) -> ScenarioSpace:
+        """Return a space that describes scenarios and draws none. It needs no simulator."""
+        return cls(spec, own_workload(spec), unstarted(spec, CLIENT_HOST).model.outage_s, ())
+
+    def draw(self, seed: int) -> RandomScenario:
+        """Return the scenario of a seed."""
+        rng = random.Random(seed)
+        steps: list[ScenarioStep] = []
+        count = rng.choice(_STEP_COUNTS)
+        for _ in range(_DRAWS_MAX):
+            step = self._draw_step(rng, steps)
+            if self.is_runnable([*steps, step]):
+                steps.append(step)
+            if len(steps) == count:
+                break
+        return RandomScenario(tuple(steps), rng.choice(RATES_PER_S), pinned=rng.random() < 0.8)
+
+    def role(self, step: ScenarioStep) -> str:
+        """Return what a step's target is when the drill starts: ``primary``, ``standby``, or a part of the DCS."""
+        names = [node.name for node in self.spec.nodes]
+        if step.on in (PRIMARY, names[0]):
+            return PRIMARY
+        return STANDBY if step.on in (*_STANDBY_TARGETS, *names) else step.on
+
+    def is_runnable(self, steps: Sequence[ScenarioStep]) -> bool:
+        """Whether a real lab can be expected to find each step's target, and to see the step take effect."""
+        for place, step in enumerate(steps):
+            earlier = steps[:place]
+            # Roles are certain only while nothing but standbys has been hit.
+            roles_hold = all(self.role(other) == STANDBY for other in earlier)
+            if step.on == PRIMARY and not roles_hold:
+                return False
+            if step.on in _STANDBY_TARGETS and earlier:
+                return False
+        return not any(self._clash(first, second) for first, second in combinations(steps, 2))
+
+    def by_role(self, steps: Sequence[ScenarioStep]) -> tuple[ScenarioStep, ...]:
+        """Return the steps with ``primary`` in place of that node's name, wherever the role is certain."""
+        named = list(steps)
+        for place, step in enumerate(steps):
+            if self.role(step) == PRIMARY:
+                named[place] = replace(step, on=PRIMARY)
+            if self.role(step) != STANDBY:
+                break
+        return tuple(named)
+
+    def _draw_step(self, rng: random.Random, earlier: Sequence[ScenarioStep]) -> ScenarioStep:
+        targets = rng.choice(self.choices)
+        # Little happens to a cluster until its primary is hit, so that is favoured until it has been.
+        is_hit = any(self.role(step) == PRIMARY for step in earlier)
+        weights = [4 if not is_hit and self.role(step) == PRIMARY else 1 for step in targets]
+        step = rng.choices(targets, weights)[0]
+        at_s = earlier[-1].at_s + self._draw_gap_s(rng) if earlier else FIRST_S
+        low, high = rng.choice(((0.04, 0.4), (0.4, 1.1), (1.1, 1.5), (1.1, 1.5), (1.5, 2.0)))
+        lasts_s = None if step.lasts_s is None else round(rng.uniform(low, high) * self.failover_s, 1)
+        return replace(step, at_s=round(at_s, 2), lasts_s=lasts_s)
+
+    def _draw_gap_s(self, rng: random.Random) -> float:
+        """Return the time since the last step: a race with it, while it goes unnoticed, or around its failover."""
+        low, high = rng.choice(((0.002, 0.06), (0.06, 0.7), (0.06, 0.7), (0.6, 1.1)))
+        return rng.uniform(low, high) * self.failover_s
+
+    def _clash(self, first: ScenarioStep, second: ScenarioStep) -> bool:
+        """Whether two steps may meet on one host, where one would undo the other or leave it nothing to act on."""
+        role = self.role(first)
+        if role in (PRIMARY, STANDBY):
+            may_meet = role == self.role(second) and (
+                role == PRIMARY or first.on in (second.on, *_STANDBY_TARGETS)
+            )
+        else:
+            may_meet = self.role(second) not in (PRIMARY, STANDBY)
+        if not may_meet or second.at_s > first.end_s + RESTART_S:
+            return False
+        mechanisms = [fault(step.name).mechanism for step in (first, second)]
+        if mechanisms == [Mechanism.SIGNAL] * 2:
+            return first.params == second.params
+        coexist = {Mechanism.SIGNAL, Mechanism.FILTER, Mechanism.MANAGER}
+        return first.label == second.label or not coexist.issuperset(mechanisms)
+
+
+def _aimed(entry: TimelineEntry, spec: ClusterSpec) -> Iterator[ScenarioStep]:
+    """Yield a fault or action on its usual target, and on every other of that kind."""
+    name, usual = entry.fault or str(entry.action), entry.on or PRIMARY
+    step = ScenarioStep(name, usual, dict(entry.params), lasts_s=None if entry.action else 1.0)
+    nodes = [node.name for node in spec.nodes]
+    if any(param.name == "to" for param in fault(name).params):
+        yield step
+        yield from (replace(step, params={**step.params, "to": node}) for node in nodes[1:])
+        return
+    if usual in (PRIMARY, *_STANDBY_TARGETS, *nodes):
+        others: Sequence[str] = (PRIMARY, *_STANDBY_TARGETS, *nodes)
+    else:
+        others = _DCS_TARGETS if usual.startswith("dcs-") and len(spec.dcs) > 1 else ()
+    yield from (replace(step, on=target) for target in dict.fromkeys((usual, *others)))
+
+
+def _refusal(step: ScenarioStep, cluster: Cluster) -> str:
+    """Return why ``outlast drill`` would refuse a step, or ""."""
+    try:
+        check_timeline_fits(DrillSpec(timeline=(step.entry(),)), cluster, None)
+    except UnavailableError as error:
+        return str(getattr(error, "reason", error.message))
+    return ""

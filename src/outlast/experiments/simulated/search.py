@@ -1,0 +1,242 @@
+"""Runs random scenarios on a simulated cluster in worker processes, and groups what they show into suspects.
+
+A scenario and its findings follow from its seed alone, and each shape is represented by its lowest seed. So a search of
+a number of scenarios gives the same suspects however its seeds are split among workers.
+"""
+
+from __future__ import annotations
+
+import math
+import random
+import tempfile
+import time
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+from outlast.config import ClusterSpec, DrillSpec, to_document
+from outlast.errors import UnavailableError
+from outlast.experiments.campaigns.executor import Executor, LocalExecutor, together
+from outlast.experiments.campaigns.outcome import REFUSED
+from outlast.experiments.simulated.batch import (
+    BATCH_JSON,
+    RESULT_JSON,
+    BatchResult,
+    ScenarioError,
+    ShapeTally,
+    SimulationBatch,
+    check_simulation,
+)
+from outlast.experiments.simulated.findings import ScenarioShape, suspect_drill
+from outlast.experiments.simulated.scenarios import ScenarioSpace
+from outlast.history.assessment import FindingKind
+from outlast.systems.simulation import SimulatedRun, SimulationError
+
+BATCH_SIZES: Final = (100, 500)
+"""A worker's first batch and its largest, in scenarios: each batch starts a process, and Ctrl-C loses the open ones."""
+EXPLORING_SHARE: Final = 0.8
+"""Of a time budget. The rest is for polishing."""
+START_S: Final = 2.0
+"""What is left of a budget must cover the start of a worker."""
+POLISH_RUNS: Final = (16, 120)
+"""The least and the most for one suspect. Between them, all suspects share a quarter as many runs as scenarios."""
+POLISH_BATCH_RUNS: Final = 500
+
+
+class BatchExecutor(LocalExecutor):
+    """A LocalExecutor for work that starts no lab."""
+
+    async def _wait_for_turn(self) -> None:
+        """Start at once: there are no bring-ups to keep apart."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SearchLimits:
+    """A search ends at the first of its limits, and without ``keep_going`` at the first lost write or error."""
+
+    scenarios: int | None = None
+    seconds: float | None = None
+    keep_going: bool = True
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Suspect:
+    """One way in which the simulated cluster breaks. Only a real run of its drill can confirm it.
+
+    Attributes:
+        shape: Its steps, each with the role that its target has at the start.
+        seed: With which the simulation of ``drill`` gives ``run``.
+        times: How many scenarios showed it.
+        tried: With how many other seeds the drill was simulated; 0 if no time was left. ``shown`` of them showed it.
+    """
+
+    kind: FindingKind
+    drill: DrillSpec
+    shape: tuple[str, ...]
+    seed: int
+    times: int
+    run: SimulatedRun
+    shown: int = 0
+    tried: int = 0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SimulatedSearchResult:
+    """What a search found. ``suspects`` has the most severe first; ``version`` is "" if no batch has ended."""
+
+    scenarios: int
+    seconds: float
+    version: str
+    warnings: tuple[str, ...]
+    not_modelled: tuple[str, ...]
+    suspects: tuple[Suspect, ...]
+    errors: tuple[ScenarioError, ...]
+
+
+class SimulatedSearch:
+    """One search. ``result`` has what was found so far, also after ``run`` was cancelled or has raised.
+
+    Raises UnavailableError if the cluster cannot be simulated.
+    """
+
+    def __init__(
+        self, spec: ClusterSpec, executor: Executor, seed: int, say: Callable[[str], None] = lambda _: None
+    ) -> None:
+        check_simulation(spec)
+        self._space = ScenarioSpace.without_faults(spec)
+        self._batch = SimulationBatch(cluster=to_document(spec))
+        self._executor, self._say = executor, say
+        self._first_seed = random.Random(seed).getrandbits(32)  # searches with adjacent seeds share nothing
+        self._explored: dict[int, BatchResult] = {}
+        self._polished: dict[ScenarioShape, ShapeTally] = {}
+        self._polish_errors: list[ScenarioError] = []
+        self._keep_going = True
+        self._seconds = 0.0
+
+    async def run(self, limits: SearchLimits) -> None:
+        """Explore, then polish one scenario of each shape. Raises UnavailableError and SimulationError."""
+        started_s, budget_s = time.monotonic(), math.inf if limits.seconds is None else limits.seconds
+        self._keep_going = limits.keep_going
+        try:
+            await self._explore(limits.scenarios, started_s + EXPLORING_SHARE * budget_s)
+            await self._polish(started_s + budget_s)
+        finally:
+            self._seconds = time.monotonic() - started_s
+
+    def result(self) -> SimulatedSearchResult:
+        """Return what has been found."""
+        batches = list(self._counted())
+        tallies = _distinct(self._polished.get(tally.shape, tally) for tally in self._tallies())
+        return SimulatedSearchResult(
+            scenarios=sum(batch.scenarios for batch in batches),
+            seconds=self._seconds,
+            version=batches[0].version if batches else "",
+            warnings=tuple(dict.fromkeys(warning for batch in batches for warning in batch.warnings)),
+            not_modelled=batches[0].not_modelled if batches else (),
+            suspects=tuple(self._suspect(tally, number) for number, tally in enumerate(tallies, 1)),
+            errors=(*(error for batch in batches for error in batch.errors), *sorted(self._polish_errors)),
+        )
+
+    async def _explore(self, scenarios: int | None, until_s: float) -> None:
+        handed_out, is_over = 0, False
+
+        async def work() -> None:
+            nonlocal handed_out, is_over
+            size = BATCH_SIZES[0]
+            while not is_over and handed_out != scenarios:
+                if handed_out >= BATCH_SIZES[0] and _left_s(until_s) == 0:
+                    return
+                count = size if scenarios is None else min(size, scenarios - handed_out)
+                first_seed, handed_out = self._first_seed + handed_out, handed_out + count
+                batch = replace(self._batch, first_seed=first_seed, scenarios=count)
+                result = self._explored[first_seed] = await self._run_batch(batch, until_s)
+                is_broken = 2 * len(result.errors) > result.scenarios
+                is_over |= is_broken or (result.is_alarming and not self._keep_going)
+                done = sum(batch.scenarios for batch in self._counted())
+                self._say(f"{done:,} scenarios simulated; suspects so far: {len(self._tallies())}")
+                size = min(2 * size, BATCH_SIZES[1])
+
+        await together(work() for _ in range(self._executor.places))
+
+    async def _polish(self, until_s: float) -> None:
+        tallies, places = self._tallies(), self._executor.places
+        if not tallies:
+            return
+        scenarios = sum(batch.scenarios for batch in self._counted())
+        runs = max(POLISH_RUNS[0], min(POLISH_RUNS[1], scenarios // (4 * len(tallies))))
+        count = min(len(tallies), max(places, math.ceil(len(tallies) * runs / POLISH_BATCH_RUNS)))
+        parts = (tallies[start::count] for start in range(count))  # each begins with its most severe
+        self._say(f"shrinking {len(tallies)} suspects")
+
+        async def work() -> None:
+            while _left_s(until_s) != 0 and (part := next(parts, None)):
+                batch = replace(self._batch, polish=tuple(tally.first for tally in part), polish_runs=runs)
+                result = await self._run_batch(batch, until_s)
+                self._polish_errors += result.errors
+                for tally, finding in zip(part, result.polished, strict=False):
+                    shape = ScenarioShape.of(self._space, finding.kind, finding.scenario)
+                    self._polished[tally.shape] = ShapeTally(shape, finding, tally.times)
+
+        await together(work() for _ in range(places))
+
+    async def _run_batch(self, batch: SimulationBatch, until_s: float) -> BatchResult:
+        batch = replace(batch, seconds=_left_s(until_s), keep_going=self._keep_going)
+        with tempfile.TemporaryDirectory(prefix="outlast-batch-") as folder:
+            file = Path(folder, "batch.json").absolute()
+            file.write_bytes(BATCH_JSON.dump_json(batch))
+            end = await self._executor.run(["search", "--simulate", "--batch", str(file)])
+        if error := end.document.get("error"):
+            if end.code == REFUSED:
+                raise UnavailableError(error["message"], hint=error.get("hint"))
+            seeds = f" on the {batch.scenarios} seeds from {batch.first_seed}" if batch.scenarios else ""
+            raise SimulationError(f"a worker failed{seeds}: {error['message']}", hint=error.get("hint"))
+        result = RESULT_JSON.validate_python(end.document)
+        other = next(iter(self._explored.values()), result)
+        if other.version != result.version:
+            raise UnavailableError(
+                f"one worker simulates {other.version} and another {result.version}",
+                hint="install the same version on every worker",
+            )
+        return result
+
+    def _counted(self) -> Iterator[BatchResult]:
+        """Yield the batches in order of seeds, up to the one that ends the search: later ones ran only by chance."""
+        for _, batch in sorted(self._explored.items()):
+            yield batch
+            if batch.is_alarming and not self._keep_going:
+                return
+
+    def _tallies(self) -> list[ShapeTally]:
+        return _distinct(tally for batch in self._counted() for tally in batch.tallies)
+
+    def _suspect(self, tally: ShapeTally, number: int) -> Suspect:
+        finding = tally.first
+        drill = suspect_drill(self._space, finding.kind, finding.scenario)
+        return Suspect(
+            kind=finding.kind,
+            drill=replace(drill, name=f"suspect-{number}-{finding.kind.replace('_', '-')}"),
+            shape=tally.shape.steps,
+            seed=finding.seed,
+            times=tally.times,
+            run=finding.run,
+            shown=finding.shown,
+            tried=finding.tried,
+        )
+
+
+def _distinct(tallies: Iterable[ShapeTally]) -> list[ShapeTally]:
+    """Return one tally for each shape, the most severe first. One that only adds steps to another counts as that."""
+    kept: list[ShapeTally] = []
+    for tally in sorted(tallies, key=lambda one: (one.shape.rank, -one.first.shown, one.first.seed)):
+        known = next((other for other in kept if tally.shape.contains(other.shape)), None)
+        if known is None:
+            kept.append(replace(tally))
+        else:
+            known.times += tally.times
+    return sorted(kept, key=lambda one: (one.shape.rank, -one.times, one.shape))
+
+
+def _left_s(until_s: float) -> float | None:
+    """Return the time that a worker which starts now has for its work; None for no limit."""
+    return None if until_s == math.inf else max(0.0, until_s - time.monotonic() - START_S)
