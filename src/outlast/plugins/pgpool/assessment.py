@@ -23,6 +23,9 @@ LEASE_S: Final = 5
 class PgpoolFailures(FailureCatalog):
     """Adds the failures of Pgpool-II itself and of its link to the primary."""
 
+    # Stated, so that the drills are refused where the program is missing and the servers would come up alone.
+    own_route = "pgpool"
+
     def standby_loss_stalls(self) -> bool:
         """Pgpool-II connects each session to every server, so clients wait until it has detached the standby."""
         return True

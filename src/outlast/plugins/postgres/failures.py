@@ -35,6 +35,8 @@ WATCH_S: Final = 6
 """How long the load goes on after a fault that should change nothing."""
 BLIP_S: Final = (1, 5)
 """The shortest and the longest network interruption that a cluster is expected to tolerate."""
+PROXIES: Final = ("pgbouncer", "haproxy")
+"""The routes that clients take if the cluster has their services, the outermost first."""
 CLIENTS: Final = 2
 RATE_PER_S: Final = 20
 
@@ -66,17 +68,19 @@ class FailureCatalog:
     Attributes:
         restarts_postgres: Whether the manager restarts a crashed server instead of failing over.
         recovery_s: How long a node may take to rejoin once its fault is healed.
+        own_route: The route through the manager itself, if it has one.
     """
 
     restarts_postgres = False
+    own_route: str | None = None
     recovery_s: float = 40
 
     def __init__(self, spec: ClusterSpec, mode: ReplicationMode) -> None:
         self.spec = spec
         self.mode = mode
         self.standbys: tuple[NodeSpec, ...] = tuple(node for node in spec.nodes if node.role != "primary")
-        self.route = next((kind for kind in ("pgbouncer", "haproxy") if self._has_route(kind)), None)
-        route: object = ROUTES[self.route] if self.route else None
+        self.route = self.own_route or next(filter(self._has_route, PROXIES), None)
+        route: object = ROUTES.get(self.route) if self.route else None
         delay = route.delay(spec) if isinstance(route, DelaysClients) else None
         self.failover_s = math.ceil(self.outage_s() + (delay.outage_s if delay else 0))
 
@@ -140,7 +144,7 @@ class FailureCatalog:
                 "Commits that are cancelled while they wait for a standby",
                 "PostgreSQL reports them as done under any settings: outlast drill sync-wait-cancelled",
             )
-        if self.route:
+        if self.route in PROXIES:
             yield UntestedItem(
                 "The loss of HAProxy or PgBouncer", "the lab has no virtual address or DNS in front of them"
             )

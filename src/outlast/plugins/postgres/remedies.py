@@ -15,6 +15,7 @@ from outlast.config.serialise import to_document
 from outlast.config.validate import validate
 from outlast.errors import ConfigError
 from outlast.history.assessment import FindingKind
+from outlast.plugins.postgres.failures import PROXIES
 from outlast.plugins.postgres.replication_mode import ReplicationMode
 from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
 from outlast.systems.assessment import Remedy, Symptom
@@ -240,7 +241,7 @@ class RemedyCatalog:
 
     def faster_route(self) -> Iterator[Remedy]:
         """Yield the changes, all together, with which the proxies follow a new primary at once."""
-        if self.symptom.drill.route not in ("haproxy", "pgbouncer"):
+        if self.symptom.drill.route not in PROXIES:
             return
         haproxy = HAPROXY_SECTION.of(self.spec)
         if not haproxy.shutdown_sessions:
@@ -258,7 +259,7 @@ class RemedyCatalog:
         """Return how long the manager may take, so that clients are back within the RTO. None without an RTO."""
         if self.symptom.rto_s is None:
             return None
-        is_proxied = self.symptom.drill.route in ("haproxy", "pgbouncer")
+        is_proxied = self.symptom.drill.route in PROXIES
         return self.symptom.rto_s - (min(1.0, rise_s(HAPROXY_SECTION.of(self.spec))) if is_proxied else 0)
 
     # What happened

@@ -1,0 +1,115 @@
+"""The failures that an assessment tries fit the user's cluster, whatever its manager, size and timeouts."""
+
+from __future__ import annotations
+
+import pytest
+
+from outlast.clusters.unstarted import unstarted
+from outlast.config import ClusterSpec, load_cluster
+from outlast.config.loader import preset_names
+from outlast.run.load import CLIENT_HOST
+from outlast.run.prepare import plan_drill
+from outlast.run.timeline_fit import check_timeline_fits
+from outlast.systems.assessment import Failure
+from outlast.systems.programs import missing
+from outlast.systems.registry import system
+
+MANAGERS = ("patroni", "pg_auto_failover", "repmgr", "pgpool", "streaming")
+CLUSTERS = [
+    *((preset,) for preset in preset_names() if load_cluster(preset).traits.has_servers),
+    *(
+        (manager, f"nodes={nodes}", f"sync={sync}", "ports={}")
+        for manager in MANAGERS
+        for nodes, sync in (("[solo]", "off"), ("[east, west]", "off"), (2, "on"), (5, "quorum"))
+    ),
+    ("patroni", "patroni.ttl=120", "sync=quorum"),
+    ("patroni", "nodes=[a, {name: b, priority: 0}]"),
+    (
+        "patroni",
+        "patroni={maximum_lag_on_failover: 0, postgresql: {use_slots: false}}",
+        "postgresql.parameters={wal_keep_size: 0, max_standby_streaming_delay: -1, synchronous_commit: remote_apply}",
+    ),
+    ("repmgr", "repmgr.rejoin_delay=10"),
+    ("pgpool", "pgpool.sr_check_period=1"),
+]
+
+
+def failures(preset: str, *settings: str) -> dict[str, Failure]:
+    spec = load_cluster(preset, settings)
+    return {failure.drill.name: failure for failure in system(spec.system).failures(spec)}
+
+
+def untested(spec: ClusterSpec) -> str:
+    return "; ".join(item.what for item in system(spec.system).untested_failures(spec))
+
+
+@pytest.mark.parametrize("cluster", CLUSTERS, ids=" ".join)
+def test_every_failure_can_run_on_its_cluster_without_changing_it(cluster: tuple[str, ...]) -> None:
+    spec = load_cluster(cluster[0], cluster[1:])
+    listed = system(spec.system).failures(spec)
+    planned = unstarted(spec, CLIENT_HOST)
+
+    assert "primary-power-off" in [failure.drill.name for failure in listed]
+    assert len({failure.drill.name for failure in listed}) == len(listed)
+    for failure in listed:
+        plan_drill(failure.drill, spec)
+        if failure.drill.route != "pgpool" or not missing("pgpool"):  # its hosts exist only with the program
+            check_timeline_fits(failure.drill, planned, spec.primary().name)
+        assert (failure.drill.cluster.preset, failure.drill.cluster.settings) == (None, {})
+
+
+def test_systems_without_postgresql_have_no_failures() -> None:
+    assert failures("etcd") == failures("raftlog") == {}
+
+
+def test_the_failures_that_lose_writes_come_first_and_write_to_every_node() -> None:
+    first = list(failures("patroni", "sync=off").values())[:2]
+
+    assert [failure.drill.name for failure in first] == ["primary-partition", "manager-kill"]
+    assert all(failure.drill.workload["append"].clients.pinned for failure in first)
+
+
+@pytest.mark.parametrize("ttl", [20, 120])
+def test_patroni_stays_away_until_its_key_has_expired(ttl: int) -> None:
+    listed = failures("patroni", "profile=fast", "sync=quorum", f"patroni.ttl={ttl}")
+    (kill,) = listed["manager-kill"].drill.timeline
+    orphaned, cut = listed["quorum-orphan"].drill.timeline
+
+    assert isinstance(kill.heal, float)
+    assert ttl + 5 < kill.heal < ttl + 15
+    assert orphaned.at_s < cut.at_s < orphaned.at_s + ttl - 1
+
+
+def test_a_weakness_is_tried_only_on_a_cluster_that_has_it() -> None:
+    assert failures("patroni", "sync=quorum")["quorum-orphan"].origin == "weakness"
+    assert "quorum-orphan" in failures("patroni", "patroni.synchronous_mode=quorum")
+    assert "quorum-orphan" not in failures("patroni", "sync=quorum", "watchdog=on")
+    assert "standby-cut-off" in failures("repmgr", "nodes=2")
+    assert "standby-cut-off" not in failures("repmgr-witness")
+    assert {failure.origin for failure in failures("patroni").values()} == {"standard"}
+
+
+def test_clients_take_the_route_that_the_cluster_has() -> None:
+    assert {failure.drill.route for failure in failures("patroni-3dcs").values()} == {"haproxy"}
+    assert {failure.drill.route for failure in failures("patroni").values()} == {None}
+
+
+@pytest.mark.parametrize(
+    ("cluster", "blocks"),
+    [
+        (("patroni", "nodes=2", "sync=strict"), True),
+        (("patroni", "nodes=2", "sync=on"), False),
+        (("patroni", "sync=strict", "sync_standbys=2"), False),
+        (("repmgr", "nodes=2", "sync=on"), True),
+        (("repmgr", "sync=on"), False),
+    ],
+)
+def test_commits_that_block_by_design_are_not_awaited(cluster: tuple[str, ...], blocks: bool) -> None:
+    assert bool(failures(*cluster)["standby-power-off"].needs_manual_recovery) is blocks
+
+
+def test_a_failure_that_cannot_run_is_listed_as_not_tested() -> None:
+    assert "switchover" in untested(load_cluster("patroni", ["nodes=1", "sync=off"]))
+    assert "switchover" not in untested(load_cluster("patroni"))
+    assert "loss of Pgpool-II" in untested(load_cluster("pgpool"))
+    assert "loss of Pgpool-II" not in untested(load_cluster("pgpool-watchdog"))

@@ -1,0 +1,129 @@
+"""The remedies for a finding are legal, change something, and start with the one that fits its cause."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import pytest
+
+from outlast.clusters.spec_refusal import spec_refusal
+from outlast.config import ClusterSpec, load_cluster
+from outlast.history.assessment import FindingKind
+from outlast.plugins.postgres.remedies import with_settings
+from outlast.systems.assessment import Symptom
+from outlast.systems.registry import system
+
+LOST, TWO, SLOW = FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS, FindingKind.SLOW_RECOVERY
+
+
+def symptom(spec: ClusterSpec, failure: str, kind: FindingKind, **found: Any) -> Symptom:
+    drills = {one.drill.name: one.drill for one in system(spec.system).failures(spec)}
+    return Symptom(kind=kind, drill=drills[failure], **found)
+
+
+def first(spec: ClusterSpec, failure: str, kind: FindingKind, **found: Any) -> Mapping[str, object]:
+    return system(spec.system).remedies(spec, symptom(spec, failure, kind, **found))[0].settings
+
+
+@pytest.mark.parametrize("preset", ["patroni", "pg_auto_failover", "repmgr", "pgpool", "streaming"])
+def test_every_remedy_gives_another_legal_cluster_and_states_its_cost(preset: str) -> None:
+    spec = load_cluster(preset, ["nodes=2", "sync=off", "ports={}"])
+    found: dict[str, Any] = {"rto_s": 30, "two_writers_s": 5, "causes": ("lag-limit", "wal-removed")}
+    remedies = [
+        remedy
+        for kind in FindingKind
+        for failure in ("primary-partition", "network-blip")
+        for remedy in system(preset).remedies(spec, symptom(spec, failure, kind, **found))
+    ]
+
+    assert remedies
+    for remedy in remedies:
+        changed = with_settings(spec, remedy.settings)
+        assert changed != spec
+        assert spec_refusal(changed) is None
+        assert remedy.cost.endswith(".")
+
+
+@pytest.mark.parametrize(
+    ("cluster", "failure", "kind", "settings"),
+    [
+        (("patroni", "sync=off"), "primary-partition", LOST, {"sync": "on"}),
+        (("patroni", "sync=off"), "manager-kill", TWO, {"watchdog": True}),
+        (("patroni", "sync=quorum"), "quorum-orphan", LOST, {"watchdog": True}),
+        (("patroni", "sync=on"), "primary-partition", LOST, {"sync": "strict"}),
+        (("patroni", "sync=quorum"), "primary-partition", LOST, {"sync_strict": True}),
+        (("patroni",), "dcs-down", FindingKind.NEEDLESS_FAILOVER, {"patroni.failsafe_mode": True}),
+        (
+            ("patroni", "sync=off", "patroni.synchronous_mode=false"),
+            "primary-partition",
+            LOST,
+            {"sync": "on", "patroni.synchronous_mode": True},
+        ),
+        (
+            ("patroni", "patroni.postgresql.parameters.synchronous_commit=local"),
+            "primary-partition",
+            LOST,
+            {"patroni.postgresql.parameters.synchronous_commit": "on"},
+        ),
+        (
+            ("patroni", "patroni.postgresql.use_pg_rewind=false"),
+            "primary-partition",
+            FindingKind.NO_REJOIN,
+            {"patroni.postgresql.use_pg_rewind": True},
+        ),
+        (
+            ("patroni", "nodes=[a, {name: b, tags: {nofailover: true}}]"),
+            "primary-power-off",
+            FindingKind.NO_FAILOVER,
+            {"nodes.1.tags.nofailover": False},
+        ),
+        (("pg_auto_failover", "sync=off"), "primary-partition", TWO, {"sync": "on"}),
+        (("repmgr-witness",), "witness-sees-primary", TWO, {"repmgr.primary_visibility_consensus": True}),
+        (
+            ("repmgr", "repmgr.failover=manual"),
+            "primary-power-off",
+            FindingKind.NO_FAILOVER,
+            {"repmgr.failover": "automatic"},
+        ),
+        (("pgpool",), "balancer-loses-primary", LOST, {"pgpool.primary_lease": 5}),
+    ],
+)
+def test_the_first_remedy_fits_the_finding(
+    cluster: tuple[str, ...], failure: str, kind: FindingKind, settings: Mapping[str, object]
+) -> None:
+    assert first(load_cluster(cluster[0], cluster[1:]), failure, kind) == settings
+
+
+@pytest.mark.parametrize(
+    ("preset", "rto_s"), [("patroni", 30), ("pg_auto_failover", 30), ("repmgr", 40), ("pgpool", 18)]
+)
+def test_the_first_timing_meets_the_rto_without_being_the_shortest(preset: str, rto_s: int) -> None:
+    spec, knob = load_cluster(preset), system(preset).knob
+    assert knob is not None
+    changed = with_settings(spec, first(spec, "primary-power-off", SLOW, rto_s=rto_s))
+
+    assert 0.75 * rto_s <= knob.model(changed).outage_s <= rto_s < knob.model(spec).outage_s
+
+
+def test_an_rto_below_patronis_shortest_ttl_gets_advice_instead_of_a_remedy() -> None:
+    spec = load_cluster("patroni")
+    slow = symptom(spec, "primary-power-off", SLOW, rto_s=10)
+
+    assert system("patroni").remedies(spec, slow) == ()
+    assert "no ttl below 20 s" in system("patroni").advice(spec, slow)
+
+
+def test_a_slow_proxy_is_changed_before_the_managers_timing() -> None:
+    spec = load_cluster("patroni-3dcs", ["haproxy.shutdown_sessions=off"])
+    settings = first(spec, "primary-power-off", SLOW, rto_s=30, causes=("proxy-kept-sessions",))
+
+    assert settings == {"haproxy.shutdown_sessions": True}
+
+
+def test_a_lease_is_not_offered_beside_the_users_own_failover_command() -> None:
+    spec = load_cluster("pgpool", ["sync=strict", "pgpool.failover_command=promote-only"])
+    two = symptom(spec, "balancer-loses-primary", TWO)
+
+    assert system("pgpool").remedies(spec, two) == ()
+    assert "failover_command" in system("pgpool").advice(spec, two)
