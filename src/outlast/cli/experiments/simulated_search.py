@@ -10,7 +10,7 @@ import asyncio
 import shlex
 import signal
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -63,7 +63,7 @@ async def search_simulation(options: SearchOptions, runs: int | None) -> int:
     found = search.result()
     if isinstance(stopped, OutlastError) and not found.scenarios:
         raise stopped
-    document = _document(found, _write_drills(found.suspects, spec, options.out), options)
+    document = _document(found, _write_drills(found, spec, options.out), options)
     document["interrupted"] = isinstance(stopped, asyncio.CancelledError)
     if isinstance(stopped, OutlastError):  # hours of results are worth more than the usual error document
         document["errors"].append({"seed": None, "message": stopped.message, "replay": None})
@@ -130,25 +130,33 @@ def _cluster(options: SearchOptions) -> ClusterSpec:
 
 def _check_out(out: str | None) -> None:
     """Refuse a directory with the drills of another search, which would be mixed up with these."""
-    if out is not None and any(Path(out).glob("suspect-*.yaml")):
+    if out is not None and [*Path(out).glob("suspect-*.yaml"), *Path(out).glob("error-*.yaml")]:
         raise ConfigError(
             f"{out} has the drill files of another search", key="--out", hint="name another directory"
         )
 
 
-def _write_drills(suspects: Sequence[Suspect], spec: ClusterSpec, out: str | None) -> list[str]:
-    if not suspects:
-        return []
+def _write_drills(found: SimulatedSearchResult, spec: ClusterSpec, out: str | None) -> dict[str, str]:
+    """Write the drills of the suspects and of the errors that have one, and return their files by name."""
+    texts = {suspect.drill.name: written_drill(suspect.drill, spec) for suspect in found.suspects}
+    texts |= {f"error-{number}": error.drill for number, error in enumerate(found.errors, 1) if error.drill}
+    if not texts:
+        return {}
     folder = new_run_folder("search") if out is None else Path(out)
-    files = [str(folder / f"{suspect.drill.name}.yaml") for suspect in suspects]
-    for file, suspect in zip(files, suspects, strict=True):
-        write_file(file, written_drill(suspect.drill, spec))
+    files = {name: str(folder / f"{name}.yaml") for name in texts}
+    for name, text in texts.items():
+        write_file(files[name], text)
     return files
 
 
-def _document(found: SimulatedSearchResult, files: Sequence[str], options: SearchOptions) -> dict[str, Any]:
-    simulate = ["outlast", "search", "--simulate"]
-    cluster = options.words()[:-2]  # without the seed
+def _document(
+    found: SimulatedSearchResult, files: Mapping[str, str], options: SearchOptions
+) -> dict[str, Any]:
+    def replay_command(name: str, seed: int) -> str:
+        cluster = options.words()[:-2]  # without the seed
+        what = [files[name], "--seed", str(seed)] if name in files else [str(seed), *cluster]
+        return shlex.join(["outlast", "search", "--simulate", "--replay", *what])
+
     suspects = [
         {
             "kind": suspect.kind.value,
@@ -158,12 +166,12 @@ def _document(found: SimulatedSearchResult, files: Sequence[str], options: Searc
             "shown": suspect.shown,
             "tried": suspect.tried,
             "seed": suspect.seed,
-            "drill_file": file,
-            "confirm": shlex.join(["outlast", "drill", file]),
-            "replay": shlex.join([*simulate, "--replay", file, "--seed", str(suspect.seed)]),
+            "drill_file": files[suspect.drill.name],
+            "confirm": shlex.join(["outlast", "drill", files[suspect.drill.name]]),
+            "replay": replay_command(suspect.drill.name, suspect.seed),
             "run": asdict(suspect.run),
         }
-        for suspect, file in zip(found.suspects, files, strict=True)
+        for suspect in found.suspects
     ]
     return {
         "simulated": found.version,
@@ -172,8 +180,12 @@ def _document(found: SimulatedSearchResult, files: Sequence[str], options: Searc
         "seconds": round(found.seconds, 1),
         "suspects": suspects,
         "errors": [
-            {**asdict(error), "replay": shlex.join([*simulate, *cluster, "--replay", str(error.seed)])}
-            for error in found.errors
+            {
+                "seed": error.seed,
+                "message": error.message,
+                "replay": replay_command(f"error-{number}", error.seed),
+            }
+            for number, error in enumerate(found.errors, 1)
         ],
         "not_modelled": list(found.not_modelled),
         "warnings": list(found.warnings),

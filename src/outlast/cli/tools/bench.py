@@ -46,6 +46,7 @@ BENCHES: Final = (
     "recorder",
     "report",
     "search",
+    "simulation",
     "soak",
     "tls",
 )
@@ -60,7 +61,7 @@ def bench(name: str, runtime: str | None, as_json: bool) -> None:
 
     NAME: bringup, campaign, check, commands, dask-workers, destroy, drill, failover, faults, healthcare, idle,
     kubernetes, linearizable, list-append, load, monitoring, outage, pgaf, raftlog, raftlog-shards, recorder, report,
-    search, soak or tls.
+    search, simulation, soak or tls.
     """
     with Reporter(f"bench {name}", quiet=as_json) as progress:
         progress("measuring")

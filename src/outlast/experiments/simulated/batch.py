@@ -15,6 +15,7 @@ from pydantic import TypeAdapter
 
 from outlast.config import ClusterSpec
 from outlast.config.stored import stored_cluster
+from outlast.config.writing import written_drill
 from outlast.errors import UnavailableError
 from outlast.experiments.simulated.findings import ScenarioShape, findings, scenario_drill
 from outlast.experiments.simulated.scenarios import RandomScenario, ScenarioSpace
@@ -46,10 +47,15 @@ class SimulationBatch:
 
 @dataclass(frozen=True, slots=True, order=True)
 class ScenarioError:
-    """The simulation itself failed on the scenario of this seed, or on a part of it."""
+    """The simulation itself failed with this seed.
+
+    Attributes:
+        drill: The text of the drill file, if it ran a shrunk scenario. Otherwise it ran the scenario of the seed.
+    """
 
     seed: int
     message: str
+    drill: str = ""
 
 
 @dataclass(slots=True)
@@ -132,7 +138,7 @@ class _BatchWorker:
         """Run the scenario of a seed, and count each of its findings under the shape that it reduces to."""
         space, scenario = self._space, self._space.draw(seed)
         self.result.scenarios += 1
-        with self._for_seed(seed):
+        with self._until_error():
             run = self._simulate(scenario, seed)
             for kind in findings(space, scenario, run):
                 finding = reduced(space, self._simulate, SimulatedFinding(kind, scenario, seed, run))
@@ -144,22 +150,25 @@ class _BatchWorker:
 
     def polish(self, finding: SimulatedFinding, runs: int) -> None:
         """Polish a finding. After an error it stays as it was."""
-        with self._for_seed(finding.seed):
+        with self._until_error():
             finding = Polisher(self._space, self._simulate, finding, runs).polished()
         self.result.polished.append(finding)
 
-    @contextlib.contextmanager
-    def _for_seed(self, seed: int) -> Iterator[None]:
+    def _until_error(self) -> contextlib.suppress:
+        """Begin the work on one seed or finding. An error ends that work; ``_simulate`` has recorded it."""
         self._runs.clear()
-        try:
-            yield
-        except SimulationError as error:
-            self.result.errors.append(ScenarioError(seed, error.message))
+        return contextlib.suppress(SimulationError)
 
     def _simulate(self, scenario: RandomScenario, seed: int) -> SimulatedRun:
         if self._is_cancelled():
             raise KeyboardInterrupt
         key = (repr(scenario), seed)
         if key not in self._runs:
-            self._runs[key] = self._simulator.run(scenario_drill(self._space, scenario), seed)
+            drill = scenario_drill(self._space, scenario)
+            try:
+                self._runs[key] = self._simulator.run(drill, seed)
+            except SimulationError as error:
+                text = "" if scenario == self._space.draw(seed) else written_drill(drill, self._space.spec)
+                self.result.errors.append(ScenarioError(seed, error.message, text))
+                raise
         return self._runs[key]
