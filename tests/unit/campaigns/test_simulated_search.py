@@ -86,7 +86,7 @@ class InProcess:
             await asyncio.Event().wait()
         batch = BATCH_JSON.validate_json(Path(words[-1]).read_bytes())
         for _ in range(self.ends % 3):
-            await asyncio.sleep(0)
+            await asyncio.create_task(asyncio.Queue[None]().join())  # lets the others run
         return RunEnd(0, RESULT_JSON.dump_python(run_batch(batch), mode="json"))
 
 

@@ -6,7 +6,7 @@ import asyncio
 import random
 import shlex
 import shutil
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from pathlib import Path
 from typing import Final
 
@@ -14,12 +14,12 @@ import click
 from click.core import ParameterSource
 
 from outlast.cli.console import Reporter
-from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
+from outlast.cli.experiments.executors import executor_option, executors, jobs_option
+from outlast.cli.experiments.search_options import SearchOptions
 from outlast.cli.failure import INTERRUPTED
 from outlast.cli.options import (
     Duration,
     OutputFile,
-    RunOptions,
     bin_option,
     collect,
     json_option,
@@ -47,22 +47,6 @@ class OutputDirectory(OutputFile):
     def convert(self, value: object, param: click.Parameter | None, context: click.Context | None) -> str:
         """Return its path, if a file can be made in it."""
         return str(Path(super().convert(Path(str(value), "drill.yaml"), param, context)).parent)
-
-
-@dataclass(frozen=True, slots=True)
-class SearchOptions(RunOptions):
-    """RunOptions, and those of a search alone."""
-
-    runs: int = 30
-    strategy: str = "guided"
-    keep_going: bool = False
-    executor: str = LOCAL
-    jobs: int | None = None
-    simulate: bool = False
-    duration: float | None = None
-    out: str | None = None
-    replay: str | None = None
-    batch: str | None = None
 
 
 @click.command()

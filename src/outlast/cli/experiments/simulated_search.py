@@ -13,10 +13,11 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from outlast.cli.console import Reporter
 from outlast.cli.experiments.executors import LOCAL, executors
+from outlast.cli.experiments.search_options import SearchOptions
 from outlast.cli.failure import INTERRUPTED, OUR_FAULT
 from outlast.cli.output import EXIT_CODES, print_json, say, write_file
 from outlast.clusters.spec_refusal import spec_refusal
@@ -36,9 +37,6 @@ from outlast.experiments.simulated.search import (
 from outlast.hosts.state import new_run_folder
 from outlast.registry import default_system
 from outlast.systems.simulation import SimulatedRun, SimulationError
-
-if TYPE_CHECKING:
-    from outlast.cli.experiments.search import SearchOptions
 
 SUSPECTED: Final = EXIT_CODES["unknown"]
 DEFAULT_S: Final = 120.0

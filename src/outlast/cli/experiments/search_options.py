@@ -1,0 +1,24 @@
+"""The options of ``outlast search``, on real labs and with ``--simulate``."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from outlast.cli.experiments.executors import LOCAL
+from outlast.cli.options import RunOptions
+
+
+@dataclass(frozen=True, slots=True)
+class SearchOptions(RunOptions):
+    """RunOptions, and those of a search alone."""
+
+    runs: int = 30
+    strategy: str = "guided"
+    keep_going: bool = False
+    executor: str = LOCAL
+    jobs: int | None = None
+    simulate: bool = False
+    duration: float | None = None
+    out: str | None = None
+    replay: str | None = None
+    batch: str | None = None
