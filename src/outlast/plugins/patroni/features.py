@@ -96,8 +96,9 @@ def _release(program: Path | None) -> str:
     return number[1]
 
 
-def _sources(program: Path | None) -> Iterator[str]:
-    """Yield the text of each module of a build; nothing for one without a Python beside it."""
+@functools.cache
+def package_folder(program: Path | None) -> Path | None:
+    """Return the directory of a build's source, or of the installed one. None for a build without a Python beside it."""
     if program is None:
         module = find_spec("patroni")
         origin = module.origin if module else None
@@ -106,6 +107,12 @@ def _sources(program: Path | None) -> Iterator[str]:
         try:
             origin = subprocess.check_output(argv, text=True, timeout=scaled(ANSWER_TIMEOUT_S)).strip()
         except (OSError, subprocess.SubprocessError):
-            return
-    for path in Path(origin).parent.rglob("*.py") if origin else ():
+            return None
+    return Path(origin).parent if origin else None
+
+
+def _sources(program: Path | None) -> Iterator[str]:
+    """Yield the text of each module of a build."""
+    folder = package_folder(program)
+    for path in folder.rglob("*.py") if folder else ():
         yield path.read_text(errors="replace")

@@ -29,9 +29,14 @@ _UNFINISHED: Final = (
 )
 
 
+def is_unfinished(status: int, body: str) -> bool:
+    """Return whether a reply means that Patroni accepted a request and did not finish it."""
+    return status == 503 and body.startswith(_UNFINISHED)
+
+
 def raise_if_unfinished(answer: http.Answer, operation: str) -> None:
     """Raise StalledError if Patroni accepted a request and did not finish it. Any other error reply is a refusal."""
-    if answer.status == 503 and str(answer.body).startswith(_UNFINISHED):
+    if is_unfinished(answer.status, str(answer.body)):
         raise StalledError(f"Patroni accepted the {operation} and then reported: {answer.body}")
 
 

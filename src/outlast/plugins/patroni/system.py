@@ -100,6 +100,8 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
     monitoring = on_demand(".monitoring:MONITORING")
     machine_checks = on_demand(".doctor:MACHINE_CHECKS")
     trial = on_demand(".doctor:try_cluster")
+    simulation_obstacle = on_demand(".simulation.simulator:obstacle")
+    simulator = on_demand(".simulation.simulator:simulator")
     failure_catalog = on_demand(".failures:PatroniFailures")
     remedy_catalog = on_demand(".remedies:PatroniRemedies")
     replication_mode = on_demand(".failures:replication_mode")

@@ -1,0 +1,1 @@
+"""Runs Patroni's unmodified code, with its input and output connected to the model."""

@@ -1,0 +1,107 @@
+"""A node's Patroni process and its watchdog."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable
+from typing import Any
+
+from outlast.plugins.patroni.simulation.adapter.context import Context
+from outlast.plugins.patroni.simulation.model.scheduler import Process, Task
+
+
+class WatchdogTimer:
+    """A lab's watchdog: a process that kills all others on its host when the keepalives stop."""
+
+    def __init__(self, context: Context, node: str) -> None:
+        self._context = context
+        self._node = node
+        self.process = Process(context.clock, node)
+        self.timeout_s = 60
+        self._fires_at: float | None = None
+        self._task: Task | None = None
+
+    def feed(self) -> None:
+        """Arm it, or start its timeout again."""
+        clock = self._context.clock
+        self._fires_at = clock.now + self.timeout_s
+        if self._task is None:
+            self._task = clock.spawn(self.process, self._guard)
+
+    def disarm(self) -> None:
+        """Stop it from firing."""
+        self._fires_at = None
+
+    def _guard(self) -> None:
+        clock, world = self._context.clock, self._context.world
+        while self._fires_at is not None and self._fires_at > clock.now + 1e-6:
+            clock.sleep(self._fires_at - clock.now)
+        self._task = None
+        if self._fires_at is not None:
+            world.note(self._node, "the watchdog reset the host")
+            self._context.daemons[self._node].process.kill()
+            world.servers[self._node].process.kill()
+            world.refresh()
+
+
+class Daemon:
+    """Starts and stops Patroni on one node.
+
+    Attributes:
+        api: Its REST API, while that listens.
+        idle_at: When its last round began, if that and all later ones found nothing to do.
+    """
+
+    def __init__(self, context: Context, node: str, create: Callable[[], Any]) -> None:
+        self._context = context
+        self._node = node
+        self._create = create
+        self._main: Task | None = None
+        self._is_stopping = False
+        self.process = Process(context.clock, node)
+        self.process.kill()
+        self.watchdog = WatchdogTimer(context, node)
+        self.api: Any = None
+        self.idle_at = 0.0
+
+    def start(self, delay_s: float) -> None:
+        """Start Patroni, which needs delay_s until its own code runs."""
+        clock = self._context.clock
+        self.process, self.api, self.idle_at, self._is_stopping = Process(clock, self._node), None, 0.0, False
+        if not self.watchdog.process.is_alive:
+            self.watchdog = WatchdogTimer(self._context, self._node)
+        self._main = clock.spawn(self.process, lambda: self._run(delay_s))
+
+    def terminate(self) -> None:
+        """Send SIGTERM, which Patroni turns into SystemExit in its main thread."""
+        if not self._main:
+            self.process.kill()
+        elif not self._is_stopping:
+            self._is_stopping, self._main.interrupt = True, SystemExit()
+            self._context.clock.wake(self._main)
+
+    def _run(self, delay_s: float) -> None:
+        process = self.process
+        with contextlib.suppress(SystemExit):
+            self._context.clock.sleep(delay_s)
+            patroni = self._create()
+            self._observe(patroni.ha)
+            with contextlib.suppress(SystemExit):
+                patroni.run()
+            self._is_stopping, self.idle_at = True, 0.0
+            patroni.shutdown()
+        process.kill()
+        self._context.world.note(self._node, "Patroni exited")
+        self._context.world.refresh()
+
+    def _observe(self, ha: Any) -> None:
+        run_cycle, context = ha.run_cycle, self._context
+
+        def observed() -> str:
+            began = context.clock.now
+            context.spend(0.003)
+            outcome: str = run_cycle()
+            self.idle_at = began if outcome.startswith("no action") else 0.0
+            return outcome
+
+        ha.run_cycle = observed

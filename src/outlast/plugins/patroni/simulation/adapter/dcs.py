@@ -1,0 +1,210 @@
+"""The edge to etcd: the HTTP connections under Patroni's own client, with its retries, failover and watch cache."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from types import SimpleNamespace
+from typing import Any, Final
+
+import etcd
+import urllib3
+
+from outlast.plugins.etcd.member import CLIENT_PORT
+from outlast.plugins.patroni.simulation.adapter.context import Context, nothing
+from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
+from outlast.plugins.patroni.simulation.model.etcd import LeaseNotFoundError, Message
+
+_REQUEST_S: Final = 0.004
+_LOCAL_PATHS: Final = ("/version", "/cluster/member/list", "/kv/range", "/watch")
+"""A member answers these without a leader."""
+_LEASE_NOT_FOUND: Final = {"error": "etcdserver: requested lease not found", "code": 5}
+
+
+class WatchResponse:
+    """The open response of a watch, and its socket. Events go straight to the cache, which saves a task switch."""
+
+    def __init__(self, context: Context, client: Any, member: str, revision: int) -> None:
+        self._world = context.world
+        self._cache = client._kv_cache
+        self._timeout_s = client._etcd3.ttl  # Patroni's TCP keepalive
+        self._term = 0
+        self._watch = self._world.etcd.watch(context.clock.current.process, member, revision, self._deliver)
+        self._is_closed = False
+        self.connection = self.sock = self
+
+    def _deliver(self, event: Message) -> None:
+        store = self._world.etcd
+        if self._term == store.term:
+            self._cache._process_event(event)
+        else:
+            self._term = store.term
+            header = store.header(self._watch.member.host)
+            self._cache._process_message({"result": {"header": header, "events": [event]}})
+
+    def messages(self) -> Iterator[Message]:
+        """Block for as long as the connection lasts."""
+        world, watch = self._world, self._watch
+
+        def is_cut() -> bool:
+            return not world.network.connects(watch.client.host, watch.member.host, CLIENT_PORT)
+
+        while not self._is_closed and (watch.member.is_alive or is_cut()):
+            if not is_cut():
+                world.changes.until(lambda: self._is_closed or not watch.member.is_alive or is_cut())
+            elif not world.changes.until(lambda: self._is_closed or not is_cut(), self._timeout_s):
+                break
+        raise ConnectionResetError("the watch has ended")
+
+    def close(self, *_how: object) -> None:
+        """End the watch."""
+        self._is_closed = True
+        self._world.etcd.watches = [watch for watch in self._world.etcd.watches if watch is not self._watch]
+        self._world.changes.notify()
+
+    shutdown = release_conn = close
+
+
+class EtcdPool:
+    """One client's ``urllib3.PoolManager``."""
+
+    def __init__(self, context: Context, client: Any) -> None:
+        self._context = context
+        self._client = client
+        self._connected: str | None = None
+        self._url = ""
+        self._term = 0
+        self.connection_pool_kw: dict[str, object] = {}
+        self.urlopen = context.checked(self._urlopen)
+
+    def clear(self) -> None:
+        """Close all connections."""
+        self._connected = None
+
+    def call_directly(self, path: str, request: Message) -> Message | None:
+        """Return the reply to a request that cannot fail, without HTTP and JSON. Otherwise return None."""
+        context, member = self._context, self._connected
+        world = context.world
+        if member is None or self._client._base_uri != self._url or self._client._update_machines_cache:
+            return None
+        context.spend(_REQUEST_S)
+        store, path = world.etcd, path.removeprefix("/v3")
+        if member not in store.serving or store.term != self._term:
+            return None
+        if not world.network.connects(context.node, member, CLIENT_PORT):
+            return None
+        try:
+            reply = store.read(member) if path == "/kv/range" else store.execute(path, request)
+        except LeaseNotFoundError:
+            return None
+        request.pop("retry", None)
+        return reply
+
+    def _urlopen(self, _method: str, url: str, *, timeout: Any, retries: int, **options: Any) -> object:
+        context = self._context
+        store, member = context.world.etcd, context.host_of(url)
+        base, port, path = url.partition(f":{CLIENT_PORT}")
+        path = path.removeprefix("/v3beta").removeprefix("/v3")
+        context.spend(_REQUEST_S)
+        self._wait_for(member, timeout, retries, needs_leader=path not in _LOCAL_PATHS)
+        request = json.loads(options.get("body", "{}"))
+        if path == "/watch":
+            return WatchResponse(context, self._client, member, request["create_request"]["start_revision"])
+        self._connected, self._url, status = member, base + port, 200
+        reply: Message
+        if path == "/version":
+            reply = {"etcdserver": "3.5.0", "etcdcluster": "3.5.0"}
+        elif path == "/cluster/member/list":
+            reply = {"members": [{"clientURLs": [url]} for url in self._client._config["hosts"]]}
+        elif path == "/kv/range":
+            reply = store.read(member)
+        else:
+            try:
+                reply = store.execute(path, request)
+            except LeaseNotFoundError:
+                status, reply = 404, _LEASE_NOT_FOUND
+        self._term = reply.get("header", {}).get("raft_term", self._term)
+        return SimpleNamespace(status=status, data=json.dumps(reply).encode())
+
+    def _wait_for(self, member: str, timeout: Any, retries: int, *, needs_leader: bool) -> None:
+        """Wait until a member answers. Like urllib3, try again only to connect. Raises OSError."""
+        world, node = self._context.world, self._context.node
+
+        def connects() -> bool:
+            return world.network.connects(node, member, CLIENT_PORT)
+
+        def answers() -> bool:
+            is_ready = member in world.etcd.serving if needs_leader else process.is_running
+            return connects() and (is_ready or not process.is_alive)
+
+        if self._connected != member and not world.changes.until(connects, timeout.connect * (retries + 1)):
+            raise TimeoutError(f"connection to {member} timed out")
+        process = world.etcd.members[member]
+        if not world.changes.until(answers, timeout.total):
+            raise TimeoutError(f"{member} did not answer")
+        if not process.is_alive:
+            raise ConnectionRefusedError(f"{member} refused the connection")
+
+
+def install(sandbox: Sandbox, context: Context) -> None:
+    """Replace the libraries under Patroni's etcd client."""
+
+    class Client:
+        """What Patroni uses of python-etcd's client."""
+
+        _MGET, _MPOST = "GET", "POST"
+        protocol, allow_redirect, username, password, _use_proxies = "http", True, None, None, False
+
+        def __init__(self, read_timeout: float, version_prefix: str, **_options: object) -> None:
+            self._read_timeout, self.version_prefix = read_timeout, version_prefix
+            self._base_uri = ""
+            self._machines_cache: list[str] = []
+            self._comparison_conditions = self._read_options = self._del_conditions = set[str]()
+            self.http = EtcdPool(context, self)
+
+        @property
+        def read_timeout(self) -> float:
+            return self._read_timeout
+
+    def timeout(connect: float, total: float | None = None, read: float | None = None) -> SimpleNamespace:
+        return SimpleNamespace(connect=connect, total=total or read)
+
+    errors = {name: value for name, value in vars(etcd).items() if name.startswith("Etcd")}
+    errors["EtcdError"] = stand_in(error_exceptions={})
+    sandbox.modules |= {
+        "etcd": stand_in(Client=Client, **errors),
+        "urllib3": stand_in(
+            Timeout=timeout,
+            make_headers=lambda **_options: {},
+            response=stand_in(HTTPResponse=WatchResponse),
+            util=stand_in(connection=stand_in()),
+            exceptions=urllib3.exceptions,
+        ),
+        "dns": stand_in(resolver=None),
+    }
+    context.expected += (etcd.EtcdException,)
+
+
+def connect(sandbox: Sandbox, context: Context) -> None:
+    """Take base64, name resolution and JSON out of the path of Patroni's loaded etcd client."""
+    base, etcd3 = sandbox.load("patroni.dcs.etcd"), sandbox.load("patroni.dcs.etcd3")
+    base.DnsCachingResolver = lambda: stand_in(resolve_async=nothing, remove=nothing)
+    base.set = dict.fromkeys  # it tries the members in the order of a set, which differs between processes
+    etcd3.base64_encode = lambda text: text if isinstance(text, str) else text.decode()
+    etcd3.base64_decode = str
+    etcd3.iter_response_objects = WatchResponse.messages
+    through_http = etcd3.Etcd3Client.api_execute
+
+    def api_execute(client: Any, path: str, method: str, request: Message) -> Any:
+        return client.http.call_directly(path, request) or through_http(client, path, method, request)
+
+    etcd3.Etcd3Client.api_execute = api_execute
+    no_citus = sandbox.load("patroni.postgresql.mpp").Null
+
+    def get_dcs(config: Any) -> object:
+        shared = {key: config[key] for key in ("name", "scope", "loop_wait", "ttl", "retry_timeout")}
+        return etcd3.Etcd3({"hosts": config["etcd3"]["hosts"], **shared}, no_citus())
+
+    sandbox.load("patroni.dcs").get_dcs = get_dcs
+    if hasattr(base, "StaleEtcdNode"):
+        context.expected += (base.StaleEtcdNode,)

@@ -1,0 +1,148 @@
+"""Puts the edges together around one copy of Patroni."""
+
+from __future__ import annotations
+
+import enum
+import functools
+import inspect
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from outlast.plugins.patroni.simulation.adapter import dcs, programs, rest, sql, threads
+from outlast.plugins.patroni.simulation.adapter.configuration import NodeConfig, ServerConfigHandler
+from outlast.plugins.patroni.simulation.adapter.context import Context, PatroniLog, nothing
+from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
+
+
+class CallbackName(enum.StrEnum):
+    """The events for which Patroni would run a callback."""
+
+    NOOP = enum.auto()
+    ON_START = enum.auto()
+    ON_STOP = enum.auto()
+    ON_RESTART = enum.auto()
+    ON_RELOAD = enum.auto()
+    ON_ROLE_CHANGE = enum.auto()
+
+
+def load_patroni(
+    package: Path, context: Context, *, can_rewind: bool, has_watchdog: bool
+) -> Callable[[NodeConfig], Any]:
+    """Load the Patroni in a package directory, and return what creates its daemon on the current node."""
+    tools = programs.Programs(context, can_rewind=can_rewind)
+    sandbox = Sandbox(package, context.checked(tools.open))
+    threads.install(sandbox, context.clock)
+    dcs.install(sandbox, context)
+    sql.install(sandbox, context)
+    programs.install(sandbox, context, tools)
+    logger = _install_process(sandbox, context)
+    _install_postgresql(sandbox, context)
+    errors = sandbox.load("patroni.exceptions")
+    context.expected += (
+        errors.DCSError,
+        errors.PostgresException,
+        sandbox.load("patroni.utils").RetryFailedError,
+    )
+    dcs.connect(sandbox, context)
+    rest.connect(sandbox, context)
+    _install_watchdog(sandbox, context, errors.WatchdogError, is_there=has_watchdog)
+    _leave_out_slots(sandbox)
+    sandbox.load("patroni.postgresql").data_directory_is_empty = lambda _path: not context.server.has_data
+    sandbox.load("patroni.ha")
+    daemon = sandbox.load("patroni.__main__").Patroni
+    if "patroni_logger" in inspect.signature(daemon).parameters:
+        return functools.partial(daemon, patroni_logger=logger)
+    return daemon  # type: ignore[no-any-return]
+
+
+def _install_process(sandbox: Sandbox, context: Context) -> object:
+    """Replace what belongs to the process: its log, signals and configuration file. Return the log's manager."""
+    log, call_peer = PatroniLog(context), rest.client(context)
+    manager = stand_in(
+        queue_size=0,
+        NORMAL_LOG_QUEUE_SIZE=2,
+        **dict.fromkeys(("start", "shutdown", "reload_config", "update_loggers"), nothing),
+    )
+    sandbox.modules |= {
+        "sys": stand_in(**vars(sys) | {"modules": sandbox.modules}),
+        "signal": stand_in(signal=nothing, SIGHUP=1, SIGTERM=15),
+        "platform": stand_in(system=lambda: "Linux", python_version=lambda: "3"),
+        "logging": stand_in(getLogger=lambda _name: log, DEBUG=10),
+        "patroni.log": stand_in(PatroniLogger=lambda: manager),
+        "patroni.config": stand_in(Config=NodeConfig),
+        "patroni.request": stand_in(PatroniRequest=lambda *_config: call_peer, get=None),
+    }
+    return manager
+
+
+def _install_postgresql(sandbox: Sandbox, context: Context) -> None:
+    def handler(postgresql: object, config: dict[str, Any]) -> ServerConfigHandler:
+        return ServerConfigHandler(context, sandbox.load("patroni.global_config"), postgresql, config)
+
+    def modified_at(history_file: str) -> float | None:
+        is_there = int(Path(history_file).stem, 16) == context.server.branch.timeline > 1
+        return context.clock.now if is_there else None
+
+    slots = stand_in(
+        schedule=nothing,
+        on_promote=nothing,
+        sync_replication_slots=nothing,
+        process_permanent_slots=nothing,
+        pg_replication_slots_query=lambda _use_function: "",
+    )
+    sandbox.modules |= {
+        "patroni.postgresql.config": stand_in(ConfigHandler=handler, mtime=modified_at),
+        "patroni.postgresql.slots": stand_in(SlotsHandler=lambda _postgresql: slots),
+        "patroni.postgresql.callback_executor": stand_in(
+            CallbackAction=CallbackName, CallbackExecutor=nothing
+        ),
+    }
+
+
+def _leave_out_slots(sandbox: Sandbox) -> None:
+    """Skip the bookkeeping of replication slots, which is a third of each round's work and has no effect here."""
+    store = sandbox.load("patroni.dcs")
+    store.Cluster.should_enforce_hot_standby_feedback = lambda *_arguments: False
+    store.Cluster.has_permanent_slots = lambda *_arguments: False
+    sandbox.load("patroni.postgresql").Postgresql.slots = lambda _self: {}
+
+
+def _install_watchdog(sandbox: Sandbox, context: Context, error: type[Exception], *, is_there: bool) -> None:
+    class MissingDevice(sandbox.load("patroni.watchdog.base").WatchdogBase):  # type: ignore[misc]
+        close = keepalive = get_timeout = staticmethod(nothing)
+
+        def open(self) -> None:
+            raise error("a lab has no such watchdog device")
+
+    class Device(MissingDevice):
+        is_healthy, is_running = True, False
+
+        def open(self) -> None:
+            self._timer, self.is_running = context.daemons[context.node].watchdog, True
+
+        def close(self) -> None:
+            if self.is_running:
+                self._timer.disarm()
+            self.is_running = False
+
+        def keepalive(self) -> None:
+            if not self.is_running:
+                raise error("Watchdog device is closed")
+            self._timer.feed()
+
+        def has_set_timeout(self) -> bool:
+            return True
+
+        def set_timeout(self, timeout_s: int) -> None:
+            self._timer.timeout_s = timeout_s
+            self._timer.feed()
+
+        def get_timeout(self) -> int:
+            return self._timer.timeout_s
+
+    sandbox.modules["patroni.watchdog.linux"] = stand_in(
+        TestingWatchdogDevice=Device if is_there else MissingDevice, LinuxWatchdogDevice=MissingDevice
+    )
+    context.expected += (error,)

@@ -1,0 +1,175 @@
+"""The edge to PostgreSQL's connections: ``patroni.psycopg``, and the statements that Patroni sends."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from types import SimpleNamespace
+from typing import Any, Final, Self
+
+from outlast.plugins.patroni.simulation.adapter.context import Context
+from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
+from outlast.plugins.patroni.simulation.model.postgres import Server
+from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
+
+Row = tuple[Any, ...]
+
+SYSTEM_ID: Final = "7000000000000000001"
+SERVER_VERSION: Final = 170000
+_LOGIN_S: Final = 0.012
+_QUERY_S: Final = 0.002
+
+
+class SqlError(Exception):
+    """Every error of the driver. The model has only lost and refused connections."""
+
+    diag = SimpleNamespace(sqlstate=None)
+
+
+class SqlConnection:
+    """A connection, which is also its only cursor."""
+
+    server_version = SERVER_VERSION
+
+    def __init__(self, context: Context, host: str = "", connect_timeout: float = 0, **options: Any) -> None:
+        self._context = context
+        world, node = context.world, context.node
+        server = self._server = world.servers[context.hosts[host] if host else node]
+        context.spend(_LOGIN_S)
+        if not world.changes.until(
+            lambda: server.answers and world.network.connects(node, server.name, POSTGRES_PORT),
+            connect_timeout or None,
+        ):
+            raise SqlError(f"connection to {server.name} timed out")
+        if not server.accepts or (server.in_recovery and options.get("target_session_attrs") == "read-write"):
+            raise SqlError(f"{server.name} refused the connection")
+        self._backend = server.process
+        self._rows: list[Row] = []
+        self.connection = self
+        self.closed = self.rowcount = 0
+
+    def cursor(self) -> Self:
+        """Return itself."""
+        return self
+
+    __enter__ = cursor
+
+    def __exit__(self, *_error: object) -> None:
+        pass
+
+    def execute(self, statement: str | bytes, _params: object = None) -> None:
+        """Run a statement. A paused backend does not even notice its statement_timeout."""
+        context, backend = self._context, self._backend
+        context.spend(_QUERY_S)
+        if not backend.is_running:
+            context.world.changes.until(lambda: backend.is_running or not backend.is_alive)
+        if not backend.is_alive or self._server.phase != "up":
+            self.closed = 2
+            raise SqlError("server closed the connection unexpectedly")
+        try:
+            context.world.advance()
+            self._rows = [_answer_to(statement)(context, self._server)]
+        except Exception as error:
+            context.check(error)
+            raise
+        self.rowcount = 1
+
+    def fetchall(self) -> list[Row]:
+        """Return the rows."""
+        return self._rows
+
+    def fetchone(self) -> Row:
+        """Return the only row."""
+        return self._rows[0]
+
+    def close(self) -> None:
+        """Close it."""
+        self.closed = 1
+
+    def get_parameter_status(self, name: str) -> str:
+        """Return a parameter that the server reports."""
+        return {"in_hot_standby": "on" if self._server.in_recovery else "off"}[name]
+
+
+def _positions(server: Server) -> Row:
+    """Return the timeline, the flushed, replayed and received positions, and whether replay is paused."""
+    if server.in_recovery:
+        return 0, 0, server.lsn, server.lsn, False
+    return server.branch.timeline, server.lsn, None, 0, False
+
+
+def _cluster_info(context: Context, server: Server, *, has_written: bool, has_senders: bool) -> Row:
+    """Answer the query of each round of the HA loop."""
+    replication = context.world.replication
+    is_streaming = server.in_recovery and replication.receiver(server)
+    timeline, state = (server.branch.timeline, "streaming") if is_streaming else (None, None)
+    written = (server.lsn if is_streaming else None,) if has_written else ()
+    synchronous: Row = ("on", "", None)
+    if has_senders:
+        senders = [
+            {"pid": 1, "application_name": stream.standby.name, "sync_state": sync_state}
+            | dict.fromkeys(("write_lsn", "flush_lsn", "replay_lsn"), stream.confirmed_lsn)
+            for stream, sync_state in replication.sync_states(server).items()
+        ]
+        commit = context.world.cluster.synchronous_commit[server.name]
+        synchronous = (commit, server.settings.synchronous_standby_names, senders)
+    return *_positions(server), 0, timeline, *written, None, None, state, "", None, *synchronous
+
+
+def _api_status(context: Context, server: Server, *, has_end: bool, has_written: bool) -> Row:
+    """Answer the query behind GET /patroni."""
+    state = "streaming" if context.world.replication.receiver(server) else None
+    return None, *_positions(server), None, *(None,) * has_end, state, "", *(None,) * has_written, None
+
+
+def _checkpoint(context: Context, server: Server) -> Row:
+    backend = server.process
+    context.spend(0.06)
+    if not backend.is_alive or server.phase != "up":
+        raise SqlError("server closed the connection unexpectedly")
+    server.checkpoint()
+    return ()
+
+
+def _empty_transaction(context: Context, server: Server) -> Row:
+    if not server.in_recovery:
+        server.write(40)
+        context.world.replication.propagate()
+    return ()
+
+
+@functools.lru_cache(maxsize=64)
+def _answer_to(statement: str | bytes) -> Callable[[Context, Server], Row]:
+    """Recognise a statement. Releases of Patroni differ in a few columns."""
+    text = statement if isinstance(statement, str) else statement.decode()
+    has_written = "written_lsn" in text
+    if text.startswith("SELECT CASE WHEN pg_catalog.pg_is_in_recovery()"):
+        return functools.partial(_cluster_info, has_written=has_written, has_senders="sync_state" in text)
+    if text.startswith("SELECT pg_catalog.pg_postmaster_start_time(), CASE"):
+        return functools.partial(_api_status, has_end="latest_end_lsn" in text, has_written=has_written)
+    answers: dict[str, Callable[[Context, Server], Row]] = {
+        "IDENTIFY_SYSTEM": lambda _, server: (SYSTEM_ID, server.branch.timeline),
+        "TIMELINE_HISTORY ": lambda _, server: ("", server.branch.history()),
+        "CHECKPOINT": _checkpoint,
+        "DO $$": _empty_transaction,
+        "SELECT 1": lambda _, _server: (1,),
+        "SET statement_timeout = 0": lambda _, _server: (),
+        "SELECT pg_catalog.pg_is_in_recovery()": lambda _, server: (server.in_recovery,),
+        "SELECT NOT pg_catalog.pg_is_in_recovery() AND": lambda _, server: (
+            not server.in_recovery and server.checkpoint_timeline == server.branch.timeline,
+        ),
+    }
+    for beginning, answer in answers.items():
+        if text.startswith(beginning):
+            return answer
+    raise NotImplementedError(f"the statement {text}")
+
+
+def install(sandbox: Sandbox, context: Context) -> None:
+    """Replace Patroni's database driver."""
+    sandbox.modules["patroni.psycopg"] = stand_in(
+        connect=context.checked(lambda **options: SqlConnection(context, **options)),
+        quote_ident=lambda name: '"' + name.replace('"', '""') + '"',
+        **dict.fromkeys(("Error", "DatabaseError", "OperationalError"), SqlError),
+    )
+    context.expected += (SqlError,)

@@ -1,0 +1,161 @@
+"""``time``, ``random``, ``threading`` and the thread pools, in virtual time."""
+
+from __future__ import annotations
+
+import functools
+import threading
+from collections.abc import Callable, Iterable, Sequence
+from types import ModuleType, SimpleNamespace
+from typing import Any, Final
+
+from outlast.plugins.patroni.simulation.adapter.context import nothing
+from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
+from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, Signal, Task
+
+_BLOCK_UNDER_LOCKS: Final = ("patroni.async_executor", "patroni.ha", "patroni.postgresql.rewind")
+"""Elsewhere no task switch matters while a lock is held, so the interpreter's much faster RLock will do."""
+_THREAD_START_S: Final = 0.0005
+
+
+class VirtualLock:
+    """A reentrant lock between tasks."""
+
+    def __init__(self, clock: Scheduler) -> None:
+        self._clock = clock
+        self._released = Signal(clock)
+        self._owner: Task | None = None
+        self._depth = 0
+        self._is_wanted = False
+
+    def acquire(self) -> None:
+        """Wait for the lock and take it."""
+        task = self._clock.current
+        if self._depth and self._owner is not task:
+            self._is_wanted = True
+            self._released.until(lambda: not self._depth)
+        self._owner = task
+        self._depth += 1
+
+    def release(self, *_error: object) -> None:
+        """Give the lock back."""
+        self._depth -= 1
+        if self._is_wanted:
+            self._released.notify()
+
+    __enter__ = acquire
+    __exit__ = release
+
+
+class VirtualEvent:
+    """``threading.Event``."""
+
+    def __init__(self, clock: Scheduler) -> None:
+        self._signal = Signal(clock)
+        self._is_set = False
+
+    def is_set(self) -> bool:
+        """Return the flag."""
+        return self._is_set
+
+    def set(self) -> None:
+        """Set the flag and wake those who wait."""
+        self._is_set = True
+        self._signal.notify()
+
+    def clear(self) -> None:
+        """Reset the flag."""
+        self._is_set = False
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Wait for the flag."""
+        return self._signal.until(self.is_set, timeout)
+
+
+class VirtualCondition(VirtualEvent):
+    """``threading.Condition``. It needs no lock, since its users block only in ``wait``."""
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, *_error: object) -> None:
+        pass
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Wait for the next notification."""
+        self.clear()
+        return super().wait(timeout)
+
+    notify = VirtualEvent.set
+
+
+class VirtualFuture:
+    """A call on a task of its own, in the caller's process."""
+
+    def __init__(self, clock: Scheduler, call: Callable[..., object], *args: object) -> None:
+        self._done = VirtualEvent(clock)
+        self._value: object = None
+        self.done_at = 0.0
+
+        def run() -> None:
+            self._value, self.done_at = call(*args), clock.now
+            self._done.set()
+
+        clock.spawn(clock.current.process, run, clock.jitter(_THREAD_START_S))
+
+    def result(self) -> object:
+        """Wait for the call's value."""
+        self._done.wait()
+        return self._value
+
+
+def _as_completed(futures: Sequence[VirtualFuture]) -> list[VirtualFuture]:
+    for future in futures:
+        future.result()
+    return sorted(futures, key=lambda future: future.done_at)
+
+
+def _threading(clock: Scheduler, lock: Callable[[], object]) -> ModuleType:
+    class Thread:
+        def __init__(self, target: Callable[..., object] | None = None, args: Sequence[object] = ()) -> None:
+            if target is not None:
+                self.run = functools.partial(target, *args)
+
+        def start(self) -> None:
+            VirtualFuture(clock, self.run)
+
+    return stand_in(
+        Thread=Thread,
+        Lock=lock,
+        RLock=lock,
+        Event=functools.partial(VirtualEvent, clock),
+        Condition=functools.partial(VirtualCondition, clock),
+        current_thread=lambda: SimpleNamespace(ident=clock.current),
+        stack_size=None,
+    )
+
+
+def install(sandbox: Sandbox, clock: Scheduler) -> None:
+    """Give Patroni the scheduler's time, randomness and tasks."""
+
+    def map_in_parallel(call: Callable[[Any], object], items: Iterable[object]) -> list[object]:
+        futures = [VirtualFuture(clock, call, item) for item in items]
+        return [future.result() for future in futures]
+
+    now = functools.partial(getattr, clock, "now")
+    executor = stand_in(submit=functools.partial(VirtualFuture, clock), shutdown=nothing)
+    pool = stand_in(map=map_in_parallel, close=nothing, join=nothing)
+    sandbox.modules |= {
+        "time": stand_in(time=now, monotonic=now, sleep=clock.sleep),
+        "random": stand_in(
+            randint=lambda low, high: low + int(clock.rng.random() * (high - low + 1)),
+            shuffle=lambda items: clock.rng.shuffle(items),
+        ),
+        "threading": _threading(clock, threading.RLock),
+        "concurrent": stand_in(futures=stand_in(as_completed=_as_completed)),
+        "multiprocessing.pool": stand_in(ThreadPool=lambda _size: pool),
+        "patroni.thread_pool": stand_in(
+            configure_global_pool=nothing, get_executor=lambda: executor, PatroniThreadPoolExecutor=None
+        ),
+    }
+    blocking = _threading(clock, functools.partial(VirtualLock, clock))
+    sandbox.overrides |= {name: {"threading": blocking} for name in _BLOCK_UNDER_LOCKS}

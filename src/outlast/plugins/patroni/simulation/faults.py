@@ -1,0 +1,181 @@
+"""What each modelled fault does to the simulated cluster, and what healing it undoes."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.errors import HostError
+from outlast.faults.network.net_partition import NetPartition
+from outlast.faults.process.process_signal import END_TIMEOUT_S
+from outlast.history.history import JSON
+from outlast.plugins.patroni.cluster import MOVE_TIMEOUT_S, SYNC_TIMEOUT_S
+from outlast.plugins.patroni.rest import is_unfinished
+from outlast.plugins.patroni.simulation.adapter import rest
+from outlast.plugins.patroni.simulation.adapter.context import nothing
+from outlast.plugins.patroni.simulation.cluster import VirtualCluster
+from outlast.plugins.patroni.simulation.model.scheduler import Process
+from outlast.systems.base import Role
+
+Heal = Callable[[], None]
+
+NODE_PROCESSES: Final = {
+    "manager": "patroni",
+    "patroni": "patroni",
+    "server": "postgres",
+    "postgres": "postgres",
+    "postmaster": "postgres",
+}
+DCS_PROCESSES: Final = {"server": "etcd", "etcd": "etcd"}
+
+
+@dataclass(frozen=True, slots=True)
+class AimedFault:
+    """A step of a drill whose targets are known. Each method injects one fault and returns what undoes it.
+
+    They raise HostError where a real drill records that the fault did not take effect. Healing also starts what
+    belongs on the targets, which is the caller's job.
+    """
+
+    cluster: VirtualCluster
+    targets: tuple[str, ...]
+    params: Mapping[str, JSON]
+    rng: random.Random
+
+    def host_power_off(self) -> Heal:
+        """Pull the cable, then end every process."""
+        for host in self.targets:
+            self.cluster.powered_off.add(host)
+            self.cluster.world.network.unplugged.add(host)
+            for process in self.cluster.processes(host).values():
+                process.kill()
+        return nothing
+
+    def host_frozen(self) -> Heal:
+        """Pull the cable and pause every process."""
+        cluster, unplugged = self.cluster, self.cluster.world.network.unplugged
+        if off := sorted(cluster.powered_off.intersection(self.targets)):
+            raise HostError(f"{off[0]} is off, so it cannot be frozen")
+        paused = [one for host in self.targets for one in cluster.processes(host).values() if one.is_running]
+        unplugged.update(self.targets)
+        for process in paused:
+            process.pause()
+
+        def thaw() -> None:
+            for process in paused:
+                process.resume()
+            cluster.context.spend(0.01)
+            unplugged.difference_update(set(self.targets) - cluster.powered_off)
+
+        return thaw
+
+    def process_kill(self) -> Heal:
+        """Send SIGKILL. PostgreSQL's other processes end with the postmaster."""
+        for process in self._processes():
+            process.kill()
+        return nothing
+
+    def process_pause(self) -> Heal:
+        """Send SIGSTOP."""
+        processes = self._processes()
+
+        def set_paused(*, is_paused: bool) -> None:
+            for process in processes:
+                if self.params.get("process") != "postmaster":
+                    (process.pause if is_paused else process.resume)()
+                elif process.is_alive:
+                    self.cluster.world.servers[process.host].is_postmaster_paused = is_paused
+
+        set_paused(is_paused=True)
+        return lambda: set_paused(is_paused=False)
+
+    def process_stop(self) -> Heal:
+        """Send SIGTERM. It also reaches WAL senders, so the standbys miss the shutdown checkpoint."""
+        cluster, world, processes = self.cluster, self.cluster.world, self._processes()
+        for process in processes:
+            if process.host not in cluster.daemons:
+                process.kill()
+            elif process is cluster.daemons[process.host].process:
+                cluster.daemons[process.host].terminate()
+            else:
+                for stream in world.replication.senders(world.servers[process.host]):
+                    stream.is_sending = False
+                world.servers[process.host].stop("fast")
+
+        def wait_for_end() -> None:
+            if not world.changes.until(lambda: not any(one.is_alive for one in processes), END_TIMEOUT_S):
+                raise HostError(f"it could not be healed: the process did not end in {END_TIMEOUT_S:g} s")
+
+        return wait_for_end
+
+    dcs_kill = process_kill
+    dcs_pause = process_pause
+
+    def net_partition(self) -> Heal:
+        """Apply the rules that the real fault would."""
+        partitions = self.cluster.world.network.partitions
+        rules = NetPartition().rules(self.cluster.as_real, self.targets, self.params, self.rng)
+        partitions.append(rules)
+        return lambda: partitions.remove(rules)
+
+    def switchover(self) -> Heal:
+        """Ask the leader's REST API to hand over."""
+        cluster, leader = self.cluster, self._leader()
+        if leader is None or leader == self.params["to"]:
+            raise HostError("there is no leader" if leader is None else f"{leader} is the primary already")
+        deadline = cluster.context.clock.now + SYNC_TIMEOUT_S
+        while (
+            cluster.spec.sync != "off"
+            and not cluster.sync_standbys()
+            and cluster.context.clock.now < deadline
+        ):
+            cluster.context.clock.sleep(0.2)
+        self._ask(leader, "switchover", {"leader": leader, "candidate": self.params["to"]})
+        return nothing
+
+    def failover(self) -> Heal:
+        """Have a standby promoted, by default a synchronous one that has replayed most."""
+        leader, candidate = self._leader(), self.params["to"]
+        if candidate is None:
+            standbys = [node for node in self.cluster.nodes() if node.role is Role.STANDBY and node.healthy]
+            if not standbys:
+                raise HostError("there is no healthy standby to promote")
+            candidate = max(standbys, key=lambda node: (node.sync in ("sync", "quorum"), node.lsn or 0)).name
+        self._ask(leader or str(candidate), "failover", {"candidate": candidate})
+        return nothing
+
+    def restart(self) -> Heal:
+        """Have Patroni restart each target's server."""
+        for node in self.targets:
+            self._ask(node, "restart", {})
+        return nothing
+
+    def _processes(self) -> list[Process]:
+        name, found = str(self.params.get("process", "server")), []
+        for host in self.targets:
+            names = NODE_PROCESSES if host in self.cluster.daemons else DCS_PROCESSES
+            found.append(self.cluster.processes(host)[names[name]])
+            if not found[-1].is_alive:
+                raise HostError(f"{name} did not run on {host}")
+        return found
+
+    def _leader(self) -> str | None:
+        world = self.cluster.world
+        primary = world.primary()
+        if primary and primary.name not in self.targets and self.params["to"] not in self.targets:
+            raise HostError(f"{', '.join(self.targets)} is not the primary: {primary.name} is")
+        if not world.etcd.serving:
+            raise HostError("etcd does not answer")
+        return world.key("leader")
+
+    def _ask(self, node: str, action: str, body: Mapping[str, JSON]) -> None:
+        try:
+            reply = rest.request(self.cluster.context, node, f"POST_{action}", body, MOVE_TIMEOUT_S)
+        except (ConnectionError, TimeoutError) as error:
+            raise HostError(str(error)) from error
+        text = reply.data.decode()
+        self.cluster.world.note(node, f"answered the {action}: {text}")
+        if reply.status != 200 and not is_unfinished(reply.status, text):
+            raise HostError(f"Patroni refused: {text}")

@@ -1,0 +1,106 @@
+"""From a cluster's spec to the inputs of the simulation: the Patroni to load, and the settings that a lab would get."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import defaultdict
+from pathlib import Path
+from typing import Any, Final
+
+from outlast.config.cluster import ClusterSpec, NodeSpec
+from outlast.errors import UnavailableError
+from outlast.plugins.etcd.member import timing_of
+from outlast.plugins.patroni import settings
+from outlast.plugins.patroni.features import package_folder
+from outlast.plugins.patroni.simulation.adapter.configuration import NodeConfig
+from outlast.plugins.patroni.simulation.adapter.sql import SYSTEM_ID
+from outlast.plugins.patroni.simulation.model.postgres import ServerSettings
+from outlast.plugins.patroni.simulation.model.world import ClusterModel
+from outlast.plugins.patroni.sites import sites
+from outlast.plugins.postgres.servers.settings import server_parameters
+from outlast.systems.builds import own_program
+from outlast.systems.credentials import Credentials
+
+_UNITS_S: Final = {"": 0.001, "us": 1e-6, "ms": 0.001, "s": 1, "min": 60, "h": 3600, "d": 86400}
+_OFF: Final = ("off", "false", "no", "0")
+
+
+def patroni_source(spec: ClusterSpec) -> tuple[Path, str]:
+    """Return the package directory and the release of the cluster's Patroni. Raises UnavailableError."""
+    program = own_program(spec, "patroni")
+    package = package_folder(program)
+    if package is None:
+        raise UnavailableError(
+            f"the simulation runs Patroni's source, and found none for {program}",
+            hint="give --bin patroni= a virtual environment that Patroni is installed in",
+        )
+    stated = re.search(
+        r"__version__ = ['\"](\d+)(.*?)['\"]", (package / "version.py").read_text(encoding="utf-8")
+    )
+    release = "".join(stated.groups()) if stated else "of an unknown version"
+    if stated is None or int(stated[1]) != 4:
+        raise UnavailableError(f"the simulation runs Patroni 4, and this is Patroni {release}")
+    return package, release
+
+
+def node_config(spec: ClusterSpec, node: NodeSpec) -> NodeConfig:
+    """Return a node's effective configuration: the file that a lab writes, over the dynamic configuration."""
+    no_secrets = Credentials(defaultdict(str), Path())
+    own: dict[str, Any] = settings.node_document(spec, node, Path(), no_secrets, Path())
+    dynamic = settings.dynamic_document(spec, settings.timing(spec))
+    config = NodeConfig(settings.merge(dynamic, own))
+    config["postgresql"] |= {
+        "name": node.name,
+        "scope": own["scope"],
+        "retry_timeout": config["retry_timeout"],
+    }
+    for script in ("callbacks", "pre_promote", "before_stop"):  # limits.warnings names them
+        config["postgresql"].pop(script, None)
+    config["restapi"] = {"connect_address": f"{node.address}:{settings.REST_PORT}"}
+    config["postgresql"] |= {"connect_address": f"{node.address}:5432", "data_dir": "data", "bin_name": {}}
+    config["etcd3"] = {"hosts": [f"{member.address}:2379" for member in spec.dcs]}
+    config.dynamic_configuration = dynamic
+    return config
+
+
+def can_rewind(spec: ClusterSpec) -> bool:
+    """Return whether the servers meet pg_rewind's condition."""
+    return spec.checksums or server_parameters(spec)["wal_log_hints"].lower() not in _OFF
+
+
+def first_model(spec: ClusterSpec) -> ClusterModel:
+    """Return the cluster as a lab hands it to Patroni: all standbys stream from the primary."""
+    primary, site = spec.primary().name, sites(spec)[0]
+    parameters = {node.name: server_parameters(settings.as_run_on(spec, node)) for node in spec.nodes}
+    dynamic = settings.dynamic_document(spec, settings.timing(spec))
+    commits = {name: own.get("synchronous_commit", "on").lower() for name, own in parameters.items()}
+    return ClusterModel(
+        primary=primary,
+        servers={
+            name: ServerSettings(
+                None if name == primary else primary, own.get("synchronous_standby_names", "")
+            )
+            for name, own in parameters.items()
+        },
+        dcs=tuple(member.name for member in spec.dcs),
+        keys={
+            site.key("initialize"): SYSTEM_ID,
+            site.key("config"): json.dumps(dynamic),
+            site.key("leader"): primary,
+        },
+        prefix=site.key(""),
+        election_s=timing_of(spec, len(spec.dcs)).election_ms / 1000,
+        synchronous_commit={name: "off" if commit in _OFF else commit for name, commit in commits.items()},
+        wal_retry_s=_seconds(parameters[primary]["wal_retrieve_retry_interval"]),
+        wal_sender_timeout_s=_seconds(parameters[primary].get("wal_sender_timeout", "60s")),
+        wal_receiver_timeout_s=_seconds(parameters[primary].get("wal_receiver_timeout", "60s")),
+    )
+
+
+def _seconds(setting: str) -> float:
+    """Return a PostgreSQL duration whose unit is milliseconds. 0 turns a timeout off."""
+    written = re.fullmatch(r"\s*([\d.]+)\s*(us|ms|s|min|h|d|)\s*", setting)
+    if written is None:
+        raise UnavailableError(f"the simulation cannot read the duration {setting!r}")
+    return float(written[1]) * _UNITS_S[written[2]] or _UNITS_S["d"] * 365

@@ -1,0 +1,224 @@
+"""What the simulation models, what it leaves out, and what it therefore refuses or warns of."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from outlast.config.cluster import ClusterSpec
+from outlast.config.drill import DrillSpec, TimelineEntry, WorkloadSpec, check_targets
+from outlast.config.target_lists import split_targets
+from outlast.config.zones import LINK, ZONE, zones_of
+from outlast.errors import ConfigError
+from outlast.plugins.patroni.section import PATRONI
+from outlast.plugins.patroni.settings import as_run_on
+from outlast.plugins.patroni.simulation.faults import DCS_PROCESSES, NODE_PROCESSES
+from outlast.plugins.patroni.simulation.model.clients import WorkerSpec
+from outlast.plugins.postgres.servers.settings import server_parameters
+from outlast.run.plan import PlannedInjection, make_plan
+from outlast.workloads.config import CLIENT_HOST, WorkerConfig
+
+NOT_MODELLED: Final = (
+    "replication slots and the removal of WAL",
+    "the WAL archive and backups",
+    "replication lag: a standby that streams is never behind",
+    "disks: slow or full ones, and the loss of unsynced data",
+    "network latency, packet loss and name resolution; a one-way partition stops TCP in both directions",
+    "proxies, poolers and their health checks: clients connect with libpq",
+    "callbacks and other scripts that Patroni runs",
+    "pause mode, standby clusters, Citus, and changes of the configuration during a run",
+    "etcd's storage and quota; Raft is reduced to its majority and its election timeout",
+    "load: recovery, rewind and checkpoints take the time of a small, idle database",
+    "clocks that differ between hosts",
+)
+
+_FAULTS: Final = (
+    "host_power_off",
+    "host_frozen",
+    "process_kill",
+    "process_pause",
+    "process_stop",
+    "net_partition",
+    "dcs_pause",
+    "dcs_kill",
+    "switchover",
+    "failover",
+    "restart",
+)
+_CLOSED_LOOP_PER_S: Final = 300.0
+"""The writes of one client without a rate."""
+
+_SCRIPTS: Final = "scripts are not run, and count as instant and successful"
+_SLOTS: Final = "replication slots are not modelled, and WAL is never removed"
+_ARCHIVE: Final = "the WAL archive is not modelled"
+_LAG: Final = "replication lag is not modelled"
+_PATRONI_LIMITS: Final = {
+    "slots": _SLOTS,
+    "pause": "pause mode is not modelled",
+    "postgresql.callbacks": _SCRIPTS,
+    "postgresql.pre_promote": _SCRIPTS,
+    "postgresql.before_stop": _SCRIPTS,
+    "postgresql.create_replica_methods": "a standby is always copied with a quick base backup",
+    "postgresql.recovery_conf": "its archive and its delay are not modelled",
+    "maximum_lag_on_syncnode": "only a standby that is cut off or paused falls behind",
+}
+_PARAMETER_LIMITS: Final = {
+    "archive_command": _ARCHIVE,
+    "archive_library": _ARCHIVE,
+    "restore_command": _ARCHIVE,
+    "max_slot_wal_keep_size": _SLOTS,
+    "synchronized_standby_slots": _SLOTS,
+    "recovery_min_apply_delay": _LAG,
+}
+
+
+def obstacle(spec: ClusterSpec) -> str | None:
+    """Return why the model cannot stand for a cluster at all."""
+    if spec.standby_cluster or PATRONI.of(spec).get("standby_cluster"):
+        return "a standby cluster is not simulated"
+    if PATRONI.of(spec).get("citus"):
+        return "Citus is not simulated"
+    if nodes := [node.name for node in spec.nodes if node.tags.get("nostream")]:
+        return f"{nodes[0]} is tagged nostream, and the WAL archive is not simulated"
+    return None
+
+
+def warnings(spec: ClusterSpec) -> tuple[str, ...]:
+    """Return the settings that depend on something that is not modelled."""
+    return tuple(dict.fromkeys(f"{setting}: {why} in the simulation" for setting, why in _unmodelled(spec)))
+
+
+def _unmodelled(spec: ClusterSpec) -> Iterator[tuple[str, str]]:
+    own: Mapping[str, Any] = PATRONI.of(spec)
+    for path, why in _PATRONI_LIMITS.items():
+        section, _, key = path.rpartition(".")
+        if ((own.get(section) or {}) if section else own).get(key) not in (None, False, -1, {}, []):
+            yield f"patroni.{path}", why
+    if (own.get("postgresql") or {}).get("use_slots") is False:
+        yield "patroni.postgresql.use_slots", _SLOTS
+    for node in spec.nodes:
+        parameters = server_parameters(as_run_on(spec, node))
+        for name, why in _PARAMETER_LIMITS.items():
+            if parameters.get(name, "") not in ("", "0", "-1"):
+                yield name, why
+    for setting, is_used, why in (
+        ("backup", spec.backup, _ARCHIVE),
+        ("disks", spec.disks or spec.wal_disks, "disks are not modelled"),
+        ("links", spec.links, "latency and loss between zones are not modelled"),
+        ("hostnames", spec.hostnames == "dns", "name resolution is not modelled"),
+        ("dataset_rows", spec.dataset_rows, "the size of the database has no effect"),
+    ):
+        if is_used:
+            yield setting, why
+    for service in spec.services:
+        if service.kind in ("haproxy", "pgbouncer", "pgpool"):
+            yield service.name, "clients bypass proxies and their health checks"
+
+
+def usual_faults(spec: ClusterSpec) -> tuple[TimelineEntry, ...]:
+    """Return each modelled fault and action, with the parameters and targets that are worth trying."""
+    entries: list[dict[str, Any]] = [
+        {"fault": name, "on": "primary"} for name in ("host_power_off", "host_frozen")
+    ]
+    entries += [
+        {"fault": name, "on": "primary", "params": {"process": process}}
+        for name in ("process_kill", "process_pause", "process_stop")
+        for process in ("manager", "server")
+    ]
+    kinds = ("isolate", "dcs-only", *(("replication-only",) if len(spec.nodes) > 1 else ()))
+    entries += [{"fault": "net_partition", "on": "primary", "params": {"kind": kind}} for kind in kinds]
+    entries += [{"fault": "dcs_pause", "on": "dcs-majority"}, {"fault": "dcs_kill", "on": "dcs-leader"}]
+    entries.append({"action": "restart", "on": "primary"})
+    if len(spec.nodes) > 1:
+        entries.append(
+            {"fault": "net_partition", "on": "primary", "params": {"kind": "two-way", "peers": "nodes"}}
+        )
+    if sum(node.role != "read-only" for node in spec.nodes) > 1:
+        entries += [{"action": "switchover"}, {"action": "failover"}]
+    return tuple(TimelineEntry(at_s=0.0, **entry) for entry in entries)
+
+
+def checked_plan(drill: DrillSpec, spec: ClusterSpec) -> tuple[PlannedInjection, ...]:
+    """Return a drill's steps. Raises ConfigError for what is not modelled, or what a real drill would refuse."""
+    check_targets(drill, spec)
+    if drill.fast_forward:
+        raise _refusal(drill, "fast_forward", "fast_forward is not simulated", "virtual time needs none")
+    if drill.route not in (None, "libpq"):
+        raise _refusal(drill, "route", f"the route {drill.route} is not simulated", "use route: libpq")
+    for place, entry in enumerate(drill.timeline):
+        name = entry.fault or entry.action
+        if name not in _FAULTS:
+            raise _refusal(
+                drill, f"timeline.{place}", f"{name} is not simulated", f"use: {', '.join(_FAULTS)}"
+            )
+        for target in split_targets(entry.on or "primary"):
+            if problem := _misfit(entry, _kinds_of(target, spec), spec):
+                raise _refusal(drill, f"timeline.{place}", f"{name} on {target}: {problem}")
+    return make_plan(drill)
+
+
+def _kinds_of(target: str, spec: ClusterSpec) -> set[str]:
+    """Return the kinds of host that a target may mean: node, dcs, client or other."""
+    if target.startswith((ZONE, LINK)):
+        return {
+            kind for host in spec.zones[zones_of(target, spec.zones)[0]] for kind in _kinds_of(host, spec)
+        }
+    if target in ("primary", "one-standby", "sync-standby", "minority", "majority", "all"):
+        return {"node"}
+    if any(node.name == target for node in spec.nodes):
+        return {"node"}
+    if target in ("dcs-leader", "dcs-member", "dcs-majority", "dcs-all", *(one.name for one in spec.dcs)):
+        return {"dcs"}
+    return {"client" if target in ("client", CLIENT_HOST) else "other"}
+
+
+def _misfit(entry: TimelineEntry, kinds: set[str], spec: ClusterSpec) -> str | None:
+    name = entry.fault or str(entry.action)
+    allowed = {"dcs"} if name.startswith("dcs_") else {"node", "dcs"}
+    if name in ("switchover", "failover", "restart"):
+        allowed = {"node"}
+    elif name == "net_partition":
+        allowed.add("client")
+    if not kinds <= allowed:
+        return "it is not simulated on this kind of host"
+    if name.startswith("process_"):
+        process = entry.params.get("process", "postgres")
+        if any(process not in list(NODE_PROCESSES if kind == "node" else DCS_PROCESSES) for kind in kinds):
+            return f"there is no process {process}"
+        if (name, process) == ("process_stop", "postmaster"):
+            return "SIGTERM to the postmaster alone would not stop it"
+    if entry.params.get("to") not in (None, *(node.name for node in spec.nodes if node.role != "read-only")):
+        return f"{entry.params['to']!r} is not a node that can be promoted"
+    return None
+
+
+def workers(drill: DrillSpec, spec: ClusterSpec) -> list[WorkerSpec]:
+    """Return a drill's clients. Raises ConfigError for a workload that is not modelled."""
+    if list(drill.workload) != ["append"]:
+        raise _refusal(drill, "workload", "only the workload append is simulated", "use workload: append")
+    load = drill.workload["append"]
+    keepalives = [name for name, value in load.timeouts.items() if name.startswith("keepalives") and value]
+    for name in (*load.params, *keepalives):
+        raise _refusal(drill, "workload.append", f"{name} is not simulated", "leave it out")
+    follow = load.clients.follow
+    each_per_s = load.rate_per_s / max(1, follow) if load.rate_per_s else _CLOSED_LOOP_PER_S
+    pinned = [_worker(load, node.name, 1, each_per_s) for node in spec.nodes if load.clients.pinned]
+    return [*([_worker(load, None, follow, each_per_s * follow)] if follow else []), *pinned]
+
+
+def _worker(load: WorkloadSpec, node: str | None, clients: int, rate_per_s: float) -> WorkerSpec:
+    usual = WorkerConfig("", "", "", clients)
+    return WorkerSpec(
+        node=node,
+        clients=clients,
+        rate_per_s=rate_per_s,
+        connect_timeout_s=load.timeouts.get("connect", usual.connect_timeout_s) or math.inf,
+        query_timeout_s=load.timeouts.get("query", usual.query_timeout_s) or math.inf,
+        tcp_user_timeout_s=load.timeouts.get("tcp_user_timeout", usual.tcp_user_timeout_s) or math.inf,
+        retry_max_s=usual.retry_max_s,
+    )
+
+
+def _refusal(drill: DrillSpec, key: str, reason: str, hint: str | None = None) -> ConfigError:
+    return ConfigError(reason, file=f"drill {drill.name}", key=key, hint=hint)

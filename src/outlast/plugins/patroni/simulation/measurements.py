@@ -1,0 +1,60 @@
+"""Lost writes, two writers and the outage, defined as the checkers of a real run define them."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Sequence
+
+from outlast.plugins.patroni.simulation.model.clients import WRITE_BYTES, Writes
+from outlast.plugins.patroni.simulation.model.postgres import Server
+
+
+def surviving(acked: Sequence[Writes], primary: Server | None) -> list[int]:
+    """Return how many of each range the final read finds. Without a primary there is none, and all count."""
+    if primary is None:
+        return [writes.size for writes in acked]
+    kept = {branch: min(limit, primary.inserted) for branch, limit in primary.branch.lineage()}
+    return [
+        max(0, min(writes.size, int(kept.get(writes.branch, 0) - writes.start_lsn) // WRITE_BYTES))
+        for writes in acked
+    ]
+
+
+def outage_s(acked: Sequence[Writes], survivors: Sequence[int], begin: float, end: float) -> float:
+    """Return the longest time in which the clients that follow the primary asked, and got no ack that survived."""
+    longest_s, asked = 0.0, begin
+    for writes, count in zip(acked, survivors, strict=True):
+        if count and writes.worker.node is None:
+            longest_s = max(longest_s, writes.first_acked - asked)
+            next_due = writes.first_sent + count / writes.worker.rate_per_s
+            asked = max(asked, next_due, writes.first_acked)
+    return max(longest_s, end - asked)
+
+
+def two_writers_s(acked: Sequence[Writes]) -> float:
+    """Return for how long a node took writes after a newer timeline had, or beside another node on its timeline."""
+    writers: dict[tuple[int, str], list[Writes]] = defaultdict(list)
+    for writes in acked:
+        writers[writes.branch.timeline, writes.branch.writer].append(writes)
+    if len(writers) < 2:
+        return 0.0
+    firsts = {writer: min(one.first_acked for one in ranges) for writer, ranges in writers.items()}
+    lasts = {writer: max(one.last_acked for one in ranges) for writer, ranges in writers.items()}
+    spans = []
+    for writer, ranges in writers.items():
+        newer = min((at for other, at in firsts.items() if other[0] > writer[0]), default=math.inf)
+        late = [one for one in ranges if one.first_sent + (one.size - 1) / one.worker.rate_per_s > newer]
+        if late:
+            start = max(newer, min(one.first_sent for one in late))
+            spans.append((start, max(start + 0.001, *(one.last_acked for one in late))))
+        spans += [
+            (max(firsts[writer], firsts[other]), min(lasts[writer], lasts[other]))
+            for other in writers
+            if other[0] == writer[0] and other != writer
+        ]
+    total_s, covered = 0.0, 0.0
+    for start, stop in sorted(spans):
+        total_s += max(0.0, stop - max(start, covered))
+        covered = max(covered, stop)
+    return total_s

@@ -1,0 +1,48 @@
+"""Which hosts can talk to each other."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from outlast.net.base import Rule
+
+_FIRST_RETRANSMISSION_S: Final = 0.2
+_SILENCE_MAX_S: Final = 10.0
+"""By then the other end has sent something of its own, which ends the backoff."""
+
+
+class Network:
+    """Cables and partitions.
+
+    Attributes:
+        unplugged: The hosts that answer no packet, because they are off or frozen.
+        partitions: The rules of each partition that is in effect.
+    """
+
+    def __init__(self) -> None:
+        self.unplugged: set[str] = set()
+        self.partitions: list[Sequence[Rule]] = []
+
+    def connects(self, one: str, other: str, port: int) -> bool:
+        """Return whether TCP works between two hosts. It needs both directions."""
+        if one == other:
+            return True
+        if one in self.unplugged or other in self.unplugged:
+            return False
+        for rules in self.partitions:
+            for rule in rules:
+                if (
+                    (one in rule.sources and other in rule.destinations)
+                    or (other in rule.sources and one in rule.destinations)
+                ) and (not rule.ports or port in rule.ports):
+                    return False
+        return True
+
+
+def retransmission_delay_s(cut_for_s: float) -> float:
+    """Return how long a TCP connection stays silent after a cut ends. Its retransmissions back off exponentially."""
+    sent_s = _FIRST_RETRANSMISSION_S
+    while sent_s < cut_for_s:
+        sent_s += min(sent_s + _FIRST_RETRANSMISSION_S, _SILENCE_MAX_S)
+    return sent_s - cut_for_s

@@ -1,0 +1,133 @@
+"""The state of one run: hosts, etcd, servers and clients, and how a change of one reaches the others."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from outlast.plugins.patroni.simulation.model.clients import Worker, Writes
+from outlast.plugins.patroni.simulation.model.etcd import Etcd, Message
+from outlast.plugins.patroni.simulation.model.network import Network
+from outlast.plugins.patroni.simulation.model.postgres import Branch, Server, ServerSettings
+from outlast.plugins.patroni.simulation.model.replication import Replication
+from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, Signal
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterModel:
+    """What the model needs of a cluster's settings, and the state that a run begins in.
+
+    Attributes:
+        servers: The first settings of each node's server.
+        keys: What etcd holds at first.
+        prefix: Of the cluster's keys.
+        synchronous_commit: By node.
+    """
+
+    primary: str
+    servers: Mapping[str, ServerSettings]
+    dcs: tuple[str, ...]
+    keys: Mapping[str, str]
+    prefix: str
+    election_s: float
+    synchronous_commit: Mapping[str, str]
+    wal_retry_s: float
+    wal_sender_timeout_s: float
+    wal_receiver_timeout_s: float
+
+
+class World:
+    """Call ``advance`` before you read or change a WAL position, and ``refresh`` after any other change.
+
+    Attributes:
+        changes: Notified by each refresh.
+        changed_at: The time of the last refresh, or of the last change of a key that is not only a WAL position.
+        faults: How many faults are in effect.
+        leaders: The holders of the leader key, in order.
+        events: The time, node and text of what a report shows.
+    """
+
+    def __init__(self, clock: Scheduler, cluster: ClusterModel) -> None:
+        self.clock = clock
+        self.cluster = cluster
+        self.changes = Signal(clock)
+        self.changed_at = clock.now
+        self.network = Network()
+        self.etcd = Etcd(clock, self.network, cluster.dcs, cluster.election_s, self.refresh)
+        for key, value in cluster.keys.items():
+            self.etcd.put(key, value)
+        self.etcd.on_event = self._key_changed
+        first = Branch(1, cluster.primary)
+        self.servers = {name: Server(self, name, first, files) for name, files in cluster.servers.items()}
+        self.replication = Replication(self)
+        self.workers: list[Worker] = []
+        self.acked: list[Writes] = []
+        self.faults = 0
+        self.leaders = [cluster.primary]
+        self.leaderless_s = 0.0
+        self.events: list[tuple[float, str, str]] = []
+        self._leader_key, self._sync_key = cluster.prefix + "leader", cluster.prefix + "sync"
+        self._leader: str | None = cluster.primary
+        self._leaderless_at: float | None = None
+        self._alive = dict.fromkeys(self.servers, True)
+        for server in self.servers.values():
+            self.replication.connect(server)
+
+    def advance(self) -> None:
+        """Carry out the writes that are due, and replicate them."""
+        has_written = False
+        for worker in self.workers:
+            if worker.is_sending and worker.advance():
+                has_written = True
+        if has_written:
+            self.replication.propagate()
+
+    def refresh(self) -> None:
+        """Let everything react to a change."""
+        self.advance()
+        now = self.changed_at = self.clock.now
+        self.etcd.refresh()
+        self.replication.refresh()
+        for worker in self.workers:
+            worker.refresh()
+        is_led = False
+        for name, server in self.servers.items():
+            is_led |= server.is_primary
+            if self._alive[name] and not server.process.is_alive:
+                self.note(name, "PostgreSQL stopped")
+            self._alive[name] = server.process.is_alive
+        if self._leaderless_at is not None:
+            self.leaderless_s = max(self.leaderless_s, now - self._leaderless_at)
+        self._leaderless_at = None if is_led or self.faults else self._leaderless_at or now
+        self.changes.notify()
+
+    def note(self, node: str, text: str) -> None:
+        """Record an event."""
+        self.events.append((self.clock.now, node, text))
+
+    def key(self, name: str) -> str | None:
+        """Return the value of one of the cluster's keys."""
+        stored = self.etcd.keys.get(self.cluster.prefix + name)
+        return None if stored is None else str(stored["value"])
+
+    def primary(self) -> Server | None:
+        """Return the primary that a real drill believes in: the leader, or else the one on the newest timeline."""
+        primaries = [
+            server
+            for name, server in self.servers.items()
+            if server.is_primary and server.accepts and name not in self.network.unplugged
+        ]
+        return max(primaries, key=lambda one: (one.name == self._leader, one.branch.timeline), default=None)
+
+    def _key_changed(self, event: Message) -> None:
+        key, value = event["kv"]["key"], event["kv"].get("value")
+        if key == self._leader_key and value != self._leader:
+            self.note(value or self.leaders[-1], "took the leader key" if value else "the leader key is gone")
+            self._leader = value
+            if value and value != self.leaders[-1]:
+                self.leaders.append(value)
+        elif key == self._sync_key:
+            self.note(self.leaders[-1], f"synchronous state: {value}")
+        elif (value and '"xlog_location"' in value) or key.endswith("/status"):
+            return
+        self.changed_at = self.clock.now
