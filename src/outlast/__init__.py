@@ -17,6 +17,8 @@ from outlast.moved import MovedModuleFinder
 __version__ = "0.6.0"
 
 _OFFERED = {
+    "assess": "outlast.api.assessing",
+    "Assessment": "outlast.history.assessment",
     "check": "outlast.checkers.offline",
     "Checked": "outlast.checkers.offline",
     "Evidence": "outlast.checkers.base",

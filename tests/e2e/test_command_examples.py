@@ -29,6 +29,7 @@ SESSIONS = {
     "repair": "up:2 stop:1 start:1 reseed:1 maintenance inject:2 heal backup:1 backups restore:1 remove-node:1 "
     "load:1 report check:1 export:1 down:2",
     "drills": "drill:1 suite:2 chaos:2 matrix:1",
+    "assess": "assess:2",
     "soak": "soak:2",
     "campaign": "campaign:1",
     "bench": "bench:1",
@@ -41,6 +42,7 @@ SESSIONS = {
 }
 
 SHORTER = {
+    "assess": "--budget 8m --no-simulate --set patroni.failsafe_mode=true",
     "load": "--duration 3",
     "soak": "--duration 60 --failover-interval 30",
     "campaign": "--runs 1",

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
 _NAMED: Final[Mapping[tuple[str, str], str]] = {
     ("up", "what"): "presets",
+    ("assess", "sources"): "presets",
     ("drill", "names"): "drills",
     ("suite", "name"): "suites",
     ("campaign", "what"): "drills",
@@ -41,6 +42,7 @@ _NAMED: Final[Mapping[tuple[str, str], str]] = {
 
 _START_CLUSTERS: Final = (
     "up",
+    "assess",
     "drill",
     "suite",
     "chaos",

@@ -30,6 +30,10 @@ EXAMPLES: Final[Mapping[str, tuple[str, str]]] = {
     "backup": ("backup", "backup orders --json"),
     "backups": ("backups", "backups orders --json"),
     "restore": ("restore", "restore orders --json"),
+    "assess": (
+        "assess patroni.yml haproxy.cfg --rto 30s --html assessment.html",
+        "assess cluster.yaml --set sync=strict --set watchdog=on --budget 20m",
+    ),
     "drill": (
         "drill postgres-kill --profile fast",
         "drill primary-power-off --system cluster.yaml --junit verdict.xml",

@@ -53,6 +53,7 @@ GROUPS: Final[Mapping[str, Mapping[str, tuple[str, str]]]] = {
         "restore": ("operate.backups", "Restore a backup to a new server, to any point in time"),
     },
     "Break it and judge": {
+        "assess": ("experiments.assess", "Find what breaks your configuration, prove it, and verify a fix"),
         "drill": ("experiments.drills", "Run an experiment under load, and say what was lost"),
         "suite": ("experiments.suites", "Run drills and checks that belong together, for one verdict"),
         "chaos": ("experiments.chaos", "Inject random faults under load, heal them, judge the result"),

@@ -78,6 +78,7 @@ class AssessedFinding:
         by_design: Whether the configuration allows it on purpose, as asynchronous replication allows lost writes.
         lost_window_s: The time in which the lost writes were acknowledged.
         no_remedy: Why ``remedy`` is None.
+        other_failures: The titles of further failures with the same kind of finding and the same remedy.
     """
 
     kind: FindingKind
@@ -99,11 +100,16 @@ class AssessedFinding:
     store: str = ""
     remedy: TriedRemedy | None = None
     no_remedy: str = ""
+    other_failures: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TestedFailure:
-    """The measured RPO and RTO of one kind of failure. ``meets_rpo`` and ``meets_rto`` are None if not judged."""
+    """The measured RPO and RTO of one kind of failure. ``meets_rpo`` and ``meets_rto`` are None if not judged.
+
+    Attributes:
+        note: Why the outage is not a recovery time, or was not judged.
+    """
 
     __test__ = False  # pytest would collect it by its name
 
@@ -119,6 +125,7 @@ class TestedFailure:
     meets_rto: bool | None
     replay: str = ""
     store: str = ""
+    note: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import ClassVar
 
 import numpy as np
@@ -93,6 +93,10 @@ class LostWrites:
                 "was reported as committed locally, with a warning, {} and is gone",
             ),
         ]
+        if len(lost):
+            first_s, last_s = _acked_between(history, lost)
+            window = {"lost_from_s": round(first_s, 6), "lost_until_s": round(last_s, 6)}
+            evidence[0] = replace(evidence[0], details={**evidence[0].details, **window})
         failed = (
             len(lost) > self.limit
             or (self.local_limit is not None and len(local_lost) > self.local_limit)
@@ -132,10 +136,15 @@ def _beyond(values: I64, tried: I64) -> I64:
     return values[(place > 0) & (place >= _counted(tried, values))]
 
 
+def _acked_between(history: History, lost: I64) -> tuple[float, float]:
+    """Return when the first and the last of the lost writes were acknowledged, in seconds into the load."""
+    acked_ns = history.ops.complete_ns[lost]
+    return seconds_in(history, int(acked_ns.min())), seconds_in(history, int(acked_ns.max()))
+
+
 def _summary(history: History, lost: I64, acks: int, counts: dict[str, int], cause: LostCause) -> str:
     if len(lost):
-        acked_ns = history.ops.complete_ns[lost]
-        first_s, last_s = seconds_in(history, int(acked_ns.min())), seconds_in(history, int(acked_ns.max()))
+        first_s, last_s = _acked_between(history, lost)
         said = f"{len(lost)} of {acks} acknowledged writes are lost, acked {first_s:.3f} to {last_s:.3f} s in"
         said += f"; cause: {cause.counted(lost.tolist())}"
     else:

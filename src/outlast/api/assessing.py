@@ -1,0 +1,97 @@
+"""``outlast.assess``: the assessment of a cluster, for a Python program or a test."""
+
+from __future__ import annotations
+
+import json
+import logging
+import secrets
+import shlex
+from contextlib import closing
+from pathlib import Path
+
+from outlast.api.loop_thread import LoopThread
+from outlast.clock import now_ns
+from outlast.errors import ConfigError
+from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
+from outlast.experiments.assess.objectives import read_objectives
+from outlast.experiments.campaigns.executor import LocalExecutor
+from outlast.experiments.simulated.search import BatchExecutor
+from outlast.history.assessment import Assessment
+from outlast.hosts.state import new_run_folder
+from outlast.plugins.postgres.assessed import read_subject
+from outlast.units import parse_duration_s
+
+
+def assess(
+    *sources: str | Path,
+    rto: str | float | None = None,
+    rpo: str | int | None = None,
+    budget: str | float = "10m",
+    simulate: bool = True,
+    seed: int | None = None,
+    **settings: object,
+) -> Assessment:
+    """Find what breaks a cluster, prove it on real labs, and verify a fix, as ``outlast assess`` does.
+
+    Ctrl-C removes the labs and stores the findings so far, which ``outlast report`` shows. Progress is logged at the
+    level INFO to the logger ``outlast.assess``.
+
+    Args:
+        sources: Your configuration files, a cluster file, a preset, or an attached cluster.
+        rto: The longest outage that you accept, such as ``"30s"``. By default, what the manager's timeouts allow.
+        rpo: The data loss that you accept: a number of writes, or a time such as ``"5s"``. By default none.
+        budget: The time to spend.
+        simulate: Whether a simulation proposes further drills.
+        seed: Repeats the choices of an earlier assessment.
+        settings: Keys of the cluster to override, such as ``nodes=3`` or ``sync="on"``.
+
+    Raises:
+        ConfigError: A source or an argument is invalid, or the budget is too short for any failure.
+        UnavailableError: The cluster cannot be run on this machine.
+    """
+    started_ns = now_ns()
+    if not sources:
+        raise ConfigError("name the cluster to assess", hint='for example: assess("patroni.yml")')
+    if seed is not None and (type(seed) is not int or not 0 <= seed <= 2**62):
+        raise ConfigError(f"must be a whole number from 0 to 2**62, got {seed!r}", key="seed")
+    names = [str(source) for source in sources]
+    objectives = read_objectives(None if rto is None else _seconds(rto, "rto"), rpo)
+    budget_s = _seconds(budget, "budget")
+    chosen_seed = secrets.randbits(31) if seed is None else seed
+    texts = [f"{key}={json.dumps(value, default=str)}" for key, value in settings.items()]
+    options = {"--rto": rto, "--rpo": rpo, "--budget": budget, "--seed": chosen_seed}
+    words = [word for name, value in options.items() if value is not None for word in (name, str(value))]
+    words += [word for text in texts for word in ("--set", text)] + ([] if simulate else ["--no-simulate"])
+
+    async def run() -> Assessment:
+        subject = await read_subject(names, settings=texts)
+        request = AssessmentRequest(
+            spec=subject.spec,
+            seed=chosen_seed,
+            replay=shlex.join(["outlast", "assess", *names, *words]),
+            objectives=objectives,
+            budget_s=budget_s,
+            simulate=simulate,
+            sources=subject.sources,
+            warnings=subject.warnings,
+            changes=subject.changes,
+            started_ns=started_ns,
+        )
+        assessor = Assessor(request, logging.getLogger("outlast.assess").info)
+        store = new_run_folder("assess")
+        return await assessor.run(
+            store, LocalExecutor(None, store / "runs"), BatchExecutor(None, store / "runs")
+        )
+
+    with closing(LoopThread()) as loop:
+        return loop.run(run())
+
+
+def _seconds(duration: str | float, key: str) -> float:
+    try:
+        seconds = parse_duration_s(duration)
+    except ValueError as error:
+        raise ConfigError(str(error), key=key) from error
+    if seconds <= 0:
+        raise ConfigError("must be greater than zero", key=key)
+    return seconds

@@ -1,0 +1,171 @@
+"""``outlast assess``: find what breaks a cluster, prove it, and verify a fix."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+import click
+
+from outlast.cli.console import ERR
+from outlast.cli.experiments.executors import LOCAL, executor_option, executors, jobs_option
+from outlast.cli.failure import INTERRUPTED
+from outlast.cli.options import (
+    Duration,
+    OutputFile,
+    RunOptions,
+    bin_option,
+    collect,
+    given,
+    json_option,
+    junit_option,
+    profile_option,
+    seed_option,
+)
+from outlast.cli.output import asynchronous, warn
+from outlast.cli.results.assessments import show_assessment
+from outlast.clock import now_ns
+from outlast.config.importers.registry import IMPORTERS
+from outlast.errors import ConfigError
+from outlast.experiments.assess.assessor import BUDGET_S, AssessmentRequest, Assessor
+from outlast.experiments.assess.objectives import read_objectives
+from outlast.experiments.simulated.search import BatchExecutor
+from outlast.hosts.state import new_run_folder
+from outlast.plugins.postgres.assessed import read_subject
+from outlast.report.html.write import check_page_file
+from outlast.report.literal import literal_text
+
+
+@dataclass(frozen=True, slots=True)
+class AssessOptions(RunOptions):
+    """RunOptions, and those of an assessment alone. rto and budget are in seconds."""
+
+    rto: float | None = None
+    rpo: str | None = None
+    budget: float = BUDGET_S
+    html_file: str | None = None
+    no_simulate: bool = False
+    nodes: int | None = None
+    cluster: str | None = None
+    format_: str | None = None
+    executor: str = LOCAL
+    jobs: int | None = None
+
+
+@click.command()
+@click.argument("sources", metavar="FILE…|PRESET|LAB", nargs=-1)
+@collect(
+    AssessOptions,
+    click.option(
+        "--rto",
+        type=Duration(),
+        metavar="D",
+        help="The longest outage that you accept. Default: what the manager's own timeouts allow.",
+    ),
+    click.option(
+        "--rpo", metavar="N|D", help="The data loss that you accept: 100 (writes) or 5s. Default: none."
+    ),
+    click.option(
+        "--budget", type=Duration(), default="10m", show_default=True, metavar="D", help="The time to spend."
+    ),
+    click.option("--no-simulate", is_flag=True, help="Try only the standard failures and known weaknesses."),
+    click.option(
+        "--html", "html_file", type=OutputFile(), metavar="F", help="Also write the report to F as a page."
+    ),
+    junit_option,
+    click.option("--system", metavar="NAME", help="The cluster manager, if the files leave it open."),
+    click.option("--nodes", type=click.IntRange(1, 32), metavar="N", help="Override the number of nodes."),
+    click.option("--cluster", metavar="NAME", help="The cluster to assess, if the files describe several."),
+    click.option(
+        "--format",
+        "-f",
+        "format_",
+        type=click.Choice(list(IMPORTERS)),
+        help="Input format; detected by default.",
+    ),
+    profile_option,
+    click.option("sets", "--set", multiple=True, metavar="KEY=VALUE", help="Override a key of the cluster."),
+    bin_option,
+    executor_option,
+    jobs_option,
+    seed_option(top=2**62),
+    json_option,
+)
+@asynchronous
+async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
+    """Find what breaks your cluster, prove it on a real one, and verify a fix.
+
+    Give your own files (anything that import reads), a cluster file, a preset or an attached cluster. All experiments
+    run on local copies of the configuration. Ctrl-C ends early and reports the findings so far.
+    """
+    started_ns = now_ns()
+    if not sources:
+        raise ConfigError(
+            "name the cluster to assess: your configuration files, a cluster file, a preset or an attached cluster",
+            hint="for example: outlast assess patroni.yml haproxy.cfg, or outlast assess patroni",
+        )
+    objectives = read_objectives(options.rto, options.rpo)
+    _check_outputs(sources, options)
+    subject = await read_subject(
+        sources,
+        settings=options.overrides(),
+        system=options.system,
+        nodes=options.nodes,
+        cluster=options.cluster,
+        format_=options.format_,
+    )
+    request = AssessmentRequest(
+        spec=subject.spec,
+        seed=options.seed,
+        replay=_replay(sources, options),
+        objectives=objectives,
+        budget_s=options.budget,
+        simulate=not options.no_simulate,
+        sources=subject.sources,
+        warnings=subject.warnings,
+        changes=subject.changes,
+        started_ns=started_ns,
+    )
+    assessor = Assessor(request, lambda message: ERR.print(literal_text(f"assess: {message}")))
+    for warning in subject.warnings:
+        warn(warning)  # now, while stopping to correct the input still saves ten minutes
+    async with executors(options.executor, options.jobs) as executor_for:
+        store = new_run_folder("assess")
+        labs = executor_for(store / "runs")
+        simulations = BatchExecutor(options.jobs, store / "runs") if options.executor == LOCAL else labs
+        assessment = await assessor.run(store, labs, simulations)
+    code = show_assessment(
+        assessment, html_file=options.html_file, junit_file=options.junit_file, as_json=options.as_json
+    )
+    return INTERRUPTED if assessment.ended == "interrupted" else code
+
+
+def _check_outputs(sources: tuple[str, ...], options: AssessOptions) -> None:
+    """Raise ConfigError for a report that cannot be written, or that would overwrite an input or the other report."""
+    if options.html_file is not None:
+        check_page_file(Path(options.html_file))
+    taken = {Path(source).resolve() for source in sources if "\0" not in source}
+    for option, file in (("--html", options.html_file), ("--junit", options.junit_file)):
+        if file is None:
+            continue
+        if (path := Path(file).resolve()) in taken:
+            raise ConfigError(f"{file} is given twice, and would be overwritten", key=option)
+        taken.add(path)
+
+
+def _replay(sources: tuple[str, ...], options: AssessOptions) -> str:
+    stated = given(
+        ("--rto", f"{options.rto:g}s" if options.rto else None),
+        ("--rpo", options.rpo),
+        ("--budget", None if options.budget == BUDGET_S else f"{options.budget:g}s"),
+        ("--nodes", str(options.nodes) if options.nodes else None),
+        ("--cluster", options.cluster),
+        ("--format", options.format_),
+    )
+    simulation = ["--no-simulate"] if options.no_simulate else []
+    return shlex.join(["outlast", "assess", *sources, *stated, *simulation, *options.words()])
+
+
+COMMANDS: Final = (assess,)

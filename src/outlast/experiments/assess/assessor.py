@@ -1,0 +1,306 @@
+"""Runs an assessment within its budget, and stores its drill files, its runs and its result."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import shutil
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Final
+
+from outlast.clock import now_ns, seconds_between, timestamp
+from outlast.clusters.lifecycle import check_spec
+from outlast.config import ClusterSpec, load_cluster
+from outlast.config.writing import written, written_drill
+from outlast.errors import ConfigError, UnavailableError
+from outlast.experiments.assess import result, suspects
+from outlast.experiments.assess.cases import (
+    FailureCase,
+    Settings,
+    Suspicion,
+    Trial,
+    setting_texts,
+    settings_text,
+)
+from outlast.experiments.assess.experiment import Experiment, experiment_of, under_remedy
+from outlast.experiments.assess.outcome import RunOutcome, outcome_of
+from outlast.experiments.assess.schedule import Estimates, next_trial, wishes
+from outlast.experiments.campaigns.executor import Executor
+from outlast.history.assessment import (
+    Assessment,
+    ConfigChange,
+    RecoveryObjectives,
+    TriedRemedy,
+    UntestedItem,
+)
+from outlast.history.assessment_store import save_assessment
+from outlast.history.store import is_stored
+from outlast.systems.assessment import Failure
+from outlast.systems.registry import system
+
+BUDGET_S: Final = 600.0
+SIMULATED_SHARE: Final = 0.1
+WIND_DOWN_S: Final = 5.0
+"""The end of the budget, which is kept for removing labs and writing the report."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AssessmentRequest:
+    """What to assess, and how.
+
+    Attributes:
+        replay: The command that repeats the assessment.
+        warnings: How the lab may differ from the user's cluster.
+        changes: Returns how to apply settings to the user's own files.
+        started_ns: When the budget began to run, monotonic.
+    """
+
+    spec: ClusterSpec
+    seed: int
+    replay: str
+    objectives: RecoveryObjectives = field(default_factory=RecoveryObjectives)
+    budget_s: float = BUDGET_S
+    simulate: bool = True
+    sources: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+    changes: Callable[[Mapping[str, object]], tuple[ConfigChange, ...]] = lambda _settings: ()
+    started_ns: int = field(default_factory=now_ns)
+
+
+class Assessor:
+    """One assessment. Making it starts and writes nothing.
+
+    Raises:
+        UnavailableError: The cluster or each of its failures cannot be run here.
+        ConfigError: The cluster is invalid, or no failure fits into the budget.
+    """
+
+    def __init__(self, request: AssessmentRequest, progress: Callable[[str], None]) -> None:
+        self._request, self._progress = request, progress
+        # Labs that run side by side cannot share the user's ports.
+        self._spec = spec = replace(request.spec, ports={}, ports_if_free=())
+        self._started = timestamp()
+        self._estimates = Estimates()
+        self._cases: list[FailureCase] = []
+        self._refused: list[UntestedItem] = []
+        self._lacks_essential = False
+        self._proposals = suspects.Proposals()
+        self._store = Path()
+        self._files = 0
+        check_spec(spec)
+        for failure in system(spec.system).failures(spec):
+            self._add(failure)
+        if not self._cases and self._refused:
+            raise UnavailableError(f"no failure can be run on this cluster: {self._refused[0].reason}")
+        if not self._cases:
+            raise UnavailableError(
+                f"{spec.system} has no failures to assess", hint=f"try outlast chaos --system {spec.system}"
+            )
+        least_s = math.ceil(self._estimates.of(self._cases[0].experiment) + 2 * WIND_DOWN_S)
+        if request.budget_s < least_s:
+            raise ConfigError(
+                f"{request.budget_s:g} s is too short: the most dangerous failure alone takes about {least_s} s",
+                key="--budget",
+                hint=f"give at least {least_s}s; the default is 10m",
+            )
+
+    async def run(self, store: Path, labs: Executor, simulations: Executor) -> Assessment:
+        """Run to the end, and store the result. When cancelled, remove every lab and return the findings so far.
+
+        Args:
+            store: An empty directory.
+            labs: Runs drills, and stores them below ``store / "runs"``.
+            simulations: Runs the batches of the simulation.
+        """
+        self._store = store
+        (store / "drills").mkdir()
+        (store / "cluster.yaml").write_text(written(self._spec))
+        self._checkpoint()
+        ended: result.Ended
+        try:
+            await self._simulate(simulations)
+            for case in self._cases:
+                self._write(case.first)
+            await self._run_trials(labs)
+            ended = "complete" if all(wish.is_extra for wish in wishes(self._cases)) else "budget"
+        except asyncio.CancelledError:
+            ended = "interrupted"
+        for folder in (store / "runs").glob("*/"):
+            if not any(map(is_stored, folder.glob("*/"))):
+                shutil.rmtree(folder, ignore_errors=True)  # a run that was cut short
+        assessment = self._with_changes(self._assessment(ended))
+        save_assessment(store, assessment)
+        return assessment
+
+    def _add(self, failure: Failure, suspicion: Suspicion | None = None) -> None:
+        objectives = self._request.objectives
+        try:
+            experiment = experiment_of(failure, self._spec, objectives.rto_s)
+        except (ConfigError, UnavailableError) as error:
+            self._refused.append(UntestedItem(failure.drill.title or failure.drill.name, error.message))
+            self._lacks_essential |= suspicion is None and not failure.tolerated
+        else:
+            self._cases.append(FailureCase(experiment, objectives, self._remedied, suspicion))
+
+    def _remedied(self, experiment: Experiment, settings: Settings) -> Experiment:
+        spec = load_cluster(self._store / "cluster.yaml", setting_texts(settings))
+        return under_remedy(experiment, spec, self._request.objectives.rto_s)
+
+    @property
+    def _elapsed_s(self) -> float:
+        return seconds_between(self._request.started_ns, now_ns())
+
+    @property
+    def _left_s(self) -> float:
+        return self._request.budget_s - WIND_DOWN_S - self._elapsed_s
+
+    def _report(self, message: str) -> None:
+        minutes, seconds = divmod(int(self._elapsed_s), 60)
+        self._progress(f"{minutes}:{seconds:02} {message}")
+
+    async def _simulate(self, executor: Executor) -> None:
+        """Simulate before the first lab starts: a search keeps every core busy, which would spoil real timings."""
+        request = self._request
+        spare_s = self._left_s - self._estimates.of(self._cases[0].experiment) - WIND_DOWN_S
+        seconds = min(request.budget_s * SIMULATED_SHARE, spare_s / suspects.OVERRUN)
+        reason = suspects.obstacle(self._spec, seconds) if request.simulate else "it was turned off"
+        self._proposals.not_tested = [UntestedItem(suspects.WHAT, reason or "the assessment was interrupted")]
+        if reason:
+            return
+        self._report(f"simulating for {seconds:.0f} s")
+        standard = [case.experiment.failure for case in self._cases]
+        self._proposals = await suspects.propose(self._spec, standard, executor, seconds, request.seed)
+        if effort := self._proposals.effort:
+            self._report(
+                f"simulated {effort.scenarios:,} scenarios; suspects: {len(self._proposals.suspects)}"
+            )
+        for failure, suspicion in self._proposals.suspects:
+            self._add(failure, suspicion)
+
+    async def _run_trials(self, labs: Executor) -> None:
+        running: dict[asyncio.Task[None], Trial] = {}
+        try:
+            while self._left_s > 0:
+                while len(running) < labs.places and (trial := self._next(labs.places)):
+                    trial.is_running = True
+                    running[asyncio.create_task(self._run_trial(trial, labs))] = trial
+                if not running:
+                    return
+                done, _ = await asyncio.wait(
+                    running, timeout=self._left_s, return_when=asyncio.FIRST_COMPLETED
+                )
+                for task in done:
+                    running.pop(task).is_running = False
+                    task.result()
+                self._checkpoint()
+        finally:
+            for task, trial in running.items():
+                trial.is_running = False
+                task.cancel()
+            if running:
+                self._report("stopping the runs under way")
+                await _ended(set(running))
+
+    def _next(self, places: int) -> Trial | None:
+        first = self._cases[0].first
+        if not first.outcomes and not first.is_running:
+            return first  # the budget was accepted for it
+        return next_trial(self._cases, self._estimates, self._left_s, places)
+
+    async def _run_trial(self, trial: Trial, labs: Executor) -> None:
+        experiment, began_ns = trial.experiment, now_ns()
+        seed = self._request.seed + len(trial.outcomes)
+        label = experiment.title + (f", with {settings_text(trial.settings)}" if trial.settings else "")
+        self._write(trial)
+        self._report(f"running{' again' if trial.outcomes else ''}: {label}")
+        try:
+            end = await labs.run(["drill", trial.file, "--seed", str(seed)])
+        except UnavailableError as error:  # the executor is gone; what has been found is still reported
+            outcome = RunOutcome(seed=seed, gap=error.message, is_refused=True)
+        else:
+            outcome = outcome_of(end, experiment, seed, trial.suspected)
+        trial.outcomes.append(outcome)
+        if outcome.is_evidence:
+            self._estimates.learn(experiment, seconds_between(began_ns, now_ns()))
+        if outcome.found:
+            summaries = "; ".join(sighting.summary for sighting in outcome.found.values())
+            self._report(f"found: {label}: {summaries}")
+        else:
+            self._report(f"no verdict: {label}: {outcome.gap}" if outcome.gap else f"passed: {label}")
+
+    def _write(self, trial: Trial) -> None:
+        """Store a trial's drill with its cluster, so that the file alone reproduces the run."""
+        if trial.file:
+            return
+        experiment = trial.experiment
+        self._files += 1
+        name = f"{self._files:02}-{experiment.drill.name}{'-remedy' if trial.settings else ''}.yaml"
+        file = self._store / "drills" / name
+        file.write_text(written_drill(experiment.drill, experiment.spec))
+        trial.file = str(file)
+
+    def _checkpoint(self) -> None:
+        """Store the findings so far, in case the process is killed."""
+        save_assessment(self._store, self._assessment("interrupted"))
+
+    def _assessment(self, ended: result.Ended) -> Assessment:
+        request, cases, spec = self._request, self._cases, self._spec
+        return Assessment(
+            verdict=result.verdict_of(cases, is_partial=ended == "interrupted" or self._lacks_essential),
+            cluster=_described(spec),
+            store=str(self._store),
+            replay=request.replay,
+            simulated=self._proposals.effort,
+            findings=result.findings_of(cases, request.seed),
+            objectives=request.objectives,
+            tested=result.tested_of(cases),
+            not_tested=(
+                *result.untested_of(cases, ended),
+                *self._refused,
+                *self._proposals.not_tested,
+                *system(spec.system).untested_failures(spec),
+            ),
+            warnings=(*request.warnings, *self._proposals.warnings, *result.rpo_caveat(cases)),
+            recommendation=result.recommendation_of(cases),
+            sources=request.sources,
+            ended=ended,
+            started=self._started,
+            duration_s=round(self._elapsed_s, 1),
+        )
+
+    def _with_changes(self, assessment: Assessment) -> Assessment:
+        """Return the assessment with each remedy as a change to the user's own files."""
+        known: dict[tuple[str, ...], tuple[ConfigChange, ...]] = {}
+
+        def with_changes(remedy: TriedRemedy | None) -> TriedRemedy | None:
+            if remedy is None:
+                return None
+            if (key := setting_texts(remedy.settings)) not in known:
+                known[key] = self._request.changes(remedy.settings)
+            return replace(remedy, changes=known[key])
+
+        findings = tuple(replace(one, remedy=with_changes(one.remedy)) for one in assessment.findings)
+        return replace(assessment, findings=findings, recommendation=with_changes(assessment.recommendation))
+
+
+async def _ended(tasks: set[asyncio.Task[None]]) -> None:
+    """Wait until cancelled runs have removed their labs, even if Ctrl-C comes meanwhile."""
+    try:
+        await asyncio.wait(tasks)
+    except asyncio.CancelledError:
+        await asyncio.wait(tasks)
+        raise
+
+
+def _described(spec: ClusterSpec) -> str:
+    versions = system(spec.system).installed_versions(spec)
+    programs = ", ".join(f"{name} {version}" for name, version in versions.items())
+    parts = [
+        f"{spec.system} ({programs})" if programs else spec.system,
+        f"{len(spec.nodes)} node{'s' * (len(spec.nodes) != 1)}",
+        f"sync={spec.sync}",
+        *(["watchdog"] if spec.watchdog else []),
+    ]
+    return f"{spec.name}: {', '.join(parts)}"

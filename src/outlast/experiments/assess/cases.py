@@ -1,0 +1,293 @@
+"""The runs that an assessment has made of each failure, and what they say about each remedy."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import Final
+
+from outlast.errors import ConfigError, UnavailableError
+from outlast.experiments.assess.experiment import Experiment
+from outlast.experiments.assess.objectives import is_within_rpo
+from outlast.experiments.assess.outcome import DATA_KINDS, RunOutcome
+from outlast.history.assessment import FindingKind, RecoveryObjectives, TimelineEvent
+from outlast.systems.assessment import Remedy, Symptom
+from outlast.systems.registry import system
+
+Settings = Mapping[str, object]
+
+SEVERITY: Final = {kind: place for place, kind in enumerate(FindingKind)}
+ATTEMPTS_MAX: Final = 2
+"""How often a drill is started while its runs prove nothing."""
+
+
+def setting_texts(settings: Settings) -> tuple[str, ...]:
+    """Return settings as ``--set`` takes them, in an order that makes equal settings equal."""
+    return tuple(sorted(f"{key}={json.dumps(value)}" for key, value in settings.items()))
+
+
+def settings_text(settings: Settings) -> str:
+    """Return settings for a message."""
+    return " ".join(
+        f"{key}={value if isinstance(value, str) else json.dumps(value)}" for key, value in settings.items()
+    )
+
+
+@dataclass(slots=True, eq=False)
+class Trial:
+    """One drill file and its runs. settings: the remedy that it tries. suspected: what the simulation saw in it."""
+
+    experiment: Experiment
+    settings: Settings = field(default_factory=dict)
+    suspected: FindingKind | None = None
+    outcomes: list[RunOutcome] = field(default_factory=list)
+    is_running: bool = False
+    file: str = ""
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether a run had a verdict on every check."""
+        return any(not outcome.gap for outcome in self.outcomes)
+
+    @property
+    def is_hopeless(self) -> bool:
+        """Whether its runs keep ending without a full verdict."""
+        gaps = [outcome for outcome in self.outcomes if outcome.gap]
+        return len(gaps) >= ATTEMPTS_MAX or any(outcome.is_refused for outcome in gaps)
+
+    def showing(self, kind: FindingKind) -> list[RunOutcome]:
+        """Return the runs that show a finding."""
+        return [outcome for outcome in self.outcomes if kind in outcome.found]
+
+    def judging(self, kind: FindingKind) -> list[RunOutcome]:
+        """Return the runs that show a finding or rule it out."""
+        return [outcome for outcome in self.outcomes if kind not in outcome.open_kinds]
+
+
+@dataclass(frozen=True, slots=True)
+class Suspicion:
+    """What the simulation saw in a drill."""
+
+    kind: FindingKind
+    timeline: tuple[TimelineEvent, ...] = ()
+
+
+class Proof(Enum):
+    """What is known about a remedy."""
+
+    VERIFIED = auto()
+    OPEN = auto()
+    FAILED = auto()
+    """The finding remains, something worse appeared, or the drill cannot be judged with it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """What a remedy did for a finding. result: in words. outcome: the run that decided."""
+
+    proof: Proof
+    result: str
+    trial: Trial | None = None
+    outcome: RunOutcome | None = None
+
+
+class FailureCase:
+    """A failure, its trial on the user's cluster (``first``) and its trials with remedies.
+
+    Args:
+        remedied: Returns the experiment with other settings. Raises ConfigError or UnavailableError.
+    """
+
+    def __init__(
+        self,
+        experiment: Experiment,
+        objectives: RecoveryObjectives,
+        remedied: Callable[[Experiment, Settings], Experiment],
+        suspicion: Suspicion | None = None,
+    ) -> None:
+        self.experiment = experiment
+        self.objectives = objectives
+        self.suspicion = suspicion
+        self.first = Trial(experiment, suspected=suspicion.kind if suspicion else None)
+        self._remedied = remedied
+        self._trials: dict[tuple[str, ...], Trial | str] = {}
+
+    @property
+    def is_essential(self) -> bool:
+        """Whether no assessment can pass without it."""
+        return self.suspicion is None and not self.experiment.failure.tolerated
+
+    def trial_with(self, settings: Settings) -> Trial | str:
+        """Return the trial of a remedy, which all findings of this drill share, or why there cannot be one."""
+        key = setting_texts(settings)
+        if key not in self._trials:
+            try:
+                self._trials[key] = Trial(
+                    self._remedied(self.experiment, settings), settings, self.first.suspected
+                )
+            except (ConfigError, UnavailableError) as error:
+                self._trials[key] = error.message
+        return self._trials[key]
+
+    def accepts(self, outcome: RunOutcome) -> bool:
+        """Return whether a run's lost writes are within the RPO."""
+        return outcome.is_plain_loss and is_within_rpo(
+            self.objectives, outcome.acked_lost or 0, outcome.lost_window_s
+        )
+
+    def findings(self) -> list[Confirmed]:
+        """Return what real runs of it showed on the user's cluster."""
+        return [Confirmed(self, kind) for kind in FindingKind if self.first.showing(kind)]
+
+
+@dataclass(frozen=True, slots=True)
+class Confirmed:
+    """One kind of finding in one case."""
+
+    case: FailureCase
+    kind: FindingKind
+
+    @property
+    def worst(self) -> RunOutcome:
+        """The run that shows it most strongly."""
+        return max(
+            self.case.first.showing(self.kind), key=lambda run: (not self.case.accepts(run), self.size(run))
+        )
+
+    def size(self, outcome: RunOutcome) -> float:
+        """Return the figure by which runs with this finding compare."""
+        figures = {
+            FindingKind.LOST_WRITES: outcome.acked_lost,
+            FindingKind.TWO_WRITERS: outcome.two_writers_s,
+        }
+        return figures.get(self.kind, outcome.outage_s) or 0.0
+
+    @property
+    def is_accepted(self) -> bool:
+        """Whether it is a loss within the RPO, in every run."""
+        return self.kind is FindingKind.LOST_WRITES and self.case.accepts(self.worst)
+
+    @property
+    def symptom(self) -> Symptom:
+        """The finding as its system is told of it. It comes from the first run, so that the remedies stay the same."""
+        outcome = self.case.first.showing(self.kind)[0]
+        return Symptom(
+            kind=self.kind,
+            drill=self.case.experiment.drill,
+            outage_s=outcome.outage_s,
+            two_writers_s=outcome.two_writers_s,
+            causes=outcome.found[self.kind].rules,
+            rto_s=self.case.objectives.rto_s,
+        )
+
+    def candidates(self) -> Sequence[Remedy]:
+        """Return the system's remedies, the smallest first."""
+        spec = self.case.experiment.spec
+        return system(spec.system).remedies(spec, self.symptom)
+
+    def remedy(self) -> tuple[Remedy, Attempt] | None:
+        """Return the smallest remedy that has not failed, or None."""
+        for candidate in self.candidates():
+            attempt = self.attempt(candidate.settings)
+            if attempt.proof is not Proof.FAILED:
+                return candidate, attempt
+        return None
+
+    def attempt(self, settings: Settings) -> Attempt:
+        """Return what the runs with these settings say about this finding. One run that still shows it decides."""
+        trial = self.case.trial_with(settings)
+        if isinstance(trial, str):
+            return Attempt(Proof.FAILED, f"it cannot be run here: {trial}")
+        for outcome in trial.outcomes:
+            if objection := self._objection(outcome):
+                return Attempt(Proof.FAILED, objection, trial, outcome)
+        doubts = [self._doubt(outcome, trial.experiment) for outcome in trial.outcomes]
+        if "" in doubts:
+            outcome = trial.outcomes[doubts.index("")]
+            return Attempt(Proof.VERIFIED, self._success(outcome, trial.experiment), trial, outcome)
+        if not doubts:
+            return Attempt(Proof.OPEN, "not run: the assessment ended first", trial)
+        proof = Proof.FAILED if trial.is_hopeless or len(doubts) >= ATTEMPTS_MAX else Proof.OPEN
+        return Attempt(proof, f"its run proves nothing: {doubts[-1]}", trial)
+
+    def _objection(self, outcome: RunOutcome) -> str:
+        """Return how a run with a remedy refutes it, or ""."""
+        for kind, sighting in outcome.found.items():
+            is_new = not self.case.first.showing(kind) and not (
+                kind is FindingKind.LOST_WRITES and self.case.accepts(outcome)
+            )
+            if kind is self.kind or (is_new and (kind in DATA_KINDS or SEVERITY[kind] < SEVERITY[self.kind])):
+                return sighting.summary
+        limit_s = self.case.experiment.outage_limit_s
+        if self.kind is FindingKind.SLOW_RECOVERY and not outcome.gap and (outcome.outage_s or 0.0) > limit_s:
+            return f"Writes stopped for {outcome.outage_s:.1f} s; the limit is {limit_s:g} s"
+        return ""
+
+    def _doubt(self, outcome: RunOutcome, experiment: Experiment) -> str:
+        """Return why a run with a remedy does not show that the finding is gone, or ""."""
+        if outcome.open_kinds & {self.kind, *DATA_KINDS}:
+            return outcome.gap or "another finding hides this one"
+        if self.kind is FindingKind.SLOW_RECOVERY and outcome.gap:
+            return outcome.gap
+        is_slower = experiment.model_s > self.case.experiment.model_s
+        if is_slower and self.kind in DATA_KINDS and self.worst.failed_over and not outcome.failed_over:
+            return "with the longer timeouts, the fault ended before a failover"
+        return ""
+
+    def _success(self, outcome: RunOutcome, experiment: Experiment) -> str:
+        parts = [f"{outcome.acked_lost:,} of {outcome.acked:,} committed writes lost"]
+        parts += ["never two writers"] if self.kind is FindingKind.TWO_WRITERS else []
+        if outcome.outage_s is not None:
+            rto_s = self.case.objectives.rto_s
+            is_late = rto_s is not None and experiment.measures_rto and outcome.outage_s > rto_s
+            parts.append(f"outage {outcome.outage_s:.1f} s" + (f" (RTO {rto_s:g} s)" if is_late else ""))
+        if self.worst.failed_over and not outcome.failed_over:
+            parts.append("no failover")
+        shown = (FindingKind.LOST_WRITES, FindingKind.SLOW_RECOVERY)
+        others = [sighting.summary for kind, sighting in outcome.found.items() if kind not in shown]
+        return ". ".join([", ".join(parts), *others])
+
+
+def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
+    """Return the findings that have the same kind and remedy together, the most severe first.
+
+    The first of a group stands for it: one whose remedy is verified or being run, else the largest.
+    """
+    groups: dict[object, list[tuple[tuple[bool, bool, float], Confirmed]]] = {}
+    for finding in (finding for case in cases for finding in case.findings()):
+        chosen = finding.remedy()
+        if chosen is None:
+            cure: object = finding.worst.found[finding.kind].rules or finding
+            is_verified = is_started = False
+        else:
+            cure, trial = setting_texts(chosen[0].settings), chosen[1].trial
+            is_verified = chosen[1].proof is Proof.VERIFIED
+            is_started = trial is not None and trial.is_running
+        rank = (not is_verified, not is_started, -finding.size(finding.worst))
+        groups.setdefault((finding.kind, finding.is_accepted, cure), []).append((rank, finding))
+    members = [[finding for _, finding in sorted(group, key=lambda one: one[0])] for group in groups.values()]
+    return sorted(members, key=lambda group: (group[0].is_accepted, SEVERITY[group[0].kind]))
+
+
+def combination(groups: Sequence[Sequence[Confirmed]]) -> tuple[Remedy, list[Confirmed]] | None:
+    """Return the verified remedies as one change, and the findings that it must remove. None if there is none.
+
+    Where two remedies set the same key, the one wins that more of the findings have among their candidates.
+    """
+    leads = [group[0] for group in groups if not group[0].is_accepted]
+    chosen = [(lead, one[0]) for lead in leads if (one := lead.remedy()) and one[1].proof is Proof.VERIFIED]
+    if not chosen:
+        return None
+    offered = [[candidate.settings for candidate in lead.candidates()] for lead, _ in chosen]
+    remedies = sorted(
+        (remedy for _, remedy in chosen), key=lambda remedy: -sum(remedy.settings in one for one in offered)
+    )
+    settings: dict[str, object] = {}
+    costs: dict[str, None] = {}
+    for remedy in remedies:
+        if remedy.settings.keys() - settings.keys():
+            settings |= {key: value for key, value in remedy.settings.items() if key not in settings}
+            costs[remedy.cost] = None
+    return Remedy(settings, " ".join(costs)), [lead for lead, _ in chosen]

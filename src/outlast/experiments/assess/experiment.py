@@ -1,0 +1,149 @@
+"""A failure as a drill on one cluster: its limits, its expected length, and its form under a remedy."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Final
+
+from outlast.clusters.unstarted import unstarted
+from outlast.config import ClusterSpec, DrillSpec, TimelineEntry
+from outlast.routes.registry import outage_model, own_route, with_route
+from outlast.run.load import CLIENT_HOST
+from outlast.run.preflight import preflight
+from outlast.run.prepare import plan_drill
+from outlast.systems.assessment import Failure
+from outlast.systems.registry import system
+
+REJOIN_S: Final = 6.0
+"""The usual time from the last heal until a drill has shown recovery."""
+
+
+@dataclass(frozen=True, slots=True)
+class Experiment:
+    """A failure that can be run on a cluster here.
+
+    Attributes:
+        drill: The failure's drill with the assessment's limits, so that ``outlast drill`` fails on each finding.
+        model_s: The longest outage that the cluster's settings allow for one failover.
+        outage_limit_s: The drill's limit.
+    """
+
+    failure: Failure
+    spec: ClusterSpec
+    drill: DrillSpec
+    model_s: float
+    outage_limit_s: float
+
+    @property
+    def title(self) -> str:
+        """The failure in one line."""
+        return self.drill.title or self.drill.name
+
+    @property
+    def measures_rto(self) -> bool:
+        """Whether its outage is the cluster's recovery time, and not simply the length of its faults."""
+        return _measures_rto(self.failure)
+
+    @property
+    def load_s(self) -> float:
+        """How long its load is expected to run."""
+        drill = self.drill
+        if drill.until != "recovered":
+            return drill.duration_s
+        # A cluster that keeps its primary is watched for as long as a failover may take.
+        watched_s = max(entry.at_s for entry in drill.timeline) + self.model_s
+        return min(drill.duration_s, max(_last_heal_s(drill, self.model_s) + REJOIN_S, watched_s))
+
+
+def experiment_of(failure: Failure, spec: ClusterSpec, rto_s: float | None) -> Experiment:
+    """Return a failure's experiment. Raises ConfigError or UnavailableError if it cannot be run."""
+    model_s = _model_s(failure.drill, spec)
+    # A stated RTO also holds where the cluster waits for a repair by design.
+    is_held = _measures_rto(failure) or (rto_s is not None and failure.origin != "simulation")
+    return _limited(failure, spec, model_s, rto_s or model_s, is_held=is_held)
+
+
+def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> Experiment:
+    """Return the same experiment on a cluster with other settings. Raises ConfigError or UnavailableError.
+
+    Its outage limit is never below the model's, so that a tight RTO cannot make a run invalid that was to show
+    something else. The RTO is compared with the measured outage instead.
+    """
+    model_s = _model_s(first.drill, spec)
+    failure = _retimed(first, spec, model_s)
+    return _limited(failure, spec, model_s, max(rto_s or 0.0, model_s), is_held=_measures_rto(failure))
+
+
+def _retimed(first: Experiment, spec: ClusterSpec, model_s: float) -> Failure:
+    """Return the failure with times that suit the new timeouts.
+
+    A fault that outlasted the old timeout may end before a longer one, and the drill would pass without having tested
+    anything. A disturbance that is to be tolerated keeps its length, because outlasting it is the remedy.
+    """
+    failure = first.failure
+    if failure.tolerated:
+        drill = failure.drill
+        longer_s = max(0.0, model_s - first.model_s)
+        return replace(failure, drill=replace(drill, duration_s=drill.duration_s + longer_s))
+    for twin in system(spec.system).failures(spec):
+        if twin.drill.name == failure.drill.name and steps(twin.drill) == steps(failure.drill):
+            return twin
+    return replace(failure, drill=_stretched(failure.drill, model_s / first.model_s))
+
+
+def steps(drill: DrillSpec) -> list[tuple[object, ...]]:
+    """Return what a drill does, without its times."""
+    return [(entry.fault or entry.action, entry.on, dict(entry.params)) for entry in drill.timeline]
+
+
+def _stretched(drill: DrillSpec, factor: float) -> DrillSpec:
+    if factor == 1:
+        return drill
+
+    def stretch(entry: TimelineEntry) -> TimelineEntry:
+        heal = entry.heal if isinstance(entry.heal, str) else round(entry.heal * factor, 2)
+        return replace(entry, at_s=round(entry.at_s * factor, 2), heal=heal)
+
+    checks = dict(drill.checks)
+    if stated_s := checks.get("outage_s"):
+        checks["outage_s"] = round(stated_s * factor, 1)
+    duration_s = round(drill.duration_s * max(1.0, factor) + 0.1, 1)
+    return replace(drill, timeline=tuple(map(stretch, drill.timeline)), duration_s=duration_s, checks=checks)
+
+
+def _limited(
+    failure: Failure, spec: ClusterSpec, model_s: float, allowed_s: float, *, is_held: bool
+) -> Experiment:
+    """Return the experiment. is_held: allowed_s limits the whole outage, and not just the part after the last heal."""
+    drill = failure.drill
+    stated_s = float(drill.checks.get("outage_s") or 0.0)
+    if is_held:
+        limit_s = min(stated_s, allowed_s) if failure.tolerated and stated_s else allowed_s
+    else:
+        faulty_s = _last_heal_s(drill, model_s) - min((entry.at_s for entry in drill.timeline), default=0.0)
+        limit_s = stated_s or round(faulty_s + max(allowed_s, model_s), 1)
+    checks = {**drill.checks, "acked_lost": 0, "two_writers_s": 0, "outage_s": limit_s}
+    drill = replace(drill, checks=checks, fast_forward=False)
+    routed = with_route(spec, drill.route)
+    preflight(plan_drill(drill, routed), routed)
+    return Experiment(failure, spec, drill, model_s, limit_s)
+
+
+def _measures_rto(failure: Failure) -> bool:
+    return not failure.needs_manual_recovery and failure.origin != "simulation"
+
+
+def _model_s(drill: DrillSpec, spec: ClusterSpec) -> float:
+    cluster = unstarted(with_route(spec, drill.route), CLIENT_HOST)
+    return outage_model(cluster, drill.route or own_route(cluster)).outage_s
+
+
+def _last_heal_s(drill: DrillSpec, model_s: float) -> float:
+    def heal_s(entry: TimelineEntry) -> float:
+        if entry.action is not None:
+            return entry.at_s
+        if entry.heal == "after_failover":
+            return entry.at_s + model_s
+        return drill.duration_s if isinstance(entry.heal, str) else entry.at_s + entry.heal
+
+    return max(map(heal_s, drill.timeline), default=0.0)

@@ -1,0 +1,41 @@
+"""Reads the user's recovery objectives, and decides which data loss is within them."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast.errors import ConfigError
+from outlast.history.assessment import RecoveryObjectives
+from outlast.units import parse_duration_s
+
+_WRITES: Final = re.compile(r"(\d{1,18})\s*(?:writes?)?")
+
+
+def read_objectives(rto_s: float | None, rpo: str | int | None) -> RecoveryObjectives:
+    """Return the objectives. A bare number in rpo counts writes, and a time needs its unit. Raises ConfigError."""
+    if rpo is None:
+        return RecoveryObjectives(rto_s=rto_s)
+    text = str(rpo).strip()
+    if writes := _WRITES.fullmatch(text):
+        return RecoveryObjectives(rto_s=rto_s, rpo_writes=int(writes[1]))
+    try:
+        rpo_s = parse_duration_s(text) if text[-1:].isalpha() else None
+    except ValueError:
+        rpo_s = None
+    if rpo_s is None:
+        raise ConfigError(
+            f"{text[:40]!r} is neither a number of writes nor a duration",
+            key="--rpo",
+            hint="write 0 for no loss, 100 for a hundred writes, or 5s for the last five seconds",
+        )
+    if rpo_s == 0:  # a single lost write spans no time, and must not pass as "no loss"
+        return RecoveryObjectives(rto_s=rto_s, rpo_writes=0)
+    return RecoveryObjectives(rto_s=rto_s, rpo_s=rpo_s)
+
+
+def is_within_rpo(objectives: RecoveryObjectives, lost: int, window_s: float | None) -> bool:
+    """Return whether the user accepts the loss of so many writes, which were acknowledged within window_s."""
+    if objectives.rpo_s is not None and window_s is not None:
+        return window_s <= objectives.rpo_s
+    return lost <= (objectives.rpo_writes or 0)

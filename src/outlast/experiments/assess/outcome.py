@@ -1,0 +1,217 @@
+"""What one real run shows: its findings, what it rules out, or why it proves nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from outlast.checkers.definition import definition_of
+from outlast.checkers.durability.lost_cause import CAUSES
+from outlast.experiments.assess.experiment import Experiment
+from outlast.experiments.assess.timeline import Document, timeline_of
+from outlast.experiments.campaigns.outcome import REFUSED, RunEnd
+from outlast.history.assessment import FindingKind, TimelineEvent
+
+DATA_KINDS: Final = frozenset({FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS})
+"""Findings that no overload and no spoiled fault can excuse."""
+
+_BY_SYMPTOM: Final[Mapping[str | None, FindingKind]] = {
+    "lost-writes": FindingKind.LOST_WRITES,
+    "two-writers": FindingKind.TWO_WRITERS,
+    "node-behind": FindingKind.NO_REJOIN,
+    "outage": FindingKind.SLOW_RECOVERY,
+    "failover": FindingKind.NEEDLESS_FAILOVER,
+}
+_BY_DESIGN: Final = frozenset({"async", "synchronous_commit-off", "unflushed"})
+"""The causes of a lost write that the configuration allows."""
+_OF_THE_EXPERIMENT: Final = ("fault_effects", "as_planned")
+
+
+@dataclass(frozen=True, slots=True)
+class Sighting:
+    """A finding in one run. rules: the names of its causes. advice: what the cause's rule says helps."""
+
+    summary: str
+    cause: str = ""
+    rules: tuple[str, ...] = ()
+    advice: str = ""
+    timeline: tuple[TimelineEvent, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RunOutcome:
+    """One run of an experiment.
+
+    Attributes:
+        found: Its findings. One that follows from another, as an outage does from a missing failover, is left out.
+        open_kinds: The kinds that it neither shows nor rules out.
+        gap: Why a check has no verdict; "" if all have one.
+        is_refused: Whether another attempt would be refused as well.
+        has_other_failure: Whether a check failed that belongs to no kind of finding.
+        is_plain_loss: Whether missing writes are all that is wrong with the data, so that an RPO can accept them.
+        by_design: Whether the configuration allows that loss.
+        failed_over: Whether another node became the primary.
+    """
+
+    seed: int
+    found: Mapping[FindingKind, Sighting] = field(default_factory=dict)
+    open_kinds: frozenset[FindingKind] = frozenset(FindingKind)
+    gap: str = ""
+    is_refused: bool = False
+    has_other_failure: bool = False
+    acked: int | None = None
+    acked_lost: int | None = None
+    lost_window_s: float | None = None
+    two_writers_s: float | None = None
+    outage_s: float | None = None
+    is_plain_loss: bool = False
+    by_design: bool = False
+    failed_over: bool = False
+    store: str = ""
+
+    @property
+    def is_evidence(self) -> bool:
+        """Whether it shows or rules out anything."""
+        return self.open_kinds != frozenset(FindingKind)
+
+
+def outcome_of(end: RunEnd, experiment: Experiment, seed: int, suspected: FindingKind | None) -> RunOutcome:
+    """Return what a run shows. suspected: what the simulation saw in this drill."""
+    report = end.document
+    if "error" in report:
+        reason = report["error"]["message"].partition("\n")[0]
+        return RunOutcome(seed=seed, gap=reason, is_refused=end.code == REFUSED)
+    checks = report["checks"]
+    undecided = [check for check in checks if check["verdict"] in ("invalid", "unknown")]
+    spoiled = [check for check in undecided if check["name"] in _OF_THE_EXPERIMENT]
+    is_valid = report["verdict"] in ("pass", "fail") and not spoiled and report["acked_writes"] > 0
+    failed = [
+        (_kind(check, report, experiment, suspected), check) for check in checks if check["verdict"] == "fail"
+    ]
+    blamed: dict[FindingKind, Document] = {}
+    for kind, check in failed:
+        if kind is not None and (is_valid or kind in DATA_KINDS):
+            blamed.setdefault(kind, check)
+    unsettled = {_kind(check, report, experiment, suspected) for check in undecided}
+    if FindingKind.NO_FAILOVER in blamed or FindingKind.TWO_WRITERS in blamed:
+        # The outage is then just the time until Outlast healed the fault.
+        blamed.pop(FindingKind.SLOW_RECOVERY, None)
+        unsettled.add(FindingKind.SLOW_RECOVERY)
+    other = [check for kind, check in failed if kind is None]
+    gap = next((check["summary"] for check in (*spoiled, *other, *undecided)), "")
+    lost = blamed.get(FindingKind.LOST_WRITES)
+    is_plain_loss = (
+        lost is not None
+        and set(lost["anomalies"]) <= {"lost", "local_lost"}
+        and FindingKind.TWO_WRITERS not in blamed
+    )
+    return RunOutcome(
+        seed=seed,
+        found={kind: _sighting(kind, check, report, experiment) for kind, check in blamed.items()},
+        open_kinds=frozenset(
+            kind for kind in FindingKind if kind not in blamed and (kind in unsettled or not is_valid)
+        ),
+        gap=gap or ("" if is_valid else "no write was acknowledged"),
+        has_other_failure=bool(other),
+        acked=report["acked_writes"],
+        acked_lost=report["acked_lost"],
+        lost_window_s=_lost_window_s(lost),
+        two_writers_s=report["two_writers_s"],
+        outage_s=report["outage_s"],
+        is_plain_loss=is_plain_loss,
+        by_design=is_plain_loss and lost is not None and set(_loss_causes(lost)) <= _BY_DESIGN,
+        failed_over=_failed_over(report),
+        store=report["store"] or "",
+    )
+
+
+def _kind(
+    check: Document, report: Document, experiment: Experiment, suspected: FindingKind | None
+) -> FindingKind | None:
+    """Return the kind of finding that a check stands for in this run, or None."""
+    name = check["name"]
+    if name == "leader_changes" and check["limit"]:
+        return FindingKind.NO_FAILOVER
+    if name == "fault_effects":  # it fails when the manager accepts a switchover and never finishes it
+        return FindingKind.NO_FAILOVER
+    if name == "recovery":
+        return FindingKind.NO_REJOIN if _has_primary(report) else FindingKind.NO_FAILOVER
+    kind = _BY_SYMPTOM.get(definition_of(name).symptom)
+    if kind is FindingKind.NO_REJOIN and not _has_primary(report):
+        return FindingKind.NO_FAILOVER
+    if name == "outage" and check["verdict"] == "fail":
+        stated_s = experiment.failure.drill.checks.get("outage_s")
+        if experiment.failure.tolerated and (
+            _failed_over(report) or (stated_s and check["value"] > stated_s)
+        ):
+            return FindingKind.NEEDLESS_FAILOVER
+        if suspected is FindingKind.NO_FAILOVER:
+            return suspected
+    return kind
+
+
+def _node_roles(report: Document) -> list[tuple[str, str]]:
+    return [(seen["node"], seen["role"]) for seen in report["transitions"] if seen["source"] == "node"]
+
+
+def _has_primary(report: Document) -> bool:
+    """Whether a server was a primary when the nodes were last observed, or when they were read back."""
+    return "primary" in dict(_node_roles(report)).values() or report["replicas_equal"] is not None
+
+
+def _failed_over(report: Document) -> bool:
+    return len({node for node, role in _node_roles(report) if role == "primary"}) > 1
+
+
+def _lost_window_s(check: Document | None) -> float | None:
+    details = check["evidence"][0]["details"] if check and check["evidence"] else {}
+    return round(details["lost_until_s"] - details["lost_from_s"], 3) if "lost_from_s" in details else None
+
+
+def _loss_causes(check: Document) -> list[str]:
+    causes = (piece["details"].get("cause") for piece in check["evidence"])
+    return list(dict.fromkeys(cause for cause in causes if cause in CAUSES))
+
+
+def _sighting(kind: FindingKind, check: Document, report: Document, experiment: Experiment) -> Sighting:
+    cause = check.get("cause") or {}
+    losses = _loss_causes(check)
+    if kind is FindingKind.SLOW_RECOVERY and (waits := experiment.failure.needs_manual_recovery):
+        sentence = f"{waits[0].upper()}{waits[1:]}."
+    elif cause.get("rule"):
+        sentence = cause["sentence"]
+    else:
+        sentence = f"A write was lost because {CAUSES[losses[0]]}." if losses else ""
+    return Sighting(
+        _summary(kind, check, report, experiment),
+        sentence,
+        tuple(filter(None, [cause.get("rule"), *losses])),
+        cause.get("remedy") or "",
+        timeline_of(report, check),
+    )
+
+
+def _summary(kind: FindingKind, check: Document, report: Document, experiment: Experiment) -> str:
+    name, value, outage_s = check["name"], check["value"], report["outage_s"]
+    stopped = "" if outage_s is None else f", and writes stopped for {outage_s:.1f} s"
+    if kind is FindingKind.LOST_WRITES and value:
+        return (
+            f"{value:,} of {report['acked_writes']:,} committed writes {'was' if value == 1 else 'were'} lost"
+        )
+    if kind is FindingKind.TWO_WRITERS and value:
+        return f"Two nodes committed writes at the same time for {value:.1f} s"
+    if name == "leader_changes":
+        if kind is FindingKind.NO_FAILOVER:
+            return f"No standby took over until the fault was healed{stopped}"
+        return f"The cluster failed over although the primary was only briefly disturbed{stopped}"
+    if name == "outage":
+        if kind is FindingKind.NEEDLESS_FAILOVER:
+            return f"The primary gave up its role although it was healthy{stopped}"
+        ended = check["evidence"][0]["details"]["ended"]
+        stop = f"Writes stopped for {'' if ended else 'at least '}{value:.1f} s"
+        return f"{stop}; the limit is {experiment.outage_limit_s:g} s"
+    if kind is FindingKind.NO_REJOIN and check["evidence"]:
+        return "; ".join(piece["message"] for piece in check["evidence"][:3])
+    text: str = check["summary"].partition("\n")[0]
+    return text

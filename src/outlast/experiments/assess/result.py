@@ -1,0 +1,239 @@
+"""Turns the runs of an assessment into its findings, its table of RPO and RTO, and its verdict."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final, Literal
+
+from outlast.experiments.assess.cases import (
+    SEVERITY,
+    Confirmed,
+    FailureCase,
+    Proof,
+    Trial,
+    combination,
+    grouped,
+    settings_text,
+)
+from outlast.experiments.assess.outcome import RunOutcome
+from outlast.history.assessment import AssessedFinding, FindingKind, TestedFailure, TriedRemedy, UntestedItem
+from outlast.systems.registry import system
+
+Ended = Literal["complete", "budget", "interrupted"]
+
+_SUSPECTED: Final = {
+    FindingKind.LOST_WRITES: "Committed writes were lost in the simulation",
+    FindingKind.TWO_WRITERS: "Two nodes committed writes at the same time in the simulation",
+    FindingKind.NO_FAILOVER: "The cluster was left without a primary in the simulation",
+    FindingKind.NO_REJOIN: "A node did not rejoin in the simulation",
+    FindingKind.SLOW_RECOVERY: "Writes stopped for too long in the simulation",
+    FindingKind.NEEDLESS_FAILOVER: "The cluster failed over needlessly in the simulation",
+}
+
+
+def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> Literal["pass", "fail", "unknown"]:
+    """Return the verdict. is_partial: the assessment was interrupted, or an essential failure cannot be run here."""
+    if any(not finding.is_accepted for case in cases for finding in case.findings()):
+        return "fail"
+    essential = [case.first for case in cases if case.is_essential]
+    is_unexplained = any(outcome.has_other_failure for case in cases for outcome in case.first.outcomes)
+    is_covered = bool(essential) and all(trial.is_complete for trial in essential)
+    return "pass" if is_covered and not is_partial and not is_unexplained else "unknown"
+
+
+def findings_of(cases: Sequence[FailureCase], seed: int) -> tuple[AssessedFinding, ...]:
+    """Return the confirmed findings, the most severe first, and then one suspect of each kind that is not confirmed."""
+    confirmed = [_confirmed(group) for group in grouped(cases)]
+    known = {finding.kind for finding in confirmed if not finding.accepted}
+    suspects: dict[FindingKind, list[FailureCase]] = {}
+    for case in cases:
+        if (kind := case.first.suspected) and kind not in known and not case.first.showing(kind):
+            suspects.setdefault(kind, []).append(case)
+    suspected = [
+        _suspected(kind, suspects[kind], seed) for kind in sorted(suspects, key=SEVERITY.__getitem__)
+    ]
+    return (*confirmed, *suspected)
+
+
+def _replay(trial: Trial | None, seed: int) -> str:
+    return shlex.join(["outlast", "drill", trial.file, "--seed", str(seed)]) if trial and trial.file else ""
+
+
+def _confirmed(group: Sequence[Confirmed]) -> AssessedFinding:
+    lead = group[0]
+    trial, worst = lead.case.first, lead.worst
+    sighting, remedy = worst.found[lead.kind], _remedy(group)
+    return AssessedFinding(
+        kind=lead.kind,
+        status="confirmed",
+        summary=sighting.summary,
+        failure=trial.experiment.title,
+        other_failures=tuple(other.case.experiment.title for other in group[1:]),
+        drill_file=trial.file,
+        runs=len(trial.judging(lead.kind)),
+        failed=len(trial.showing(lead.kind)),
+        acked_lost=worst.acked_lost,
+        lost_window_s=worst.lost_window_s,
+        two_writers_s=worst.two_writers_s,
+        outage_s=worst.outage_s,
+        accepted=lead.is_accepted,
+        by_design=lead.kind is FindingKind.LOST_WRITES and worst.by_design,
+        cause=sighting.cause,
+        timeline=sighting.timeline,
+        replay=_replay(trial, worst.seed),
+        store=worst.store,
+        remedy=remedy,
+        no_remedy="" if remedy else _no_remedy(lead),
+    )
+
+
+def _remedy(group: Sequence[Confirmed]) -> TriedRemedy | None:
+    if (chosen := group[0].remedy()) is None:
+        return None
+    remedy, attempt = chosen
+    outcome, is_verified = attempt.outcome, attempt.proof is Proof.VERIFIED
+    result = attempt.result
+    if is_verified and len(group) > 1:
+        verified = sum(member.attempt(remedy.settings).proof is Proof.VERIFIED for member in group)
+        result += f". Verified with {verified} of these {len(group)} failures"
+    return TriedRemedy(
+        settings=dict(remedy.settings),
+        cost=remedy.cost,
+        verified=is_verified,
+        result=result,
+        acked_lost=outcome.acked_lost if outcome else None,
+        outage_s=outcome.outage_s if outcome else None,
+        replay=_replay(attempt.trial, outcome.seed) if outcome else "",
+        store=outcome.store if outcome else "",
+    )
+
+
+def _no_remedy(finding: Confirmed) -> str:
+    spec = finding.case.experiment.spec
+    tried = [
+        f"With {settings_text(remedy.settings)}: {finding.attempt(remedy.settings).result}."
+        for remedy in finding.candidates()
+    ]
+    advice = system(spec.system).advice(spec, finding.symptom)
+    if not tried:
+        return advice or finding.worst.found[finding.kind].advice or "No setting is known that prevents it."
+    return " ".join(filter(None, [*tried, advice]))
+
+
+def _suspected(kind: FindingKind, cases: Sequence[FailureCase], seed: int) -> AssessedFinding:
+    case = cases[0]
+    trial = case.first
+    return AssessedFinding(
+        kind=kind,
+        status="suspected",
+        summary=_SUSPECTED[kind],
+        failure=case.experiment.title,
+        other_failures=tuple(other.experiment.title for other in cases[1:]),
+        drill_file=trial.file,
+        runs=len(trial.judging(kind)),
+        failed=0,
+        timeline=case.suspicion.timeline if case.suspicion else (),
+        replay=_replay(trial, seed),
+        no_remedy="Remedies are tried only for confirmed findings.",
+    )
+
+
+def recommendation_of(cases: Sequence[FailureCase]) -> TriedRemedy | None:
+    """Return the verified remedies as one change. It is verified if it removed each of their findings in a real run."""
+    if (combined := combination(grouped(cases))) is None:
+        return None
+    remedy, findings = combined
+    attempts = [(finding, finding.attempt(remedy.settings)) for finding in findings]
+    proofs = [attempt.proof for _, attempt in attempts]
+    if Proof.FAILED in proofs:
+        finding, attempt = attempts[proofs.index(Proof.FAILED)]
+        result = f"Together they were not enough ({finding.case.experiment.title}): {attempt.result}"
+    elif Proof.OPEN in proofs:
+        result = "Each change was verified by itself. The assessment ended before all were run together"
+    else:
+        result = "With these changes together, none of the findings that they address occurred"
+    outcomes = [attempt.outcome for _, attempt in attempts if attempt.outcome]
+    return TriedRemedy(
+        settings=remedy.settings,
+        cost=remedy.cost,
+        verified=set(proofs) == {Proof.VERIFIED},
+        result=result,
+        acked_lost=max((run.acked_lost for run in outcomes if run.acked_lost is not None), default=None),
+        outage_s=max((run.outage_s for run in outcomes if run.outage_s is not None), default=None),
+    )
+
+
+def tested_of(cases: Sequence[FailureCase]) -> tuple[TestedFailure, ...]:
+    """Return the worst RPO and RTO that each failure showed on the user's cluster."""
+    return tuple(_tested(case, runs) for case in cases if (runs := _evidence(case)))
+
+
+def _evidence(case: FailureCase) -> list[RunOutcome]:
+    return [outcome for outcome in case.first.outcomes if outcome.is_evidence]
+
+
+def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
+    experiment, trial = case.experiment, case.first
+    worst = max(runs, key=lambda run: (run.acked_lost or 0, len(run.found)))
+    losses = trial.showing(FindingKind.LOST_WRITES)
+    # An outage that overload may have prolonged is shown only if there is no other.
+    timed = [run for run in runs if not run.gap] or runs
+    outage_s = max((run.outage_s for run in timed if run.outage_s is not None), default=None)
+    row = TestedFailure(
+        name=experiment.drill.name,
+        title=experiment.title,
+        origin=experiment.failure.origin,
+        acked=worst.acked,
+        acked_lost=worst.acked_lost,
+        lost_window_s=worst.lost_window_s,
+        two_writers_s=max((run.two_writers_s for run in runs if run.two_writers_s is not None), default=None),
+        outage_s=outage_s,
+        meets_rpo=all(map(case.accepts, losses)) if trial.judging(FindingKind.LOST_WRITES) else None,
+        meets_rto=None,
+        replay=_replay(trial, worst.seed),
+        store=worst.store,
+    )
+    rto_s = case.objectives.rto_s
+    if not trial.is_complete and not trial.judging(FindingKind.SLOW_RECOVERY):
+        return replace(row, note=f"the outage was not judged: {runs[-1].gap}")
+    if case.suspicion is not None:
+        return replace(row, note="the outage depends on the length of its faults")
+    is_late = rto_s is not None and outage_s is not None and outage_s > rto_s
+    if FindingKind.NO_FAILOVER in worst.found or FindingKind.TWO_WRITERS in worst.found:
+        note = "the outage ended only because Outlast healed the fault"
+    else:
+        note = experiment.failure.needs_manual_recovery
+    meets_rto = False if is_late else None if rto_s is None or outage_s is None or note else True
+    return replace(row, meets_rto=meets_rto, note=note)
+
+
+def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[UntestedItem]:
+    """Yield the failures that no real run has judged."""
+    no_time = "the assessment was interrupted" if ended == "interrupted" else "it did not fit into the budget"
+    unconfirmed = 0
+    for case in cases:
+        outcomes = case.first.outcomes
+        if _evidence(case):
+            continue
+        if outcomes:
+            yield UntestedItem(case.experiment.title, f"its run proves nothing: {outcomes[-1].gap}")
+        elif case.suspicion is None:
+            yield UntestedItem(case.experiment.title, no_time)
+        else:
+            unconfirmed += 1
+    if unconfirmed:
+        drills = "drill" if unconfirmed == 1 else "drills"
+        yield UntestedItem(f"{unconfirmed} {drills} that the simulation proposed", no_time)
+
+
+def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
+    """Yield a warning if an RPO has accepted a loss, because a drill's load is far lighter than production's."""
+    accepted = [finding for case in cases for finding in case.findings() if finding.is_accepted]
+    rates = [load.rate_per_s for one in accepted for load in one.case.experiment.drill.workloads()]
+    if rate := max(filter(None, rates), default=None):
+        yield (
+            f"The accepted loss was measured at about {rate:g} writes a second. "
+            "A heavier load, or a standby that lags, loses more."
+        )

@@ -1,0 +1,95 @@
+"""The simulation's part of an assessment: drills that it proposes, and what it could not cover."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from outlast.config import ClusterSpec
+from outlast.errors import OutlastError
+from outlast.experiments.assess.cases import Suspicion
+from outlast.experiments.assess.experiment import steps
+from outlast.experiments.assess.timeline import EVENTS_MAX
+from outlast.experiments.campaigns.executor import Executor
+from outlast.experiments.simulated.findings import HEADINGS
+from outlast.experiments.simulated.search import SearchLimits, SimulatedSearch
+from outlast.history.assessment import FindingKind, SimulationEffort, UntestedItem
+from outlast.systems.assessment import Failure
+from outlast.systems.registry import system
+
+WHAT: Final = "Overlapping faults in a simulation"
+SECONDS_MIN: Final = 4.0
+"""A shorter search would only start its processes."""
+OVERRUN: Final = 1.25
+"""A search that has not ended by itself after this multiple of its time is stopped."""
+PER_KIND_MAX: Final = 3
+"""Real runs take a minute each, so only the first suspects of a kind can ever be tried."""
+
+
+@dataclass(slots=True)
+class Proposals:
+    """What a simulation adds to an assessment."""
+
+    suspects: list[tuple[Failure, Suspicion]] = field(default_factory=list)
+    effort: SimulationEffort | None = None
+    warnings: list[str] = field(default_factory=list)
+    not_tested: list[UntestedItem] = field(default_factory=list)
+
+
+def obstacle(spec: ClusterSpec, seconds: float) -> str | None:
+    """Return why a cluster is not simulated in so many seconds, or None."""
+    too_short = "the budget leaves no time for it" if seconds < SECONDS_MIN else None
+    return system(spec.system).simulation_obstacle(spec) or too_short
+
+
+async def propose(
+    spec: ClusterSpec,
+    standard: Sequence[Failure],
+    executor: Executor,
+    seconds: float,
+    seed: int,
+) -> Proposals:
+    """Search for so many seconds, and return the suspects that no standard failure covers.
+
+    A simulation that fails is reported among the warnings. It never stops an assessment.
+    """
+    proposals = Proposals()
+    try:
+        search = SimulatedSearch(spec, executor, seed)
+    except OutlastError as error:
+        return Proposals(not_tested=[UntestedItem(WHAT, error.message)])
+    try:
+        async with asyncio.timeout(seconds * OVERRUN):
+            await search.run(SearchLimits(seconds=seconds))
+    except TimeoutError:
+        pass  # what it has found so far is still valid
+    except OutlastError as error:
+        proposals.not_tested.append(UntestedItem(WHAT, f"the simulation failed: {error.message}"))
+    found = search.result()
+    if found.scenarios:
+        proposals.effort = SimulationEffort(found.scenarios, round(found.seconds, 1))
+    elif not proposals.not_tested:
+        proposals.not_tested.append(UntestedItem(WHAT, f"no scenario ended within {seconds:.0f} s"))
+    proposals.warnings += found.warnings
+    if found.errors:
+        first = found.errors[0]
+        proposals.warnings.append(
+            f"The simulation itself failed in some scenarios, first with seed {first.seed}: {first.message}"
+        )
+    if found.scenarios and found.not_modelled:
+        what = "; ".join(found.not_modelled)
+        proposals.not_tested.append(UntestedItem(what, "the simulation does not model these"))
+    covered = [steps(failure.drill) for failure in standard]
+    kept: dict[FindingKind, int] = {}
+    for suspect in found.suspects:
+        if steps(suspect.drill) in covered or kept.get(suspect.kind, 0) >= PER_KIND_MAX:
+            continue
+        kept[suspect.kind] = kept.get(suspect.kind, 0) + 1
+        # Its title begins with what the simulation saw, which a real run has yet to show.
+        title = suspect.drill.title.removeprefix(f"{HEADINGS[suspect.kind]}: ")
+        drill = replace(suspect.drill, title=title, description="Proposed by a simulation.")
+        suspicion = Suspicion(suspect.kind, suspect.run.events[:EVENTS_MAX])
+        proposals.suspects.append((Failure(drill=drill, origin="simulation"), suspicion))
+    return proposals
