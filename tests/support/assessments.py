@@ -27,14 +27,14 @@ SYNC_DIFF = (
 WATCHDOG_DIFF = (
     "--- patroni.yml\n+++ patroni.yml\n@@ -9,2 +9,2 @@\n watchdog:\n-  mode: off\n+  mode: required\n"
 )
-STEP = "On a running cluster: patronictl -c patroni.yml edit-config --force --set synchronous_mode=true"
+COMMAND = "patronictl -c /etc/patroni/patroni.yml edit-config --force --set synchronous_mode=true"
 SYNC = TriedRemedy(
     settings={"sync": "on"},
     cost="Each commit waits for a standby.",
     verified=True,
     acked_lost=0,
     outage_s=22.14,
-    changes=(ConfigChange("patroni.yml", SYNC_DIFF, (STEP,)),),
+    changes=(ConfigChange("patroni.yml", SYNC_DIFF, (f"On a running cluster: {COMMAND}",)),),
     replay=f"outlast drill {STORE}/partition.yaml --set sync=on",
 )
 WATCHDOG = TriedRemedy(

@@ -9,9 +9,9 @@ from xml.etree import ElementTree as xml
 
 import pytest
 from assessments import (
+    COMMAND,
     LOSS,
     PARTITION,
-    STEP,
     SUSPECT,
     SWITCHOVER,
     SYNC,
@@ -21,9 +21,15 @@ from assessments import (
 )
 from rich.console import Console
 
-from outlast.history.assessment import Assessment, FindingKind, RecoveryObjectives, TimelineEvent
+from outlast.history.assessment import (
+    Assessment,
+    ConfigChange,
+    FindingKind,
+    RecoveryObjectives,
+    TimelineEvent,
+)
 from outlast.report.assessment import document, html, junit, print_assessment
-from outlast.report.assessment.diffs import diff_lines
+from outlast.report.assessment.changes import diff_lines, steps_of
 from outlast.report.assessment.summary import answer
 from outlast.report.assessment.timeline import draw_timeline
 
@@ -76,10 +82,10 @@ def test_the_text_follows_the_order_of_the_report() -> None:
 
 def test_only_commands_are_wider_than_the_terminal_and_diffs_stay_exact() -> None:
     printed = text(failing_assessment())
-    assert f"\n{SYNC_DIFF}" in printed and STEP in printed and LOSS.replay in printed
+    assert f"\n{SYNC_DIFF}" in printed and COMMAND in printed and LOSS.replay in printed
     for line in printed.splitlines():
         assert line == line.rstrip()
-        assert len(line) <= 80 or "outlast " in line or STEP in line
+        assert len(line) <= 80 or "outlast " in line or COMMAND in line
 
 
 def test_timelines_are_printed_only_on_request() -> None:
@@ -155,6 +161,36 @@ def test_the_json_has_plain_unrounded_values_and_findings_by_severity() -> None:
     assert {"settings": {"sync": "on"}, "cost": SYNC.cost, "verified": True}.items() <= loss["remedy"].items()
     assert without_remedy["remedy"] is None and document(UNTESTED)["simulated"] is None
     assert printed["tested"][-1]["outage_s"] == SWITCHOVER.outage_s
+
+
+def test_a_finding_stands_for_each_failure_that_led_to_it() -> None:
+    assessment = failing_assessment(findings=(replace(LOSS, other_failures=(SWITCHOVER.title,)),))
+    assert SWITCHOVER.title not in outcomes(assessment)
+    assert f"Also after {SWITCHOVER.title}" in text(assessment)
+    assert html(assessment).count('href="#finding-1"') == 2
+
+
+def test_a_note_on_several_downtimes_is_one_footnote() -> None:
+    noted = replace(SWITCHOVER, note="the fault was healed", meets_rto=None)
+    assessment = replace(PASSING, tested=(noted, noted))
+    assert text(assessment).count("1.6 s [a]") == 2
+    assert text(assessment).count(noted.note) == html(assessment).count(noted.note) == 1
+
+
+def test_the_same_edit_of_each_nodes_file_is_printed_once() -> None:
+    changes = tuple(ConfigChange(name, SYNC_DIFF.replace("patroni.yml", name)) for name in ("a", "b", "c"))
+    assessment = failing_assessment(findings=(LOSS,), recommendation=replace(SYNC, changes=changes))
+    assert text(assessment).count("+++ ") == 1 and "Change b and c like a." in text(assessment)
+    assert text(assessment, verbose=True).count("+++ ") == 3
+
+
+def test_a_step_is_split_into_prose_and_command() -> None:
+    steps = ("Set mode: required.", "Then: tool -s 'a: b'", "tool -s a: b")
+    assert steps_of([ConfigChange("", "", steps)] * 2) == [
+        ("Set mode: required.", ""),
+        ("Then:", "tool -s 'a: b'"),
+        ("", "tool -s a: b"),
+    ]
 
 
 def test_a_removed_sql_comment_is_not_taken_for_a_file_header() -> None:

@@ -46,7 +46,11 @@ def _finding_case(entry: FindingEntry) -> Element:
     if finding.status == "suspected":
         return _skipped("assess.findings", name, f"{entry.status}. {finding.summary}")
     lines = [finding.summary, ", ".join((entry.status, *entry.marks))]
-    details = {"cause": finding.cause, "no fix": finding.no_remedy}
+    details = {
+        "also after": "; ".join(finding.other_failures),
+        "cause": finding.cause,
+        "no fix": finding.no_remedy,
+    }
     if remedy := finding.remedy:
         details["fix"] = " ".join(assignments(remedy.settings))
         details["verified"] = f"{'yes' if remedy.verified else 'no'}. {rerun_result(remedy)}"

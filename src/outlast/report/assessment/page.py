@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from outlast.history.assessment import Assessment
 from outlast.report.assessment import recovery, summary, wording
-from outlast.report.assessment.diffs import diff_lines
+from outlast.report.assessment.changes import diff_lines, same_edits, steps_of
 from outlast.report.assessment.findings import finding_entries, rerun_result
 from outlast.report.assessment.timeline import draw_timeline
 
@@ -23,6 +23,7 @@ def html(assessment: Assessment) -> str:
         early_end=summary.early_end(assessment),
         started=summary.started_at(assessment),
         rows=recovery.recovery_rows(assessment),
+        footnotes=recovery.footnotes(assessment),
         rpo_objective=recovery.rpo_objective(assessment.objectives),
         rto_objective=recovery.rto_objective(assessment.objectives),
         scale_s=max([*outages_s, assessment.objectives.rto_s or 0]) or 1,
@@ -31,6 +32,8 @@ def html(assessment: Assessment) -> str:
         simulation_note=summary.simulation_note(assessment),
         wording=wording,
         diff_lines=diff_lines,
+        same_edits=same_edits,
+        steps_of=steps_of,
         draw_timeline=draw_timeline,
         rerun_result=rerun_result,
     )

@@ -22,6 +22,7 @@ class RecoveryRow:
     """One tested failure.
 
     Attributes:
+        footnote: The letter of the footnote on its downtime, or "".
         two_writers: How long two primaries accepted writes, or "" if they never did.
         findings: The numbers of the confirmed findings that this failure led to.
         failed: Whether it missed an objective, had two writers, or led to a finding that fails the assessment.
@@ -31,6 +32,7 @@ class RecoveryRow:
     title: str
     rpo: Measurement
     rto: Measurement
+    footnote: str
     two_writers: str
     findings: tuple[int, ...]
     failed: bool
@@ -39,12 +41,13 @@ class RecoveryRow:
 def recovery_rows(assessment: Assessment) -> list[RecoveryRow]:
     """Return a row for each tested failure, in the order of the assessment."""
     findings = by_severity(assessment.findings)
+    letters = footnotes(assessment)
     rows = []
     for failure in assessment.tested:
         own = {
             number: finding
             for number, finding in enumerate(findings, 1)
-            if finding.status == "confirmed" and finding.failure in (failure.title, failure.name)
+            if finding.status == "confirmed" and failure.title in (finding.failure, *finding.other_failures)
         }
         missed = False in (failure.meets_rpo, failure.meets_rto)
         outage = "not measured" if failure.outage_s is None else seconds(failure.outage_s)
@@ -54,12 +57,19 @@ def recovery_rows(assessment: Assessment) -> list[RecoveryRow]:
                 title=failure.title or failure.name,
                 rpo=Measurement(_loss(failure), failure.meets_rpo),
                 rto=Measurement(outage, failure.meets_rto),
+                footnote=letters.get(failure.note, ""),
                 two_writers=seconds(failure.two_writers_s) if failure.two_writers_s else "",
                 findings=tuple(own),
                 failed=missed or bool(failure.two_writers_s) or any(map(fails, own.values())),
             )
         )
     return rows
+
+
+def footnotes(assessment: Assessment) -> dict[str, str]:
+    """Return the letter of each distinct note on a downtime."""
+    notes = dict.fromkeys(failure.note for failure in assessment.tested if failure.note)
+    return {note: chr(ord("a") + place % 26) * (1 + place // 26) for place, note in enumerate(notes)}
 
 
 def _loss(failure: TestedFailure) -> str:

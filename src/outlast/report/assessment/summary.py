@@ -19,7 +19,7 @@ _WHAT_HAPPENED: Final = {
 }
 _ENDED_EARLY: Final = {
     "interrupted": "The assessment was interrupted. These are the results so far.",
-    "budget": "The time budget ran out. These are the results so far; a larger --budget tests the rest.",
+    "budget": "The time budget ran out. These are the results so far; a larger --budget tests more.",
 }
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 import textwrap
 from collections.abc import Sequence
+from itertools import accumulate
 from typing import Final
 
 from rich.console import Console
@@ -12,16 +13,24 @@ from rich.segment import Segment, Segments
 from rich.style import Style
 
 from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
-from outlast.report.assessment.diffs import diff_lines
+from outlast.report.assessment.changes import diff_lines, same_edits, steps_of
 from outlast.report.assessment.findings import FindingEntry, finding_entries, rerun_result
-from outlast.report.assessment.recovery import Measurement, recovery_rows, rpo_objective, rto_objective
+from outlast.report.assessment.recovery import (
+    Measurement,
+    footnotes,
+    recovery_rows,
+    rpo_objective,
+    rto_objective,
+)
 from outlast.report.assessment.summary import answer, early_end, simulation_note, untested_by_reason
-from outlast.report.assessment.wording import assignments, sentence
+from outlast.report.assessment.wording import assignments, listed, sentence
 from outlast.report.literal import literal
 
 WIDTH_MAX: Final = 100
 _TEXT_WIDTH_MIN: Final = 24
 _LABEL_WIDTH: Final = 11
+_LIST_CHARS_MAX: Final = 130
+_BULLET: Final = ("   - ", "dim")
 _VERDICT_STYLES: Final = {"pass": "bold green", "fail": "bold red", "unknown": "bold yellow"}
 _DIFF_STYLES: Final = {"file": "bold", "hunk": "cyan", "added": "green", "removed": "red", "context": ""}
 
@@ -102,7 +111,7 @@ def _recovery_table(out: _Lines, assessment: Assessment) -> None:
     ]
     for row in rows:
         title = row.title + (f" (two writers for {row.two_writers})" if row.two_writers else "")
-        table.append([(title, ""), _cell(row.rpo), _cell(row.rto)])
+        table.append([(title, ""), _cell(row.rpo), _cell(row.rto, row.footnote)])
     rpo_width, rto_width = (max(len(cells[column][0]) for cells in table) for column in (1, 2))
     titles = [_wrap(cells[0][0], out.width - rpo_width - rto_width - 6) or [""] for cells in table]
     title_width = max(len(line) for title in titles for line in title) + 2
@@ -111,12 +120,15 @@ def _recovery_table(out: _Lines, assessment: Assessment) -> None:
         out.line((first.ljust(title_width), style), (rpo[0].ljust(rpo_width + 2), rpo[1]), rto)
         for line in rest:
             out.line((f"  {line}", style))
+    for note, letter in footnotes(assessment).items():
+        out.prose(sentence(note), "dim", (f"[{letter}] ", "dim"))
 
 
-def _cell(measured: Measurement) -> Span:
+def _cell(measured: Measurement, footnote: str = "") -> Span:
+    text = measured.text + (f" [{footnote}]" if footnote else "")
     if measured.met is False:
-        return f"{measured.text} MISSED", "red"
-    return measured.text, "green" if measured.met else ""
+        return f"{text} MISSED", "red"
+    return text, "green" if measured.met else ""
 
 
 def _finding(out: _Lines, entry: FindingEntry, verbose: bool) -> None:
@@ -129,6 +141,7 @@ def _finding(out: _Lines, entry: FindingEntry, verbose: bool) -> None:
     out.prose(sentence(finding.summary), lead=("   ", ""))
     if finding.failure.lower() not in finding.summary.lower():
         out.field("Failure", finding.failure)
+    out.field("Also after", _several(finding.other_failures, verbose))
     if entry.fails or verbose:
         out.field("Cause", sentence(finding.cause))
     if verbose:
@@ -159,7 +172,7 @@ def _fix(out: _Lines, entry: FindingEntry, remedy: TriedRemedy, verbose: bool) -
     if is_first and not entry.is_recommendation:
         out.field("Cost", sentence(remedy.cost))
         if verbose or (remedy.verified and not entry.is_recommended):
-            _changes(out, remedy.changes)
+            _changes(out, remedy.changes, verbose)
     if verbose:
         out.command("Rerun", remedy.replay)
 
@@ -176,15 +189,31 @@ def _recommendation(out: _Lines, remedy: TriedRemedy, verbose: bool) -> None:
     out.field("Cost", sentence(remedy.cost))
     if verbose:
         out.command("Rerun", remedy.replay)
-    _changes(out, remedy.changes)
+    _changes(out, remedy.changes, verbose)
 
 
-def _changes(out: _Lines, changes: Sequence[ConfigChange]) -> None:
-    for change in changes:
-        for kind, line in diff_lines(change.diff):
-            out.line((line, _DIFF_STYLES[kind]))
-    for step in dict.fromkeys(step for change in changes for step in change.steps):
-        out.line(("   - ", "dim"), (step, ""))
+def _changes(out: _Lines, changes: Sequence[ConfigChange], verbose: bool) -> None:
+    groups = same_edits(changes)
+    for group in groups:
+        for change in group if verbose else group[:1]:
+            for kind, line in diff_lines(change.diff):
+                out.line((line, _DIFF_STYLES[kind]))
+    for first, *others in () if verbose else groups:
+        if others:
+            files = listed([change.file for change in others])
+            out.prose(f"Change {files} like {first.file}.", lead=_BULLET)
+    for text, command in steps_of(changes):
+        out.prose(text, lead=_BULLET)
+        if command:
+            out.line(("     ", "") if text else _BULLET, (command, ""))
+
+
+def _several(items: Sequence[str], verbose: bool) -> str:
+    """Return a list as one text. Unless verbose, what does not fit into about two lines is only counted."""
+    lengths = accumulate(len(item) + 2 for item in items)
+    shown = len(items) if verbose else max(1, sum(length <= _LIST_CHARS_MAX for length in lengths))
+    more = [f"and {len(items) - shown} more"] if len(items) > shown else []
+    return "; ".join([*items[:shown], *more])
 
 
 def _limits(out: _Lines, assessment: Assessment, verbose: bool) -> None:
@@ -195,4 +224,4 @@ def _limits(out: _Lines, assessment: Assessment, verbose: bool) -> None:
     if assessment.not_tested:
         out.heading("Not tested")
     for reason, items in untested_by_reason(assessment).items():
-        out.prose(sentence(f"{'; '.join(items)}: {reason}"), lead=("   - ", "dim"))
+        out.prose(sentence(f"{_several(items, verbose)}: {reason}"), lead=_BULLET)

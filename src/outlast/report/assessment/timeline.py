@@ -46,8 +46,10 @@ def draw_timeline(events: Sequence[TimelineEvent]) -> DrawnTimeline | None:
 
     lanes: dict[str, list[TimelineMarker]] = {}
     for number, event in enumerate(ordered, 1):
-        lane, left = lanes.setdefault(event.node or "cluster", []), percent(event.at_s)
-        taken = {marker.row for marker in lane if left - marker.left < _MARKER_PERCENT}
-        lane.append(TimelineMarker(number, left, min(set(range(len(taken) + 1)) - taken)))
+        left = percent(event.at_s)
+        for node in (event.node or "cluster").split(", "):
+            lane = lanes.setdefault(node, [])
+            taken = {marker.row for marker in lane if left - marker.left < _MARKER_PERCENT}
+            lane.append(TimelineMarker(number, left, min(set(range(len(taken) + 1)) - taken)))
     ticks = [(percent(at_s), at_s) for at_s in range(start_s, end_s + 1, step_s)]
     return DrawnTimeline(ordered, dict(sorted(lanes.items())), ticks)

@@ -1,0 +1,50 @@
+"""Prepares the diffs and steps of a fix, so that the terminal and the page show them alike."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final, Literal
+
+from outlast.history.assessment import ConfigChange
+
+DiffLineKind = Literal["file", "hunk", "added", "removed", "context"]
+
+_KINDS: Final[dict[str, DiffLineKind]] = {"@": "hunk", "+": "added", "-": "removed"}
+_INTRODUCED_COMMAND: Final = re.compile(r"([A-Z][^'\"]*?:) (.+)", re.DOTALL)
+
+
+def diff_lines(diff: str) -> list[tuple[DiffLineKind, str]]:
+    """Return each line of one file's diff with its kind."""
+    lines: list[tuple[DiffLineKind, str]] = []
+    in_header = True
+    for line in diff.removesuffix("\n").split("\n") if diff else ():
+        in_header = in_header and line.startswith(("--- ", "+++ "))
+        lines.append(("file" if in_header else _KINDS.get(line[:1], "context"), line.removesuffix("\r")))
+    return lines
+
+
+def same_edits(changes: Sequence[ConfigChange]) -> list[list[ConfigChange]]:
+    """Return the diffs in groups that add and remove the same lines, as those of each node's file do."""
+    groups: dict[tuple[str, ...], list[ConfigChange]] = {}
+    for change in changes:
+        if change.diff:
+            edit = tuple(line for kind, line in diff_lines(change.diff) if kind in ("added", "removed"))
+            groups.setdefault(edit, []).append(change)
+    return list(groups.values())
+
+
+def steps_of(changes: Sequence[ConfigChange]) -> list[tuple[str, str]]:
+    """Return each distinct step as its prose and its command, either of which may be empty.
+
+    A step that ends with a full stop is prose. Any other is a command, which a sentence and a colon may introduce.
+    """
+    steps = []
+    for step in dict.fromkeys(step for change in changes for step in change.steps):
+        if step.endswith("."):
+            steps.append((step, ""))
+        elif introduced := _INTRODUCED_COMMAND.fullmatch(step):
+            steps.append((introduced[1], introduced[2]))
+        else:
+            steps.append(("", step))
+    return steps
