@@ -70,7 +70,7 @@ def findings(space: ScenarioSpace, scenario: RandomScenario, run: SimulatedRun) 
     windows = _excused_windows(space, scenario)
     is_late = run.outage_s > _longest_s(windows) + MARGIN_S
     outlasts_excuse = any(
-        not any(start <= step.end_s <= end for start, end in windows) for step in scenario.steps
+        not any(start <= step.at_s and step.end_s <= end for start, end in windows) for step in scenario.steps
     )
     is_stuck = not run.has_primary or (is_late and (outlasts_excuse or run.leaderless_s > space.failover_s))
     shown = {

@@ -156,10 +156,16 @@ class ScenarioSpace:
         return tuple(named)
 
     def _draw_step(self, rng: random.Random, earlier: Sequence[ScenarioStep]) -> ScenarioStep:
-        targets = rng.choice(self.choices)
-        # Little happens to a cluster until its primary is hit, so that is favoured until it has been.
         is_hit = any(self.role(step) == PRIMARY for step in earlier)
-        weights = [4 if not is_hit and self.role(step) == PRIMARY else 1 for step in targets]
+        # Most actions need a primary, so the few scenarios that still have one get more of them.
+        is_degraded = bool(earlier) and all(self.role(step) == STANDBY for step in earlier)
+        odds = [4 if is_degraded and steps[0].lasts_s is None else 1 for steps in self.choices]
+        targets = rng.choices(self.choices, odds)[0]
+        # Little happens to a cluster until its primary is hit, so that is favoured until it has been.
+        weights = [
+            3 if not is_hit and self.role(step) == PRIMARY and "to" not in step.params else 1
+            for step in targets
+        ]
         step = rng.choices(targets, weights)[0]
         at_s = earlier[-1].at_s + self._draw_gap_s(rng) if earlier else FIRST_S
         low, high = rng.choice(((0.04, 0.4), (0.4, 1.1), (1.1, 1.5), (1.1, 1.5), (1.5, 2.0)))
