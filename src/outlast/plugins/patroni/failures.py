@@ -83,6 +83,9 @@ class PatroniFailures(FailureCatalog):
     def _manager_lost(self, fault: str, name: str, verb: str) -> Failure:
         # The key expires within ttl. The election and the promotion leave a few seconds to write to both nodes.
         away_s = self.timing.ttl + 10
+        if self.mode.waits and not self.spec.watchdog and self.route is None:
+            # No write is lost, but libpq keeps choosing the old primary. That outage shows only once it is too long.
+            away_s = self.timing.ttl + self.failover_s + 5
         return self.replaced(
             name,
             f"Patroni {verb} on the primary while PostgreSQL keeps running",

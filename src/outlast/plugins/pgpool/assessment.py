@@ -55,7 +55,6 @@ class PgpoolFailures(FailureCatalog):
                 "watchdog-leader-power-off",
                 "The Pgpool-II that holds the virtual address loses power",
                 step("host_power_off", WATCHDOG_LEADER, moved_s),
-                outage_s=moved_s - 2,
             )
 
     def pitfalls(self) -> Iterator[Failure]:
@@ -103,12 +102,16 @@ class PgpoolRemedies(RemedyCatalog):
         yield from super().for_no_failover()
 
     def for_slow_recovery(self) -> Iterator[Remedy]:
-        """First yield what ends a stalled failover."""
+        """First yield what ends a stalled failover, and what keeps the new primary's standby able to follow it."""
+        if any(entry.params.get("peers") for entry in self.faults()):
+            yield from self.fences()
         yield from self._no_replication_check()
         yield from super().for_slow_recovery()
 
     def for_no_rejoin(self) -> Iterator[Remedy]:
-        """Also yield that Pgpool-II attaches a standby by itself."""
+        """Also yield the lease, without which a standby can get ahead of the new primary, and auto_failback."""
+        if self.is_caused_by("timeline-forked"):
+            yield from self.fences()
         if self.is_caused_by("standby-detached"):
             yield Remedy(
                 {"pgpool.auto_failback": True},
@@ -129,14 +132,15 @@ class PgpoolRemedies(RemedyCatalog):
 
     def faster_failover(self) -> Iterator[Remedy]:
         """Yield a health check, or a heartbeat between the Pgpool-II, that gives up within the RTO."""
-        if (target_s := self.target_s()) is None:
-            return
+        target_s = self.target_s()
         if self.hits("host_power_off", WATCHDOG_LEADER):
-            dead_s = max(4, int(target_s) - 15)
+            dead_s = max(4, int(target_s or settings.outage_model(self.spec).outage_s) - 15)
             yield Remedy(
                 {"pgpool.wd_heartbeat_keepalive": 1, "pgpool.wd_heartbeat_deadtime": dead_s},
                 f"A Pgpool-II that is silent for {dead_s} s loses the virtual address.",
             )
+            return
+        if target_s is None:
             return
         now = settings.pace(self.spec)
         available_s = target_s - settings.MARGIN_S - settings.lease_s(self.spec)

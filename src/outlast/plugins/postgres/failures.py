@@ -119,8 +119,7 @@ class FailureCatalog:
                 self.survived(
                     "reader-blocks-commits",
                     "A query blocks replay on the standby that commits wait for",
-                    step("recovery_conflict", "sync-standby", 12),
-                    outage_s=6,
+                    step("recovery_conflict", "sync-standby", min(delay_s, self.failover_s) + 3),
                 )
             )
         if delay_s > self.failover_s and len(self.standbys) == 1:
@@ -287,7 +286,7 @@ class FailureCatalog:
     def survived(
         self, name: str, title: str, *steps: Step, pinned: bool = False, outage_s: float | None = None
     ) -> Failure:
-        """Return a failure that the primary should survive, with at most outage_s of downtime if that is given."""
+        """Return a failure that the primary should survive. An outage above outage_s means that it stepped down."""
         checks: Step = {"leader_changes": 0} | ({} if outage_s is None else {"outage_s": outage_s})
         failure = self.failure(name, title, list(steps), self._end_s(steps) + WATCH_S, checks, pinned=pinned)
         return replace(failure, tolerated=True)

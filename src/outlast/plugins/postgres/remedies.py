@@ -21,6 +21,8 @@ from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, Haprox
 from outlast.systems.assessment import Remedy, Symptom
 
 STANDBY_TARGETS: Final = ("sync-standby", "one-standby")
+UNFENCED: Final = ("not-fenced", "fenced-too-late", "manager-down-without-watchdog")
+"""The causes that mean that an old primary kept running."""
 
 
 def with_settings(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
@@ -84,7 +86,7 @@ class RemedyCatalog:
             return (
                 "Treat PostgreSQL's warning about a cancelled wait as an unknown outcome in the application."
             )
-        if kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS):
+        if kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS) or self.is_caused_by(*UNFENCED):
             return (
                 "Fence the old primary before a standby is promoted: power its host off, or move the address "
                 "that all clients use."
@@ -106,7 +108,7 @@ class RemedyCatalog:
         durable = list(self.durability())
         if durable:
             yield together(*durable)
-        if self.symptom.two_writers_s or self.hits("net_") or self.is_caused_by("not-fenced"):
+        if self.symptom.two_writers_s or self.hits("net_") or self.is_caused_by(*UNFENCED):
             for fence in self.fences():
                 yield together(*durable, fence)
         if self.mode.is_synchronous and not self.mode.is_strict:
@@ -147,6 +149,8 @@ class RemedyCatalog:
 
     def for_slow_recovery(self) -> Iterator[Remedy]:
         """Yield what shortens the outage: in the route if that was slow, else in the manager."""
+        if self.is_caused_by(*UNFENCED):  # clients stayed on the old primary, however fast the failover was
+            yield from self.fences()
         yield from self.unblocked_replay()
         route = list(self.faster_route())
         if route and self.is_caused_by("proxy-", "pooler-"):
