@@ -32,6 +32,7 @@ nav:
       - tutorial/your-cluster.md
       - tutorial/your-ci.md
   - How to:
+      - assess.md
       - drills.md
       - testing-your-application.md
       - drivers.md
