@@ -67,6 +67,7 @@ class Plugin:
     programs: Listing = field(default_factory=dict)
     exporter_probes: Listing = field(default_factory=dict)
     dashboards: Listing = field(default_factory=dict)
+    editors: Listing = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         for kind in fields(self):

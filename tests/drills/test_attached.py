@@ -17,14 +17,18 @@ from waiting import until_async
 from outlast.clusters import lookup
 from outlast.clusters.cluster_checks import examine
 from outlast.clusters.diagnosis import is_well
+from outlast.config import to_document
 from outlast.errors import ClusterError, UnavailableError
+from outlast.history.assessment import ConfigChange
 from outlast.history.store import load_run
 from outlast.pace import scaled
 from outlast.plugins.attached.attachment import attach, detach
 from outlast.plugins.attached.discovery import discover
 from outlast.plugins.attached.guarded import AttachedCluster
 from outlast.plugins.attached.session import prepare_load
-from outlast.plugins.patroni.settings import REST_PORT, REST_USER
+from outlast.plugins.patroni.attachment import PatroniManager
+from outlast.plugins.patroni.settings import REST_PORT, REST_USER, timing
+from outlast.plugins.postgres.assessed import read_subject
 from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.systems.base import Cluster, HasLeaderRecord, Switchable
 from outlast.systems.safety import in_use
@@ -201,3 +205,41 @@ async def test_a_run_stops_at_its_limits(
     done = outlast("load", "append", "--duration", "1m")
     assert done.code == code and words in done.err, done
     assert await left_behind(cluster) == []
+
+
+async def test_an_assessment_copies_the_live_configuration_and_changes_nothing(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    stranger = await attached(cluster, tmp_path, monkeypatch)
+    patroni = PatroniManager(stranger.attached.access.apis)
+
+    async def state() -> object:
+        files = {path: path.read_bytes() for path in stranger.lab.folder.iterdir() if path.is_file()}
+        next_transaction = await sql(cluster, "SELECT txid_snapshot_xmax(txid_current_snapshot())")
+        return files, next_transaction, (await patroni.ask("/config")).body, await stranger.primary()
+
+    before = await state()
+    subject = await read_subject(["theirs"])
+    spec = subject.spec
+    assert (spec.system, spec.sync, spec.primary().name) == ("patroni", "on", await stranger.primary())
+    assert {node.name for node in spec.nodes} == {node.name for node in cluster.spec.nodes}
+    assert timing(spec) == timing(cluster.spec) and not spec.watchdog
+    assert [(spec.version,)] == await sql(
+        cluster, "SELECT current_setting('server_version_num')::int / 10000"
+    )
+    assert any("--set watchdog=on" in warning for warning in subject.warnings)
+    assert subject.changes({"patroni.ttl": 40}) == (
+        ConfigChange("", "", ("patronictl edit-config -s ttl=40",)),
+    )
+
+    node_file = tmp_path / "patroni.yml"
+    node_file.write_text(
+        "scope: shop\nname: db1\netcd3: {hosts: [192.0.2.1, 192.0.2.2, 192.0.2.3]}\nwatchdog: {mode: required}\n"
+        "bootstrap: {dcs: {ttl: 90}, pg_hba: [host all all 192.0.2.0/24 md5]}\n"
+        "postgresql: {connect_address: '192.0.2.7:5432'}\n"
+    )
+    filled = await read_subject(["theirs", str(node_file)])
+    assert filled.spec == replace(spec, watchdog=True, dcs=filled.spec.dcs) and len(filled.spec.dcs) == 3
+    assert not any("watchdog" in warning for warning in filled.warnings)
+    assert "192.0.2" not in f"{to_document(filled.spec)} {filled.warnings}"
+    assert await state() == before

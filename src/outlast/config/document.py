@@ -21,6 +21,7 @@ from outlast.config.formats.base import DEPTH_MAX, TOO_LARGE, TOO_MANY, Lines, P
 from outlast.config.formats.base import VALUES_MAX as VALUES_MAX
 from outlast.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
 from outlast.config.formats.text import NOT_UTF8, UNDECODED, decode
+from outlast.config.snapshot import ACTIVE_SNAPSHOT
 from outlast.errors import ConfigError
 from outlast.text_encoding import SAVE_AS_UTF8
 
@@ -163,8 +164,10 @@ def parse_value(text: str, *, place: str) -> JsonValue:
 
 def read_text(path: FilePath) -> str:
     """Return the text of a small file. Raises ConfigError if it is unreadable, too large or not text."""
-    file = str(path)
+    file, snapshot = str(path), ACTIVE_SNAPSHOT.get()
     try:
+        if snapshot is not None and (known := snapshot.content(file)) is not None:
+            return decode(known, file=file)
         if not stat.S_ISREG(path.stat().st_mode):  # a FIFO would block, a device may never end
             kind = "a directory" if path.is_dir() else "not a regular file"
             raise ConfigError(f"is {kind}", file=file, hint="name a text file")
@@ -175,6 +178,8 @@ def read_text(path: FilePath) -> str:
         raise ConfigError(f"cannot be read: {reason}", file=repr(file) if "\0" in file else file) from error
     if len(content) > BYTES_MAX:
         raise ConfigError(f"is larger than {BYTES_MAX // 1024} KiB", file=file)
+    if snapshot is not None:
+        snapshot.add(file, content)
     return decode(content, file=file)
 
 

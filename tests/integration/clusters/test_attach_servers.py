@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -10,7 +11,11 @@ import pytest
 from plain_servers import PlainServers, plain_servers
 from program import outlast, outlast_in_process
 
+from outlast.config import to_document
 from outlast.plugins.attached.attachment import read_file
+from outlast.plugins.attached.local_copy import PARAMETERS
+from outlast.plugins.postgres.assessed import read_subject
+from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.foreign_cluster import as_view, look
 from outlast.plugins.postgres.servers.timeline_marks import TIMELINE_TABLE, with_marked_timeline
 from outlast.plugins.postgres.servers.views import ServerView
@@ -199,3 +204,16 @@ def test_detach_takes_what_attach_takes(servers: PlainServers, source: str) -> N
     assert "different labs" in outlast_in_process("detach", source, "--lab", "other").err
     assert outlast_in_process("detach", source, "--json").json["lab"] == "shop"
     assert "there is no lab shop" in outlast_in_process("detach", source).err
+
+
+def test_an_assessment_copies_the_servers_settings_but_no_command_or_address(servers: PlainServers) -> None:
+    servers.wait_for("any 1 (*)")
+    attach(servers.dsn())
+    by_lab, by_file = (asyncio.run(read_subject([source], nodes=3)) for source in ("shop", str(FILE)))
+    spec = by_lab.spec
+    assert spec == by_file.spec and (spec.system, spec.sync, len(spec.nodes)) == ("streaming", "quorum", 3)
+    parameters = POSTGRESQL.of(spec).parameters
+    assert [(parameters["wal_sender_timeout"],)] == servers.sql("SHOW wal_sender_timeout")
+    assert parameters.keys() <= {*PARAMETERS, "synchronous_commit"}
+    assert any("its servers show no manager; --system" in warning for warning in by_lab.warnings)
+    assert "127.0.0.1" not in f"{to_document(spec)} {by_lab.warnings}"

@@ -33,7 +33,7 @@ class Importer(Protocol):
 
 @runtime_checkable
 class ReadsNodes(Protocol):
-    """Deprecated, and not called: a plugin's ``containers`` read the files that a container mounts."""
+    """An importer that a Compose project's reader asks for the configuration which one container gets."""
 
     def read_node(self, document: Document, file: str, draft: Any, node: Any) -> None:
         """Like ``read``. node: the draft's node that the document belongs to, or None if that is not known."""

@@ -14,6 +14,8 @@ from outlast.registry import Registry
 
 if TYPE_CHECKING:
     from outlast.plugins.attached.identity import ServerIdentity
+    from outlast.plugins.attached.live_configuration import LiveConfiguration
+    from outlast.plugins.attached.spec import AttachedSpec
     from outlast.plugins.attached.sync_mode import SyncPolicy
     from outlast.plugins.postgres.servers.views import Connection
 
@@ -169,6 +171,14 @@ class ManagerAttachment:
 
     async def ask_server(self, connection: Connection, dsn: str, found: Discovered) -> None:
         """Add the nodes that the other end of a connection lists. A psycopg.Error means that it lists none."""
+
+    async def read_configuration(
+        self, attached: AttachedSpec, primary: Connection, live: LiveConfiguration
+    ) -> None:
+        """Fill in what a lab needs to behave like the cluster. Raises OSError or psycopg.Error.
+
+        If the cluster's file names no manager, this is also asked of those that it cannot name, which then check first.
+        """
 
 
 class SwitchoverAttachment(ManagerAttachment, ABC):

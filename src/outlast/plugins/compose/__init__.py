@@ -4,4 +4,5 @@ from outlast.registry import Plugin
 
 PLUGIN = Plugin(
     importers={"compose": ".importer.compose:ComposeImporter"},
+    editors={"compose": ".editing:ComposeEditor"},
 )

@@ -21,4 +21,12 @@ PLUGIN = Plugin(
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",
     exporter_probes={"patroni": ".exporter:PROBES"},
+    editors={
+        "patroni": ".editing.files:PatroniEditor",
+        "patronictl": ".editing.files:ShowConfigEditor",
+        "patroni-in-compose": ".editing.embedded:EmbeddedEditor",
+        "operator": ".editing.operators:OperatorEditor",
+        "autobase": ".editing.ansible:AutobaseEditor",
+        "pigsty": ".editing.ansible:PigstyEditor",
+    },
 )

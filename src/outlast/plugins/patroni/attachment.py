@@ -16,6 +16,7 @@ from outlast.errors import ClusterError
 from outlast.pace import scaled
 from outlast.plugins.attached.api_tls import CERT_OPTION, ApiTls
 from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
+from outlast.plugins.attached.live_configuration import LiveConfiguration
 from outlast.plugins.attached.managers import (
     LOOK_TIMEOUT_S,
     MOVE_TIMEOUT_S,
@@ -27,11 +28,12 @@ from outlast.plugins.attached.managers import (
     SwitchoverAttachment,
     WantedLeader,
 )
-from outlast.plugins.attached.spec import as_name
+from outlast.plugins.attached.spec import AttachedSpec, as_name
 from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.patroni.https import HTTPS, explain, is_tls_failure, tls_context
 from outlast.plugins.patroni.rest import REST_PORT, MoveRefusedError, PatroniApi
 from outlast.plugins.patroni.section import PATRONI
+from outlast.plugins.postgres.servers.views import Connection
 from outlast.systems import http
 
 SAID_CHARS_MAX: Final = 200
@@ -103,6 +105,19 @@ class PatroniAttachment(SwitchoverAttachment):
             if isinstance(cause, ConnectionRefusedError):
                 raise
             await self.ask(f"http://{place}", found)
+
+    async def read_configuration(
+        self, attached: AttachedSpec, primary: Connection, live: LiveConfiguration
+    ) -> None:
+        """Read the dynamic configuration and the members' tags."""
+        from outlast.plugins.patroni.live_configuration import take_answers  # here: only assess needs it
+
+        manager = self.manager(attached.access)
+        config, cluster = await manager.ask("/config"), await manager.ask("/cluster")
+        if not isinstance(config.body, Mapping):
+            raise ConnectionError("Patroni's answer to GET /config is not a JSON object")
+        live.system, live.sync = self.name, _sync_policy(config)
+        take_answers(config.body, members(cluster), live)
 
     def missing(self, access: ManagerAccess) -> str | None:
         """It needs one node's API, and certificates need HTTPS."""

@@ -16,4 +16,5 @@ PLUGIN = Plugin(
     programs={"pg_autoctl": MachineProgram("pg-auto-failover-cli", "the system pg_auto_failover", rank=40)},
     exporter_probes={"pg_auto_failover": ".exporter:PROBES"},
     dashboards={"pg-auto-failover": ".dashboard:BOARD"},
+    editors={"pg_auto_failover": ".editing:AutoctlEditor"},
 )

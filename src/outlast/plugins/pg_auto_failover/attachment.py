@@ -16,6 +16,7 @@ from outlast.config.cluster import ClusterSpec
 from outlast.errors import ClusterError
 from outlast.pace import scaled
 from outlast.plugins.attached.identity import ServerIdentity, WrongTargetError
+from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
 from outlast.plugins.attached.managers import (
     LOOK_TIMEOUT_S,
     URL,
@@ -27,7 +28,7 @@ from outlast.plugins.attached.managers import (
     WantedLeader,
 )
 from outlast.plugins.attached.scopes import matching_scopes, scopes_of
-from outlast.plugins.attached.spec import as_name
+from outlast.plugins.attached.spec import AttachedSpec, as_name
 from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.pg_auto_failover.monitor import WRITES, Monitor
 from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
@@ -47,6 +48,10 @@ SELECT f.number_sync_standbys,
        (SELECT count(*) FROM pgautofailover.node n WHERE n.formationid = f.formationid AND n.groupid = %s
         AND n.replicationquorum AND n.goalstate::text <> ALL(%s) AND n.goalstate <> 'dropped')
 FROM pgautofailover.formation f WHERE f.formationid = %s
+"""
+_ROLES: Final = b"""
+SELECT nodename, candidatepriority, replicationquorum FROM pgautofailover.node
+WHERE formationid || '/' || groupid = %s AND goalstate <> 'dropped' ORDER BY nodeid
 """
 _SETTINGS: Final = b"""
 SELECT split_part(name, '.', 2), setting FROM pg_settings WHERE name LIKE 'pgautofailover.%'
@@ -81,6 +86,25 @@ class MonitorAttachment(SwitchoverAttachment):
         found.manager, found.monitor, found.name = self.name, source, found.name or "pg-auto-failover"
         spec = PG_AUTO_FAILOVER.replace(ClusterSpec(system="pg_auto_failover"), pace)
         found.outage_s = outage_model(spec).outage_s
+
+    async def read_configuration(
+        self, attached: AttachedSpec, primary: Connection, live: LiveConfiguration
+    ) -> None:
+        """Read the monitor's timeouts, the synchronous mode, and each node's priority and vote."""
+        monitor = self.manager(attached.access)
+        live.system, live.sync = self.name, await monitor.sync_policy()
+        live.settings |= {(self.name, name): value for name, value in (await monitor.timeouts()).items()}
+        for name, priority, votes in await monitor.roles():
+            is_excluded = not votes and live.sync.mode != "off"
+            live.nodes[as_name(name)] = LiveNode(priority, is_read_only=is_excluded and not priority)
+            if is_excluded and priority:
+                live.warnings.append(
+                    f"{as_name(name)} has replication-quorum false, but in the lab it has a vote"
+                )
+        key = f"{self.name}.network_partition_timeout"
+        live.unseen[self.name, "network_partition_timeout"] = (
+            f"the keepers' timeouts are in each node's own file, so the lab has the defaults; --set {key}=N sets one"
+        )
 
     def missing(self, access: ManagerAccess) -> str | None:
         """It needs the monitor."""
@@ -194,6 +218,12 @@ class OutsideMonitor(Monitor):
             )
             for name, host, port, goal, scope, system_id, number in rows
         ]
+
+    async def roles(self) -> list[tuple[str, int, bool]]:
+        """Return the name, candidate priority and vote of each attached node. Raises as ``members`` does."""
+        scope = (await self.leadership()).scope
+        async with await self._connect(scaled(LOOK_TIMEOUT_S)) as connection:
+            return await (await connection.execute(_ROLES, (scope,))).fetchall()
 
     async def timeouts(self) -> dict[str, int]:
         """Return the monitor's own settings. Raises as ``members`` does."""

@@ -19,4 +19,5 @@ PLUGIN = Plugin(
     programs={"pgpool": MachineProgram("pgpool2", "the system pgpool", rank=20)},
     exporter_probes={"pgpool": ".exporter:PROBES"},
     dashboards={"pgpool": ".dashboard:BOARD"},
+    editors={"pgpool": ".editing:PgpoolEditor"},
 )

@@ -87,4 +87,8 @@ PLUGIN = Plugin(
         "pgbouncer": MachineProgram("pgbouncer", "routes through PgBouncer", rank=10),
         "pgbackrest": MachineProgram("pgbackrest", "backups", rank=30),
     },
+    editors={
+        "postgresql": ".editing.postgresql_conf:PostgresqlEditor",
+        "haproxy": ".editing.haproxy:HaproxyEditor",
+    },
 )

@@ -13,4 +13,5 @@ PLUGIN = Plugin(
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
     programs={"repmgr": MachineProgram("repmgr", "the system repmgr", rank=40)},
+    editors={"repmgr": ".editing:RepmgrEditor", "bitnami-repmgr": ".editing:BitnamiRepmgrEditor"},
 )

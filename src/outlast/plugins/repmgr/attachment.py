@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
+import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
+from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
 from outlast.plugins.attached.managers import Discovered, ListedMember, ManagerAttachment
+from outlast.plugins.attached.spec import AttachedSpec, as_name
 from outlast.plugins.postgres.servers.sighting import LOOK_TIMEOUT_S
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
@@ -14,6 +17,11 @@ _HAS_REPMGR: Final = "SELECT 1 FROM pg_extension WHERE extname = 'repmgr'"
 _REPMGR_NODES: Final = """
 SELECT node_name, conninfo, type = 'primary' FROM repmgr.nodes WHERE active AND type <> 'witness' ORDER BY node_id
 """
+_HAS_TRACE: Final = f"""
+{_HAS_REPMGR} UNION SELECT 1 FROM pg_database WHERE datname = 'repmgr'
+UNION SELECT 1 FROM pg_replication_slots WHERE starts_with(slot_name, 'repmgr_slot_')
+"""
+_ROLES: Final = "SELECT node_name, type, priority, location FROM repmgr.nodes WHERE active ORDER BY node_id"
 
 
 class RepmgrAttachment(ManagerAttachment):
@@ -26,6 +34,38 @@ class RepmgrAttachment(ManagerAttachment):
         if await fetch_within(connection, _HAS_REPMGR, LOOK_TIMEOUT_S):
             nodes = await fetch_within(connection, _REPMGR_NODES, LOOK_TIMEOUT_S)
             found.members = [_member(*node) for node in nodes]
+
+    async def read_configuration(
+        self, attached: AttachedSpec, primary: Connection, live: LiveConfiguration
+    ) -> None:
+        """Read the witness, priorities and locations, if the servers have repmgr and this user sees its table."""
+        if not await fetch_within(primary, _HAS_TRACE, LOOK_TIMEOUT_S):
+            return
+        live.system, live.unseen = self.name, {}
+        live.unseen[self.name, "failover"] = (
+            "repmgrd's settings are in each node's own file, so the lab has automatic failover with the default "
+            "timing; add your repmgr.conf"
+        )
+        try:
+            rows = await fetch_within(primary, _ROLES, LOOK_TIMEOUT_S)
+        except (psycopg.errors.UndefinedTable, psycopg.errors.InsufficientPrivilege):
+            live.is_certain = False
+            live.warnings.append(
+                "priorities, locations and a witness were not read; attach it with repmgr's own database and user"
+            )
+            return
+        known = {node.name for node in attached.nodes}
+        for name, kind, priority, location in rows:
+            if kind == "witness":
+                live.services.append("witness")
+            elif as_name(name) in known:
+                live.nodes[as_name(name)] = LiveNode(
+                    priority, {} if location == "default" else {"location": location}
+                )
+            else:
+                live.warnings.append(
+                    f"repmgr's node {as_name(name)} is not among the attached nodes; attach it again"
+                )
 
 
 def _member(name: str, conninfo: str, leads: bool) -> ListedMember:

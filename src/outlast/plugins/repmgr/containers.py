@@ -19,7 +19,7 @@ from outlast.plugins.postgres.importers.draft import Draft, DraftNode
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.repmgr.importer import take_repmgr_conf
 
-_BITNAMI: Final = {
+BITNAMI_VARIABLES: Final = {
     "REPMGR_RECONNECT_ATTEMPTS": ("reconnect_attempts", 3),
     "REPMGR_RECONNECT_INTERVAL": ("reconnect_interval", 5),
     "REPMGR_DEGRADED_MONITORING_TIMEOUT": ("degraded_monitoring_timeout", 5),
@@ -166,7 +166,7 @@ def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None
     def take(value: Text, name: str, setting: int | str) -> None:
         draft.take(value.at, ("repmgr", name), setting, precedence=Precedence.WEAK)
 
-    for variable, (name, default) in _BITNAMI.items():
+    for variable, (name, default) in BITNAMI_VARIABLES.items():
         draft.default(("repmgr", name), default, _DEFAULT)
         if value := container.variable(variable):
             take(value, name, _number(value))

@@ -13,6 +13,8 @@ from typing import Final
 
 from outlast.config.formats.templates import ANY_PLACEHOLDER
 from outlast.config.importers.base import At, Source
+from outlast.config.importers.importer import ReadsNodes
+from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import ConfigError
 from outlast.plugins.compose.importer.container import Container
 from outlast.plugins.compose.importer.readers import MANAGED, ContainerCluster, ContainerRole
@@ -192,7 +194,9 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
         if is_template:
             return False
         raise
-    read_patroni(document, source.file, draft, node)
+    importer = IMPORTERS["patroni"]  # a plugin may have put its own in place
+    read = importer.read_node if isinstance(importer, ReadsNodes) else read_patroni
+    read(document, source.file, draft, node)
     return True
 
 

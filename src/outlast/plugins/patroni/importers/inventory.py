@@ -46,7 +46,7 @@ _YAML_GROUP: Final = rf"^[ \t]*({'|'.join(GROUPS[:-1])}):[\s{{]*(hosts|children|
 _PRIMARY: Final = ("master", "primary")
 _HOST_VARIABLES: Final = ("hostname", "bind_address", "ansible_host", "patroni_tags", "patroni_replicatefrom")
 _DCS: Final = ("bootstrap", "dcs")
-_RENDERED: Final[dict[str, Path]] = {
+RENDERED: Final[dict[str, Path]] = {
     **{
         f"patroni_{key}": (*_DCS, key)
         for key in (
@@ -164,7 +164,7 @@ def _read_inventory(source: Source, draft: Draft) -> Variables:
         draft.assume(Fact.MANAGER, "the groups have Autobase's names", at)
     for host, place in hosts.items():
         _node(Settings(own[host], draft), host, place, is_primary=host in inventory.hosts(*_PRIMARY))
-    warn_if_hosts_differ(draft, own.values(), (*_RENDERED, *_PARAMETERS, "patroni_cluster_name"))
+    warn_if_hosts_differ(draft, own.values(), (*RENDERED, *_PARAMETERS, "patroni_cluster_name"))
     _store(inventory, Settings(variables, draft))
     for place in inventory.hosts("balancers").values():
         if not _is_stated(draft, "with_haproxy_load_balancing"):
@@ -260,7 +260,7 @@ def _rule(settings: Settings, rule: Variable) -> str:
 def _patroni(settings: Settings, file: str) -> None:
     """Read the variables that Autobase renders into patroni.yml as that file would be read."""
     draft = settings.draft
-    values = {path: variable for name, path in _RENDERED.items() if (variable := settings.get(name))}
+    values = {path: variable for name, path in RENDERED.items() if (variable := settings.get(name))}
     for name, path in _PARAMETERS.items():
         parameters = settings.known(name)
         for entry in parameters.items() if parameters else ():

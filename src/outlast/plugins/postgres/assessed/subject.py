@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
-import json
-import shlex
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
-from pathlib import Path
+from dataclasses import dataclass, replace
 
 from outlast.config.cluster import ClusterSpec
-from outlast.config.document import read_document
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import Action, At, Source
+from outlast.config.importers.importer import Importer
+from outlast.config.importers.registry import IMPORTERS
 from outlast.config.loader import PRESETS, load_cluster
+from outlast.config.snapshot import FileSnapshot
 from outlast.errors import ConfigError
 from outlast.history.assessment import ConfigChange
+from outlast.plugins.postgres.assessed.arguments import attached_by, expanded, format_of, is_described
+from outlast.plugins.postgres.editing.changes import UserFiles
+from outlast.plugins.postgres.editing.cluster_file import ClusterFileEditor
+from outlast.plugins.postgres.editing.editor import EDITORS, ConfigEditor
+from outlast.plugins.postgres.editing.literals import LiteralEditor
 from outlast.plugins.postgres.importers.cluster_file import checked
-from outlast.plugins.postgres.importers.evidence import Basis, ImportOptions
-from outlast.plugins.postgres.importers.importing import import_files
+from outlast.plugins.postgres.importers.evidence import Basis, Fact, ImportOptions
+from outlast.plugins.postgres.importers.importing import Imported, import_files
 from outlast.plugins.postgres.importers.this_machine import ThisMachine
 
 
@@ -45,7 +51,9 @@ async def read_subject(
     cluster: str | None = None,
     format_: str | None = None,
 ) -> Subject:
-    """Return the cluster that a preset, a cluster file or the user's own files describe.
+    """Return the cluster that a preset, a cluster file, the user's own files or an attached cluster describe.
+
+    An attached cluster is only read. Files beside it fill in what it does not show.
 
     Args:
         sources: The arguments.
@@ -53,28 +61,112 @@ async def read_subject(
         system: As in ``outlast import``, like nodes, cluster and format_.
 
     Raises:
-        ConfigError: A source or an option is invalid.
+        ConfigError: A source or an option is invalid, or the cluster's manager is unknown.
+        ClusterError: An attached cluster does not answer.
     """
-    if len(sources) == 1 and format_ is None and _is_own(sources[0]):
-        stated = [f"{key}={value}" for key, value in (("system", system), ("nodes", nodes)) if value]
-        return Subject(load_cluster(sources[0], [*stated, *settings]), (), tuple(sources), _as_options)
+    if not sources:
+        raise ConfigError(
+            "no cluster was named", hint="name its configuration files, a preset or an attached cluster"
+        )
     options = ImportOptions(system, nodes, cluster, tuple(settings))
-    imported = checked(import_files(sources, ThisMachine(), format_=format_, options=options), sources)
-    facts = [
-        f"{f.name}: {f.value} [{f.source}]" for f in imported.facts if f.evidence.basis is not Basis.READ
+    attached = {source: found for source in sources if (found := attached_by(source))}
+    if len(attached) > 1:
+        raise ConfigError(f"{' and '.join(attached)} are both attached clusters", hint="assess one at a time")
+    others = [source for source in sources if source not in attached]
+    if len(sources) == 1 and others and format_ is None and is_described(sources[0]):
+        return _described(sources[0], options)
+    for source in others:
+        if source in PRESETS:
+            raise ConfigError(
+                f"the preset {source} describes a whole cluster", hint="name it alone, with --set"
+            )
+    files, warnings = expanded(others)
+    live: list[tuple[Importer, Source]] = []
+    for source, found in attached.items():
+        from outlast.plugins.attached.local_copy import live_readers  # here: it loads psycopg
+
+        live = await live_readers(found, source)
+        if source in PRESETS:
+            warnings.append(f"{source} is the attached cluster here, not the preset of that name")
+    subject = _imported(files, live, format_, options)
+    return replace(subject, warnings=(*warnings, *subject.warnings), sources=tuple(sources))
+
+
+def _described(source: str, options: ImportOptions) -> Subject:
+    stated = [
+        f"{key}={value}" for key, value in (("system", options.system), ("nodes", options.nodes)) if value
     ]
-    return Subject(imported.spec, (*facts, *map(str, imported.warnings)), tuple(sources), _as_options)
+    overrides, snapshot = (*stated, *options.settings), FileSnapshot()
+    with snapshot.active():
+        spec = load_cluster(source, overrides)
+    if options.cluster not in (None, spec.name):
+        raise ConfigError(f"describes the cluster {spec.name}", file=source, hint="leave out --cluster")
+    files = UserFiles(
+        spec=spec,
+        snapshot=snapshot,
+        read=lambda kept: load_cluster(source, kept),
+        overrides=overrides,
+        editors=[(ClusterFileEditor(), [source])]
+        if source not in PRESETS and snapshot.content(source)
+        else [],
+        is_described=True,
+    )
+    return Subject(spec, (), (source,), files.changes)
 
 
-def _is_own(source: str) -> bool:
-    if source in PRESETS or not Path(source).exists():
-        return True
-    try:
-        return all(map(ClusterSpec.has_setting, read_document(Path(source)).data))
-    except ConfigError:
-        return False
+def _imported(
+    files: Sequence[str], live: Sequence[tuple[Importer, Source]], format_: str | None, options: ImportOptions
+) -> Subject:
+    def read(settings: Sequence[str]) -> Imported:
+        stated = replace(options, settings=tuple(settings))
+        return import_files(files, ThisMachine(), format_=format_, options=stated, more=live)
+
+    snapshot, names = FileSnapshot(), [*(source.file for _, source in live), *files]
+    with snapshot.active():
+        imported = read(options.settings)
+        editors = _editors(snapshot, dict.fromkeys(files, format_) if format_ else {})
+    if (manager := imported.fact(Fact.MANAGER)).evidence.basis is Basis.UNKNOWN:
+        raise ConfigError(
+            f"the cluster's manager is unknown: {manager.evidence.reason}",
+            file=names[0],
+            hint="add the manager's own configuration, such as patroni.yml, or name it with --system",
+        )
+    imported = checked(imported, names)
+    unsure = [fact for fact in imported.facts if fact.evidence.basis is not Basis.READ]
+    warnings = (
+        *(f"{fact.name}: {fact.value} [{fact.source}]" for fact in unsure),
+        *map(str, imported.warnings),
+    )
+    user_files = UserFiles(
+        spec=imported.spec,
+        snapshot=snapshot,
+        read=lambda kept: read(kept).spec,
+        overrides=options.settings,
+        editors=editors,
+        origins=_origins(imported),
+    )
+    return Subject(imported.spec, warnings, tuple(files), user_files.changes)
 
 
-def _as_options(settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
-    words = [word for key, value in settings.items() for word in ("--set", f"{key}={json.dumps(value)}")]
-    return (ConfigChange("", "", (shlex.join(words),)),)
+def _editors(snapshot: FileSnapshot, stated: Mapping[str, str]) -> list[tuple[ConfigEditor, list[str]]]:
+    """Return the editors of all files that were read, mounted ones included, in the importers' order."""
+    formats = {file: stated.get(file) or format_of(file) for file in list(snapshot.names.values())}
+    editors = [
+        (editor, files)
+        for editor in EDITORS.values()
+        if (files := [file for file, name in formats.items() if name in editor.formats])
+    ]
+    editors.sort(key=lambda entry: IMPORTERS[entry[0].formats[0]].rank)
+    # Another editor has its reasons to leave its files alone, but knows only a few of Compose's variables.
+    covered = {file for editor, files in editors if "compose" not in editor.formats for file in files}
+    return [*editors, (LiteralEditor(), [file for file in formats if file not in covered])]
+
+
+def _origins(imported: Imported) -> dict[Path, list[At]]:
+    """Return the lines that state each key. Those that describe a node are under ``nodes``."""
+    origins: dict[Path, list[At]] = {}
+    for note in imported.notes:
+        key = "nodes" if note.words.startswith("the node ") else note.words.partition(": ")[0]
+        if note.action is not Action.LEFT_OUT and " " not in key:
+            origins.setdefault(tuple(key.split(".")), []).append(note.at)
+    return origins

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from outlast.config.cluster import ClusterSpec
 from outlast.config.document import dotted
 from outlast.config.importers.base import Action, At, ImportNote, Source
-from outlast.config.importers.importer import ReadsTogether
+from outlast.config.importers.importer import Importer, ReadsTogether
 from outlast.config.importers.registry import importer_of
 from outlast.config.overrides import apply_overrides
 from outlast.config.validate import validate
@@ -62,6 +62,7 @@ def import_files(
     format_: str | None = None,
     nodes: int | None = None,
     options: ImportOptions | None = None,
+    more: Sequence[tuple[Importer, Source]] = (),
 ) -> Imported:
     """Return the cluster that files describe together.
 
@@ -71,6 +72,7 @@ def import_files(
         format_: The kind of all the files. By default, each file's kind is detected.
         nodes: Short for ``options.nodes``.
         options: What the user states beside the files.
+        more: Sources that are not files, each with its importer.
 
     Raises:
         ConfigError: A file is invalid, or the evidence is missing or contradictory.
@@ -78,8 +80,12 @@ def import_files(
     options = options or ImportOptions()
     options = normalised(options if nodes is None else replace(options, nodes=nodes))
     sources = [Source.read(file) for file in dict.fromkeys(files)]
+    files = [*(source.file for _, source in more), *files]
     with naming_templates(sources):
-        draft = _read_cluster(sources, machine, format_, options)
+        if more:
+            draft = _read(sources, machine, format_, options, more)
+        else:
+            draft = _read_cluster(sources, machine, format_, options)
     conflicts.check_manager(draft)
     conflicts.check_understood(draft, files)
     conflicts.check_nodes(draft)
@@ -103,9 +109,15 @@ def import_files(
     return replace(result, warnings=tuple(warnings.values()))
 
 
-def _read(sources: Sequence[Source], machine: Machine, format_: str | None, options: ImportOptions) -> Draft:
+def _read(
+    sources: Sequence[Source],
+    machine: Machine,
+    format_: str | None,
+    options: ImportOptions,
+    more: Sequence[tuple[Importer, Source]] = (),
+) -> Draft:
     draft = Draft(machine, options=options)
-    readers = [(importer_of(source, format_), source) for source in sources]
+    readers = [*more, *((importer_of(source, format_), source) for source in sources)]
     for importer, source in sorted(readers, key=lambda entry: entry[0].rank):
         own = [other for reader, other in readers if reader is importer]
         if not isinstance(importer, ReadsTogether):

@@ -1,0 +1,44 @@
+"""Reads configuration files from memory, so that a changed copy can be read in place of the user's file."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator, Mapping
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from typing import Final
+
+
+@dataclass(slots=True)
+class FileSnapshot:
+    """The files that ``read_text`` has read, by their real paths. names: how each was first named."""
+
+    contents: dict[str, bytes] = field(default_factory=dict)
+    names: dict[str, str] = field(default_factory=dict)
+
+    @contextlib.contextmanager
+    def active(self) -> Iterator[None]:
+        """Within a with block, ``read_text`` takes known files from here and adds the others."""
+        token = ACTIVE_SNAPSHOT.set(self)
+        try:
+            yield
+        finally:
+            ACTIVE_SNAPSHOT.reset(token)
+
+    def add(self, file: str, content: bytes) -> None:
+        """Remember a file."""
+        real = os.path.realpath(file)
+        self.names[real], self.contents[real] = file, content
+
+    def content(self, file: str) -> bytes | None:
+        """Return a file's content, or None if it was not read."""
+        return self.contents.get(os.path.realpath(file))
+
+    def replaced(self, contents: Mapping[str, bytes]) -> FileSnapshot:
+        """Return a copy in which some files have other contents."""
+        changed = {os.path.realpath(file): content for file, content in contents.items()}
+        return FileSnapshot(self.contents | changed, dict(self.names))
+
+
+ACTIVE_SNAPSHOT: Final[ContextVar[FileSnapshot | None]] = ContextVar("snapshot", default=None)

@@ -1,0 +1,233 @@
+"""Reads an attached cluster's configuration for a lab. It only looks, whatever the cluster's file allows."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+import tempfile
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass, replace
+from typing import Final
+
+import psycopg
+from psycopg.conninfo import make_conninfo
+
+from outlast.config.importers.base import At, Source
+from outlast.config.importers.importer import Importer
+from outlast.config.importers.registry import IMPORTERS
+from outlast.errors import ClusterError
+from outlast.hosts.docker import compose
+from outlast.pace import scaled
+from outlast.plugins.attached.attachment import unrecorded
+from outlast.plugins.attached.compose import passwords
+from outlast.plugins.attached.guarded import AttachedCluster
+from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
+from outlast.plugins.attached.managers import ATTACHMENTS, LOOK_TIMEOUT_S, NO_MANAGER, SwitchoverAttachment
+from outlast.plugins.attached.spec import AttachedSpec
+from outlast.plugins.postgres.importers.draft import DEFINITE, Draft, DraftNode, cluster_name
+from outlast.plugins.postgres.importers.evidence import Fact
+from outlast.plugins.postgres.importers.options import setting_option
+from outlast.plugins.postgres.importers.postgres import take_parameters, take_version
+from outlast.plugins.postgres.importers.synchronous import take_standby_names, take_sync
+from outlast.plugins.postgres.servers.inspection import Survey
+from outlast.plugins.postgres.servers.sighting import one_line
+from outlast.plugins.postgres.servers.views import Connection, fetch_within
+
+PARAMETERS: Final = (
+    *("fsync", "full_page_writes", "wal_level", "wal_log_hints", "wal_writer_delay", "commit_delay"),
+    *("wal_keep_size", "wal_keep_segments", "max_slot_wal_keep_size", "max_wal_size", "checkpoint_timeout"),
+    *("wal_sender_timeout", "wal_receiver_timeout", "wal_receiver_status_interval", "restart_after_crash"),
+    *("wal_retrieve_retry_interval", "hot_standby_feedback", "max_standby_streaming_delay"),
+)
+"""Those that decide what a failure costs. No other is copied, so no address, command or secret is."""
+_DURABILITY: Final = ("synchronous_commit", "fsync", "full_page_writes")
+_QUERY: Final = (
+    f"SELECT name, current_setting(name) FROM pg_settings WHERE name = ANY('{{{','.join(PARAMETERS)}}}')"
+)
+_REPLACED: Final = (
+    *("name", "sync", "sync_strict", "sync_standbys", "fsync", "checksums", "version", "production_version"),
+    *("postgresql", "ports", "subnet", "environment"),
+)
+"""The keys that files beside an attached cluster cannot set."""
+_TRACE: Final = 6
+"""The strength of a claim that rests on a manager's trace in the servers."""
+
+
+@dataclass(frozen=True, slots=True)
+class LiveImporter:
+    """Puts what a cluster showed into a draft, after the user's files, which only fill in what it does not show.
+
+    Attributes:
+        surveys: By node; None for one that did not answer.
+        parameters: The primary's.
+    """
+
+    attached: AttachedSpec
+    live: LiveConfiguration
+    surveys: Mapping[str, Survey | None]
+    primary: str
+    parameters: Mapping[str, str]
+    name = "attached"
+    rank = 10_000
+
+    def fits(self, source: Source) -> bool:
+        """It reads no file."""
+        return False
+
+    def read(self, source: Source, draft: Draft) -> None:
+        """Replace what the files say of the nodes and the servers."""
+        at, live, survey = At(source.file, None, ""), self.live, self.surveys[self.primary]
+        assert survey is not None
+        for path in [*draft.settings, *draft.defaults]:
+            if path[0] in _REPLACED or path in live.settings:
+                draft.retract(path, "the running cluster decides it")
+        draft.take(at, ("name",), cluster_name(self.attached.name))
+        self._take_manager(draft, at)
+        self._take_nodes(draft, at)
+        self._take_sync(draft, at, survey.settings.get("synchronous_standby_names", ""))
+        commit = survey.settings.get("synchronous_commit", "on")
+        take_parameters(draft, {**self.parameters, "synchronous_commit": commit}, lambda _: at)
+        draft.take(at, ("checksums",), survey.settings.get("data_checksums") != "off")
+        version = re.match(r"\d+(\.\d+)?", survey.version)
+        take_version(draft, version and version[0], at)
+        for path, value in live.settings.items():
+            draft.take(at, path, value)
+        for kind in live.services:
+            draft.service(kind, kind, at)
+        for text in (*live.warnings, *self._differences(survey)):
+            draft.warn(at, text)
+        for path, text in live.unseen.items():
+            is_stated = any(key[: len(path)] == path for key in draft.settings) or (
+                path == ("dcs",) and draft.dcs
+            )
+            if not is_stated and not setting_option(draft, path):
+                draft.warn(at, text)
+        if "haproxy" not in dict(draft.services.values()) and not setting_option(draft, ("services",)):
+            draft.warn(
+                at,
+                "no proxy in front of it is copied; if clients use one, add its haproxy.cfg or pgbouncer.ini",
+            )
+
+    def _take_manager(self, draft: Draft, at: At) -> None:
+        if self.live.system:
+            draft.claim(self.live.system, DEFINITE if self.live.is_certain else _TRACE, at)
+        elif self.attached.manager_name != NO_MANAGER:
+            draft.unsupported_manager(self.attached.manager_name, at)
+        elif not draft.claims:
+            draft.claim("streaming", 1, at)
+            draft.assume(Fact.MANAGER, "its servers show no manager; --system names one")
+
+    def _take_nodes(self, draft: Draft, at: At) -> None:
+        draft.nodes.clear()
+        draft.without_servers = None
+        draft.dcs = {f"etcd-{n}:2379": at for n in range(len(draft.dcs) or len(self.attached.dcs))}
+        for name in dict.fromkeys([self.primary, *self.surveys, *self.live.nodes]):
+            node = self.live.nodes.get(name, LiveNode())
+            role = "primary" if name == self.primary else "read-only" if node.is_read_only else None
+            draft.nodes.append(DraftNode(name, at, role=role, priority=node.priority, tags=dict(node.tags)))
+        for fact in (Fact.NODES, Fact.ROLES):
+            draft.evidence.pop(fact, None)
+        if len(draft.nodes) == 1 and draft.options.nodes is None:
+            draft.options = replace(draft.options, nodes=1)  # unlike one node's file, this is all there is
+
+    def _take_sync(self, draft: Draft, at: At, names: str) -> None:
+        policy = self.live.sync
+        if policy is not None and policy.mode != "off" and policy.standbys:
+            take_sync(draft, at, policy.mode, count=policy.standbys, strict=policy.strict)
+        elif names.strip():
+            take_standby_names(draft, at, names)
+            if policy is not None:
+                draft.warn(
+                    at,
+                    "synchronous_standby_names is set by hand, so your manager may promote a standby that lacks "
+                    "acknowledged commits. In the lab the manager maintains it, which is safer",
+                )
+        else:
+            take_sync(draft, at, "off")
+
+    def _differences(self, primary: Survey) -> list[str]:
+        """Return how single servers, roles or databases differ from the lab, whose servers are all alike."""
+        found = []
+        for name, survey in self.surveys.items():
+            if survey is None:
+                found.append(f"{name} does not answer, but is a healthy node in the lab")
+                continue
+            if other := [key for key in _DURABILITY if survey.settings.get(key) != primary.settings.get(key)]:
+                found.append(
+                    f"{name} differs from the primary in {', '.join(other)}; the lab has the primary's"
+                )
+            if survey.settings.get("recovery_min_apply_delay", "0") != "0":
+                found.append(f"{name} has a recovery_min_apply_delay, but no standby of the lab is delayed")
+        if primary.own_commit:
+            found.append(
+                "some roles or databases set their own synchronous_commit; the lab has the attached user's"
+            )
+        return found
+
+
+async def live_readers(attached: AttachedSpec, file: str) -> list[tuple[Importer, Source]]:
+    """Return what ``import_files`` needs to read a running cluster. file: its name in messages.
+
+    Raises ClusterError if its primary or its manager does not answer, or is not the one that was attached.
+    """
+    async with _with_passwords(replace(attached, allow=())) as reachable:
+        cluster = unrecorded(reachable)
+        try:
+            importer = await _observed(cluster)
+        except (OSError, psycopg.Error) as error:
+            raise ClusterError(
+                f"cannot read the configuration of {attached.name}: {one_line(error)}",
+                hint="check the cluster with outlast doctor --lab, or name its configuration files instead",
+            ) from error
+    documents = [(IMPORTERS[name], Source(file, text)) for name, text in importer.live.documents.items()]
+    return [*documents, (importer, Source(file, ""))]
+
+
+@contextlib.asynccontextmanager
+async def _with_passwords(attached: AttachedSpec) -> AsyncIterator[AttachedSpec]:
+    """The file of a Compose project names no passfile, because its containers know the passwords."""
+    if not attached.compose or "passfile" in attached.connection:
+        yield attached
+        return
+    entries = passwords(await asyncio.to_thread(compose.containers, attached.compose))
+    with tempfile.NamedTemporaryFile("w", prefix="outlast-") as file:
+        file.write(entries)
+        file.flush()
+        own = {"passfile": file.name} if entries else {}
+        monitor = attached.monitor and make_conninfo(attached.monitor, **own)
+        yield replace(attached, connection={**attached.connection, **own}, monitor=monitor)
+
+
+async def _observed(cluster: AttachedCluster) -> LiveImporter:
+    attached, seen = cluster.attached, await cluster.look()
+    if all(one.survey is None for one in seen):
+        errors = "; ".join(f"{one.name}: {one.error}" for one in seen)
+        raise ClusterError(f"no server of {attached.name} answers: {errors}", hint=attached.no_answer_hint)
+    await cluster.verify([one.name for one in seen if one.survey])
+    primary = await cluster.primary()
+    if primary is None or all(one.survey is None for one in seen if one.name == primary):
+        raise ClusterError(
+            f"{attached.name} has no primary whose settings could be read",
+            hint="try again when it is healthy, or name its configuration files instead",
+        )
+    live = LiveConfiguration()
+    async with await cluster.connect(primary, timeout_s=scaled(LOOK_TIMEOUT_S)) as connection:
+        parameters = dict(await fetch_within(connection, _QUERY, scaled(LOOK_TIMEOUT_S)))
+        if attached.attachment is not None:
+            await attached.attachment.read_configuration(cluster.reached(), connection, live)
+        elif attached.manager_name == NO_MANAGER:
+            await _find_manager(cluster.reached(), connection, live)
+    return LiveImporter(attached, live, {one.name: one.survey for one in seen}, primary, parameters)
+
+
+async def _find_manager(attached: AttachedSpec, connection: Connection, live: LiveConfiguration) -> None:
+    """Look for a manager that the cluster's file does not name. A proxy counts only if there is no other."""
+    for attachment in ATTACHMENTS.values():
+        if not isinstance(attachment, SwitchoverAttachment):
+            await attachment.read_configuration(attached, connection, live)
+        elif attachment.sign and await fetch_within(connection, attachment.sign, scaled(LOOK_TIMEOUT_S)):
+            raise ClusterError(
+                f"{attached.name} seems to be managed by {attachment.name}, but was attached without it",
+                hint=f"attach it again and {attachment.how_to_reach}; or name its configuration files instead",
+            )

@@ -1,0 +1,68 @@
+"""Changes the environment of the database services in a Compose file."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import Source
+from outlast.plugins.compose.importer.long_form import as_mapping
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
+from outlast.plugins.postgres.editing.yaml_text import with_values
+
+RECREATE: Final = "Create each database container again, the standbys first: docker compose up -d SERVICE"
+
+
+class ComposeEditor(ConfigEditor):
+    """The editor for the variables that Bitnami's PostgreSQL images share. Mounted files have their own editors."""
+
+    formats = ("compose",)
+
+    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+        """Set the number of synchronous standbys."""
+        if change.changes_sync:
+            spec = change.after
+            variables: dict[str, JsonValue] = {
+                "POSTGRESQL_NUM_SYNCHRONOUS_REPLICAS": 0 if spec.sync == "off" else spec.sync_standbys
+            }
+            if "quorum" in (spec.sync, change.before.sync):
+                variables["POSTGRESQL_SYNCHRONOUS_REPLICAS_MODE"] = (
+                    "ANY" if spec.sync == "quorum" else "FIRST"
+                )
+            if all("bitnami" in source.text for source in sources):
+                yield with_variables(sources, change, variables)
+
+    def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
+        """The image may keep the configuration of an existing data directory."""
+        return [RECREATE, "Check the result on the primary: SHOW synchronous_standby_names;"]
+
+
+def with_variables(
+    sources: Sequence[Source], change: SettingsChange, variables: Mapping[str, JsonValue]
+) -> Texts:
+    """Return the files with variables set in each service that the import took as a node."""
+    nodes = {(at.file, at.line) for at in change.origins.get(("nodes",), ())}
+    texts = {}
+    for source in sources:
+        document, text = source.yaml(), source.text
+        for name in as_mapping(document.data.get("services")):
+            if (source.file, document.place(("services", name)).line) in nodes:
+                for variable, value in variables.items():
+                    text = with_values(
+                        text, _entry(Source(source.file, text), name, variable, plain_value(value))
+                    )
+        texts[source.file] = text
+    return texts
+
+
+def _entry(source: Source, service: str, variable: str, value: str) -> dict[Path, JsonValue]:
+    """An environment is a mapping, or a list of NAME=VALUE."""
+    path = ("services", service, "environment")
+    environment = as_mapping(as_mapping(source.yaml().data.get("services")).get(service)).get("environment")
+    if not isinstance(environment, list):
+        return {(*path, variable): value}
+    names = [str(entry).partition("=")[0] for entry in environment]
+    return {(*path, names.index(variable) if variable in names else len(names)): f"{variable}={value}"}

@@ -1,0 +1,1 @@
+"""Changes settings in the files that configure Patroni, and on a running cluster."""

@@ -1,0 +1,97 @@
+"""Changes the variables of Autobase and Pigsty that are kept in YAML."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from pydantic import JsonValue
+
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import Source
+from outlast.plugins.patroni.editing.files import (
+    BOOTSTRAP_DCS,
+    PatroniEditor,
+    dynamic_settings,
+    node_settings,
+    placed,
+)
+from outlast.plugins.patroni.importers.ansible import is_ini
+from outlast.plugins.patroni.importers.inventory import RENDERED
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
+from outlast.plugins.postgres.editing.yaml_text import mappings_in, with_values
+
+_WATCHDOG_MODE = ("watchdog", "mode")
+
+
+def _watchdog(change: SettingsChange) -> dict[str, JsonValue]:
+    mode = node_settings(change).get(_WATCHDOG_MODE)
+    return {} if mode is None else {"patroni_watchdog_mode": mode}
+
+
+class AutobaseEditor(ConfigEditor):
+    """The editor of Autobase's inventories and files of variables."""
+
+    formats = ("autobase",)
+
+    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+        """Propose a change of each mapping of variables, first of those that state the most of these."""
+        variables = _watchdog(change)
+        for path, value in dynamic_settings(change).items():
+            names = [name for name, to in RENDERED.items() if to in (path, (*BOOTSTRAP_DCS, *path))]
+            variables |= dict.fromkeys(names[:1], value)
+        found = [
+            (source, root, mapping)
+            for source in sources
+            if not is_ini(source) and source.is_yaml() and list(source.documents())
+            for root, mapping in mappings_in(dict(source.yaml().data))
+            if root[-1:] == ("vars",) or (not root and "all" not in mapping)
+        ]
+        wanted = {*variables, *(["postgresql_parameters"] if change.parameters else [])}
+        for source, root, mapping in sorted(found, key=lambda one: -len(wanted & one[2].keys())):
+            values = placed(mapping, (), {(name,): value for name, value in variables.items()})
+            values |= _parameters(mapping.get("postgresql_parameters"), change)
+            yield {source.file: with_values(source.text, {(*root, *k): v for k, v in values.items()})}
+
+    def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
+        """Run the playbook."""
+        return ["Apply it to the running cluster with Autobase's playbook config_pgcluster.yml."]
+
+
+def _parameters(listed: JsonValue, change: SettingsChange) -> dict[Path, JsonValue]:
+    """Change entries of the list. A new list would replace all of Autobase's own, so none is added."""
+    if not isinstance(listed, list):
+        return {}
+    names = [entry.get("option") if isinstance(entry, dict) else None for entry in listed]
+    values: dict[Path, JsonValue] = {}
+    for name, value in change.parameters.items():
+        if name in names:
+            values["postgresql_parameters", names.index(name), "value"] = plain_value(value)
+        else:
+            values["postgresql_parameters", len(names)] = {"option": name, "value": plain_value(value)}
+            names.append(name)
+    return values
+
+
+class PigstyEditor(ConfigEditor):
+    """The editor of pigsty.yml. Its variables for the synchronous mode and the timing each set several other things."""
+
+    formats = ("pigsty",)
+
+    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+        """Change the variables beside the cluster's ``pg_cluster``."""
+        values: dict[Path, JsonValue] = {(name,): value for name, value in _watchdog(change).items()}
+        values |= {("pg_parameters", name): value for name, value in change.parameters.items()}
+        if lag := change.settings.get(("patroni", "maximum_lag_on_failover")):
+            values["pg_rpo",] = lag
+        for source in sources:
+            for root, mapping in mappings_in(dict(source.yaml().data)):
+                if mapping.get("pg_cluster") == change.before.name:
+                    own = {(*root, *path): value for path, value in values.items()}
+                    yield {source.file: with_values(source.text, own, shared=False)}
+
+    def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
+        """Pigsty renders its variables when it creates a cluster."""
+        return [
+            "Pigsty uses these variables for new nodes. On the running cluster:",
+            *PatroniEditor().steps(change),
+        ]

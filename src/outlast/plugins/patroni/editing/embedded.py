@@ -1,0 +1,46 @@
+"""Changes a patroni.yml that a Compose file holds as a block of text, in a variable or under ``configs``."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from functools import partial
+from textwrap import dedent, indent
+from typing import Final
+
+from outlast.config.importers.base import Source
+from outlast.plugins.compose.editing import RECREATE
+from outlast.plugins.patroni.editing.files import RELOAD, PatroniEditor
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
+
+_BLOCK: Final = re.compile(
+    r"^( *)(\S.*: +(?:&\S+ +)?\|[-+]? *\n)((?: *\n)*(\1 +).*(?:\n+\4.*)*)", re.MULTILINE
+)
+_SECTION: Final = re.compile(r"^(bootstrap|restapi|scope):", re.MULTILINE)
+
+
+class EmbeddedEditor(ConfigEditor):
+    """Edits each such block as if it were a file."""
+
+    formats = ("compose",)
+
+    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+        """Change every block, and keep its indentation."""
+        yield {one.file: _BLOCK.sub(partial(_edited, one.file, change), one.text) for one in sources}
+
+    def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
+        """Give the steps for a patroni.yml, except that a container reads its own sections only when it starts."""
+        blocks = [
+            Source(one.file, dedent(block[3])) for one in sources for block in _BLOCK.finditer(one.text)
+        ]
+        steps = PatroniEditor().follow_up([one for one in blocks if _SECTION.search(one.text)], change)
+        own = [step for step in steps if not step.endswith(RELOAD)]
+        return [*own, *([RECREATE] if len(own) < len(steps) else [])]
+
+
+def _edited(file: str, change: SettingsChange, block: re.Match[str]) -> str:
+    text = dedent(block[3])
+    if not _SECTION.search(text):
+        return block[0]
+    edited = next(PatroniEditor().edits([Source(file, text)], change))[file]
+    return block[1] + block[2] + indent(edited, block[4])

@@ -1,0 +1,179 @@
+"""Changes patroni.yml and the output of ``patronictl show-config``, and gives the ``patronictl`` commands.
+
+Source: Patroni documentation, "Patroni configuration", "patronictl" and "Watchdog support".
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.document import dotted
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import Source
+from outlast.plugins.patroni.settings import DYNAMIC_KEYS
+from outlast.plugins.postgres.editing.editor import (
+    PARAMETERS,
+    ConfigEditor,
+    SettingsChange,
+    Texts,
+    option_value,
+    plain_value,
+)
+from outlast.plugins.postgres.editing.postgresql_conf import needs_restart
+from outlast.plugins.postgres.editing.yaml_text import with_values
+
+BOOTSTRAP_DCS: Final[Path] = ("bootstrap", "dcs")
+WATCHDOG_DEVICE: Final = (
+    "On every node, give Patroni a watchdog device, also after a reboot: modprobe softdog; chown postgres "
+    "/dev/watchdog. With mode required, a node without one never becomes the primary."
+)
+_SYNC_DEFAULTS: Final[Mapping[Path, JsonValue]] = {
+    ("synchronous_mode_strict",): False,
+    ("synchronous_node_count",): 1,
+}
+RELOAD: Final = "reload Patroni there: systemctl reload patroni"
+
+
+def dynamic_settings(change: SettingsChange) -> dict[Path, JsonValue]:
+    """Return the change as keys of the dynamic configuration."""
+    settings: dict[Path, JsonValue] = {}
+    if change.changes_sync:
+        mode = change.after.sync
+        settings["synchronous_mode",] = "quorum" if mode == "quorum" else mode != "off"
+        settings["synchronous_mode_strict",] = change.is_strict
+        settings["synchronous_node_count",] = change.after.sync_standbys
+    settings |= {(*PARAMETERS, name): value for name, value in change.parameters.items()}
+    own = change.below("patroni").items()
+    return settings | {path: value for path, value in own if path[0] in (*DYNAMIC_KEYS, "postgresql")}
+
+
+def node_settings(change: SettingsChange) -> dict[Path, JsonValue]:
+    """Return the change as keys of every node's own file."""
+    own = change.below("patroni").items()
+    settings = {path: value for path, value in own if path[0] not in (*DYNAMIC_KEYS, "postgresql")}
+    if ("watchdog",) in change.settings:
+        settings = {("watchdog", "mode"): "required" if change.after.watchdog else "off", **settings}
+    return settings
+
+
+def node_tags(change: SettingsChange) -> dict[str, dict[Path, JsonValue]]:
+    """Return the tags that change, by node."""
+    tags: dict[str, dict[Path, JsonValue]] = {}
+    for path, value in change.below("nodes").items():
+        if path[1:2] in (("tags",), ("priority",)):
+            name = "failover_priority" if path[1] == "priority" else path[2]
+            tags.setdefault(change.after.nodes[int(path[0])].name, {})["tags", name] = value
+    return tags
+
+
+def value_at(document: object, path: Path) -> object:
+    """Return the value at a path of mappings, or None."""
+    for key in path:
+        document = document.get(key) if isinstance(document, Mapping) else None
+    return document
+
+
+def placed(document: object, root: Path, settings: Mapping[Path, JsonValue]) -> dict[Path, JsonValue]:
+    """Return dynamic settings below a path of a document, without those that it has already, also by default."""
+    return {
+        (*root, *path): value
+        for path, value in settings.items()
+        if (present := value_at(document, (*root, *path))) != value
+        and (present is not None or path not in _SYNC_DEFAULTS or _SYNC_DEFAULTS[path] != value)
+    }
+
+
+def edit_config(change: SettingsChange, settings: Mapping[Path, JsonValue]) -> list[str]:
+    """Return the commands that give a running cluster dynamic settings."""
+    words = []
+    for path, value in settings.items():
+        is_parameter = path[:2] == PARAMETERS
+        words += ["-p", f"{path[2]}={plain_value(value)}"] if is_parameter else []
+        words += [] if is_parameter else ["-s", f"{dotted(path)}={option_value(value)}"]
+    restart = ["patronictl restart --pending CLUSTER"] if needs_restart(change) else []
+    return [f"patronictl edit-config {shlex.join(words)}", *restart] if words else []
+
+
+def _listed(settings: Mapping[Path, JsonValue]) -> str:
+    return ", ".join(f"{dotted(path)}: {option_value(value)}" for path, value in settings.items())
+
+
+def _device(change: SettingsChange) -> list[str]:
+    return [WATCHDOG_DEVICE] if change.settings.get(("watchdog",)) else []
+
+
+def _overridden(document: object, settings: Mapping[Path, JsonValue]) -> dict[Path, JsonValue]:
+    """Return the dynamic settings that a node's own file overrides."""
+    from patroni.postgresql.config import ConfigHandler  # here: only a remedy needs it
+
+    return {
+        path: value
+        for path, value in settings.items()
+        if path[0] == "postgresql"
+        and path[-1] not in ("use_slots", *ConfigHandler.CMDLINE_OPTIONS)
+        and value_at(document, path) is not None
+    }
+
+
+class PatroniEditor(ConfigEditor):
+    """The editor of patroni.yml. It also has the steps for any running Patroni cluster."""
+
+    formats = ("patroni",)
+
+    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+        """Change ``bootstrap.dcs`` where a file has it, and each node's own sections."""
+        texts, dynamic, tags = {}, dynamic_settings(change), node_tags(change)
+        for source in sources:
+            document = source.yaml().data
+            own = _overridden(document, dynamic)
+            values = own | node_settings(change) | tags.get(str(document.get("name")), {})
+            if "bootstrap" in document:
+                shared = {path: value for path, value in dynamic.items() if path not in own}
+                values |= placed(document, BOOTSTRAP_DCS, shared)
+            texts[source.file] = with_values(source.text, values)
+        yield texts
+
+    def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
+        """A running cluster does not read ``bootstrap.dcs`` again."""
+        dynamic = dynamic_settings(change)
+        own = {path for source in sources for path in _overridden(source.yaml().data, dynamic)}
+        commands = edit_config(change, {path: value for path, value in dynamic.items() if path not in own})
+        steps = [
+            f"Patroni reads bootstrap.dcs only once. On a running cluster: {line}" for line in commands[:1]
+        ]
+        steps += [*commands[1:], *_device(change)]
+        if own or node_settings(change):
+            steps.append(f"Make this change on every node, and {RELOAD}")
+        elif tags := node_tags(change):
+            steps.append(f"Copy the file to {', '.join(tags)}, and {RELOAD}")
+        return steps
+
+    def steps(self, change: SettingsChange) -> Sequence[str]:
+        """Use patronictl for dynamic settings, and name the keys of the nodes' files."""
+        dynamic = dynamic_settings(change)
+        steps = [*edit_config(change, dynamic), *_device(change)]
+        if shadowed := [dotted(path) for path in dynamic if path[0] == "postgresql"]:
+            steps.append(f"If a node's patroni.yml sets {' or '.join(shadowed)}, change it there too.")
+        for where, settings in {"every node": node_settings(change), **node_tags(change)}.items():
+            if settings:
+                steps.append(f"In the patroni.yml of {where}, set {_listed(settings)}, and {RELOAD}")
+        return steps
+
+
+class ShowConfigEditor(ConfigEditor):
+    """The editor of a saved dynamic configuration."""
+
+    formats = ("patronictl",)
+
+    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+        """Set the keys at the top."""
+        settings = dynamic_settings(change)
+        yield {one.file: with_values(one.text, placed(one.yaml().data, (), settings)) for one in sources}
+
+    def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
+        """The file is only a copy."""
+        return edit_config(change, dynamic_settings(change))

@@ -1,0 +1,42 @@
+"""The commands that change a running pg_auto_failover cluster, whose settings are kept on its monitor.
+
+Source: pg_auto_failover's documentation, "pg_autoctl set" and "Configuring pg_auto_failover".
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from outlast.plugins.pg_auto_failover import settings
+from outlast.plugins.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange
+
+
+class AutoctlEditor(ConfigEditor):
+    """It edits no file."""
+
+    def steps(self, change: SettingsChange) -> Sequence[str]:
+        """Use pg_autoctl, and ALTER SYSTEM on the monitor."""
+        steps = _sync_steps(change) if change.changes_sync else []
+        for path, value in change.below("nodes").items():
+            if path[1:] == ("priority",):
+                name = change.after.nodes[int(path[0])].name
+                steps.append(f"pg_autoctl set node candidate-priority --name {name} {value}")
+        own = change.named("pg_auto_failover").items()
+        if commands := [
+            f"ALTER SYSTEM SET pgautofailover.{k} = {v};" for k, v in own if k in MONITOR_DEFAULTS
+        ]:
+            steps.append(f"On the monitor, run {' '.join(commands)} SELECT pg_reload_conf();")
+        if commands := [f"pg_autoctl config set timeout.{k} {v};" for k, v in own if k in KEEPER_DEFAULTS]:
+            steps.append(f"On every node, run {' '.join(commands)} pg_autoctl reload")
+        return steps
+
+
+def _sync_steps(change: SettingsChange) -> list[str]:
+    """The monitor refuses a number that the voting nodes cannot meet, so the order matters."""
+    number = f"pg_autoctl set formation number-sync-standbys {settings.number_sync_standbys(change.after)}"
+    names = [node.name for node in change.before.nodes if node.role != "read-only"]
+    votes = [f"pg_autoctl set node replication-quorum --name {name}" for name in names]
+    if change.after.sync == "off":
+        return [number, *(f"{vote} false" for vote in votes)]
+    return [*(f"{vote} true" for vote in votes if change.before.sync == "off"), number]

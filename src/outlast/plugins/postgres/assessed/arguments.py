@@ -1,0 +1,112 @@
+"""Classifies the arguments of ``outlast assess``: attached clusters, presets, cluster files and files to import."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from outlast.clusters import lookup
+from outlast.config.cluster import ClusterSpec
+from outlast.config.document import Document, read_document
+from outlast.config.importers.base import Source
+from outlast.config.importers.registry import importer_of
+from outlast.config.loader import FORMATS, PRESETS, load_cluster
+from outlast.errors import ConfigError
+
+if TYPE_CHECKING:
+    from outlast.plugins.attached.spec import AttachedSpec
+
+# os.path does not raise for a user's path that is too long or unreadable, as pathlib does.
+# ruff: noqa: PTH110, PTH112, PTH113
+
+_COMPOSE_FILE: Final = re.compile(r"(docker-)?compose\.ya?ml")
+
+
+def _document(argument: str) -> Document | None:
+    try:
+        return read_document(Path(argument))
+    except ConfigError:
+        return None
+
+
+def attached_by(argument: str) -> AttachedSpec | None:
+    """Return the cluster that an argument names, if it is an attached lab or the file of one. Raises ConfigError."""
+    is_lab = argument in lookup.labs() and lookup.is_attached(argument)
+    nodes = None if is_lab or (document := _document(argument)) is None else document.data.get("nodes")
+    if not is_lab and not (
+        isinstance(nodes, list) and any(isinstance(n, dict) and "host" in n for n in nodes)
+    ):
+        return None
+    # Here, because they load psycopg.
+    from outlast.plugins.attached.attachment import read_file
+    from outlast.plugins.attached.spec import attached
+
+    return attached(lookup.open_lab(argument, lookup.LOOK)) if is_lab else read_file(Path(argument))
+
+
+def is_described(argument: str) -> bool:
+    """Return whether an argument is meant as a preset or a cluster file, even a faulty one. Refuses a drill."""
+    if argument in PRESETS or not os.path.exists(argument):
+        return True
+    document = _document(argument)
+    if document is None:
+        return False
+    keys = document.data.keys()
+    if keys & {"timeline", "workload"}:
+        raise ConfigError(
+            "is a drill, not a cluster", file=argument, hint=f"outlast drill {argument} runs it"
+        )
+    try:
+        load_cluster(argument)
+    except ConfigError:
+        is_known = all(map(ClusterSpec.has_setting, keys)) or any(key in FORMATS for key in keys)
+        return "system" in keys or (format_of(argument) is None and (is_known or "nodes" in keys))
+    return True
+
+
+def format_of(file: str) -> str | None:
+    """Return the name of the importer that recognises a file, or None."""
+    try:
+        return importer_of(Source.read(file), None).name
+    except ConfigError:
+        return None
+
+
+def expanded(arguments: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Return the files, with those in each directory in its place, and a warning that lists them. Raises ConfigError.
+
+    A Compose project stands for its whole directory, because it names the files that it uses.
+    """
+    files, warnings = list[str](), []
+    for argument in arguments:
+        if not os.path.isdir(argument):
+            files.append(argument)
+            continue
+        try:
+            inside = sorted(path for path in Path(argument).iterdir() if not path.name.startswith("."))
+        except OSError as error:
+            raise ConfigError(f"cannot be read: {error.strerror}", file=argument) from error
+        projects = [path for path in inside if _COMPOSE_FILE.fullmatch(path.name)]
+        found = projects[:1] or [path for path in inside if os.path.isfile(path) and _is_configuration(path)]
+        if not found:
+            raise ConfigError(
+                "has no configuration file that Outlast recognises",
+                file=argument,
+                hint="name the files, such as patroni.yml; subdirectories are not searched",
+            )
+        files += map(str, found)
+        warnings.append(
+            f"{argument}: only these files were taken from it: {', '.join(path.name for path in found)}"
+        )
+    return files, warnings
+
+
+def _is_configuration(path: Path) -> bool:
+    """A README or a script may quote a configuration, and a backup copy has an old one."""
+    return (
+        path.suffix in ("", ".yml", ".yaml", ".json", ".conf", ".cfg", ".ini")
+        and format_of(str(path)) is not None
+    )

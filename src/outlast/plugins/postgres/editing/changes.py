@@ -1,0 +1,249 @@
+"""Finds the edits of the user's files that give a cluster new settings, and checks each by reading the files again."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import shlex
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import islice
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.cluster import ClusterSpec
+from outlast.config.document import Document, Place, dotted
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import At, Source
+from outlast.config.overrides import apply_overrides, parse_override
+from outlast.config.serialise import to_document
+from outlast.config.snapshot import FileSnapshot
+from outlast.config.validate import validate
+from outlast.errors import ConfigError
+from outlast.history.assessment import ConfigChange
+from outlast.plugins.postgres.editing.diff import unified_diff, with_text
+from outlast.plugins.postgres.editing.editor import (
+    EDITORS,
+    PARAMETERS,
+    SYNC_PATHS,
+    ConfigEditor,
+    NotEditableError,
+    SettingsChange,
+    option_value,
+    plain_value,
+)
+from outlast.plugins.postgres.importers.walk import switch
+from outlast.plugins.postgres.system import PostgresSystem
+from outlast.systems.registry import system
+
+ATTEMPTS_MAX: Final = 8
+"""Edits that one editor may propose for one setting. Each costs an import."""
+_NO_CONTEXT: Final = (
+    "The diff hides lines that may hold secrets: apply it with patch -p1 or git apply --unidiff-zero."
+)
+_MEMBERS: Final = {"nodes": "database nodes", "dcs": "DCS members, each on its own machine"}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UserFiles:
+    """What a cluster was read from.
+
+    Attributes:
+        snapshot: Every file that was read.
+        read: Reads the cluster again, with these ``KEY=VALUE`` overrides. Raises ConfigError.
+        overrides: The user's own.
+        editors: Those to try, in order, each with its files.
+        origins: As in ``SettingsChange``.
+        is_described: Whether it is a preset or a cluster file, so that ``--set`` changes it.
+    """
+
+    spec: ClusterSpec
+    snapshot: FileSnapshot
+    read: Callable[[Sequence[str]], ClusterSpec]
+    overrides: Sequence[str] = ()
+    editors: Sequence[tuple[ConfigEditor, Sequence[str]]] = ()
+    origins: Mapping[Path, Sequence[At]] = field(default_factory=dict)
+    is_described: bool = False
+
+    def changes(self, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
+        """Return a diff for each file that can take some of the settings, and steps for the others.
+
+        Args:
+            settings: By key, as ``--set`` takes them. Raises ConfigError if the cluster cannot have them.
+        """
+        stated = [f"{key}={json.dumps(value)}" for key, value in settings.items()]
+        document = Document(to_document(self.spec), {(): Place("the remedy")})
+        document = apply_overrides(document, stated, has_setting=ClusterSpec.has_setting, what="cluster")
+        after = validate(ClusterSpec, document)
+        change = SettingsChange(self.spec, after, _changed(self.spec, after, stated), self.origins)
+        editing = _Editing(self, change, self.snapshot)
+        left = [group for group in _groups(change) if not editing.attempt(group)]
+        steps = [*self._steps(change, left), *self._outdated_options(change)]
+        return (*editing.diffs(), *([ConfigChange("", "", tuple(steps))] if steps else []))
+
+    def _steps(self, change: SettingsChange, groups: Sequence[Sequence[Path]]) -> Iterator[str]:
+        if self.is_described:
+            if groups:
+                yield _as_options(change.only(path for group in groups for path in group))
+            return
+        # What deploys a manager knows better than the manager, which knows better than PostgreSQL and HAProxy.
+        shared = [EDITORS["postgresql"], EDITORS["haproxy"]]
+        own = [editor for editor, _ in self.editors if editor not in shared]
+        known = [*own, *filter(None, [EDITORS.get(self.spec.system)]), *shared]
+        by_editor: dict[ConfigEditor | None, list[Path]] = {None: []}  # new members come first
+        for group in groups:
+            by_editor.setdefault(
+                next((one for one in known if one.steps(change.only(group))), None), []
+            ).extend(group)
+        for editor, paths in by_editor.items():
+            yield from editor.steps(change.only(paths)) if editor else _described(change.only(paths))
+
+    def _outdated_options(self, change: SettingsChange) -> Iterator[str]:
+        for text in self.overrides:
+            if _overlaps(text, change.settings):
+                yield f"When you assess the changed cluster, leave out --set {shlex.quote(text)}."
+
+
+@dataclass(slots=True)
+class _Editing:
+    """The edits that were verified so far. done: by the index of an editor, its keys and the files that it changed."""
+
+    files: UserFiles
+    change: SettingsChange
+    snapshot: FileSnapshot
+    done: dict[int, tuple[list[Path], list[str]]] = field(default_factory=dict)
+
+    def attempt(self, group: Sequence[Path]) -> bool:
+        """Try each editor on some keys. Return whether one gave the wanted cluster."""
+        for index, (editor, names) in enumerate(self.files.editors):
+            with contextlib.suppress(NotEditableError, ConfigError), self.snapshot.active():
+                sources = [Source.read(name) for name in names]
+                for texts in islice(editor.edits(sources, self.change.only(group)), ATTEMPTS_MAX):
+                    contents = {
+                        file: with_text(content, text)
+                        for file, text in texts.items()
+                        if text != Source.read(file).text and (content := self.snapshot.content(file))
+                    }
+                    if contents and self._is_right(contents, group):
+                        self.snapshot = self.snapshot.replaced(contents)
+                        paths, changed = self.done.setdefault(index, ([], []))
+                        paths += group
+                        changed += contents
+                        return True
+        return False
+
+    def _is_right(self, contents: Mapping[str, bytes], group: Sequence[Path]) -> bool:
+        """Return whether the files, with these contents, can be shown and differ in exactly the keys done so far."""
+        paths = [*group, *(path for done, _ in self.done.values() for path in done)]
+        files, kept = self.files, [text for text in self.files.overrides if not _overlaps(text, paths)]
+        try:
+            for file, content in contents.items():
+                unified_diff(file, files.snapshot.content(file) or b"", content)
+            with self.snapshot.replaced(contents).active():
+                found = files.read(kept)
+            document = Document(to_document(files.spec), {(): Place("the remedy")})
+            for path in paths:
+                document = document.with_value(path, self.change.settings[path], document.place(()))
+            return _effective(found) == _effective(validate(ClusterSpec, document))
+        except (NotEditableError, ConfigError):
+            return False
+
+    def diffs(self) -> Iterator[ConfigChange]:
+        """Yield each file's diff. An editor's follow-up comes with the last of its files."""
+        steps: dict[str, list[str]] = {}
+        for index, (paths, changed) in self.done.items():
+            editor, names = self.files.editors[index]
+            for file in changed:
+                steps.setdefault(file, [])
+            with self.files.snapshot.active():
+                sources = [Source.read(name) for name in names]
+                steps[changed[-1]] += editor.follow_up(sources, self.change.only(paths))
+        for file, own in steps.items():
+            diff = unified_diff(
+                file, self.files.snapshot.content(file) or b"", self.snapshot.content(file) or b""
+            )
+            yield ConfigChange(file, diff.text, (*([_NO_CONTEXT] if diff.lacks_context else []), *own))
+
+
+def _leaves(value: JsonValue, path: Path = ()) -> Iterator[tuple[Path, JsonValue]]:
+    if isinstance(value, dict):
+        for key, below in value.items():
+            yield from _leaves(below, (*path, key))
+    elif path == ("nodes",) and isinstance(value, list):
+        for index, node in enumerate(value):
+            yield from _leaves(node, (*path, index))
+    else:
+        yield path, value
+
+
+def _changed(before: ClusterSpec, after: ClusterSpec, stated: Sequence[str]) -> dict[Path, JsonValue]:
+    """Return the stated values that differ from the present ones. A mapping counts entry by entry."""
+    old, new = dict(_leaves(to_document(before))), dict(_leaves(to_document(after)))
+    changed: dict[Path, JsonValue] = {}
+    for override in map(parse_override, stated):
+        path = tuple(int(part) if part.isdecimal() else part for part in override.path)
+        if path[0] in _MEMBERS and len(path) == 1:
+            if getattr(before, str(path[0])) != getattr(after, str(path[0])):
+                changed[path] = override.value
+        else:
+            changed |= {key: new[key] for key in new if key[: len(path)] == path and old.get(key) != new[key]}
+    return changed
+
+
+def _groups(change: SettingsChange) -> list[list[Path]]:
+    """Return the keys in groups that make sense only together, such as a manager's timeouts."""
+    groups: dict[Path, list[Path]] = {}
+    for path in change.settings:
+        if path in SYNC_PATHS or (len(path) == 2 and str(path[1]).startswith("synchronous_")):
+            group: Path = ("sync",)
+        elif "watchdog" in path[:2]:
+            group = ("watchdog",)
+        else:
+            group = path if path[:2] == PARAMETERS or len(path) > 2 else path[:1]
+        groups.setdefault(group, []).append(path)
+    return list(groups.values())
+
+
+def _effective(spec: ClusterSpec) -> dict[Path, str]:
+    """Return a cluster's values in one spelling, with the timeouts that apply whether they are stated or not."""
+    values = {path: plain_value(switch(value)) for path, value in _leaves(to_document(spec))}
+    # An import guesses the first primary from the tags, so that may move with them.
+    values |= {
+        ("nodes", index, "role"): "standby" for index, node in enumerate(spec.nodes) if node.role == "primary"
+    }
+    values["sync_strict",] = str(spec.sync == "quorum" and (spec.sync_strict or not spec.traits.adapts_sync))
+    manager = system(spec.system)
+    if isinstance(manager, PostgresSystem):
+        values.update(manager.timing_settings(spec).items())
+    return values
+
+
+def _overlaps(override: str, paths: Sequence[Path] | Mapping[Path, JsonValue]) -> bool:
+    own = parse_override(override).path
+    return any(tuple(map(str, path[: len(own)])) == own[: len(path)] for path in paths)
+
+
+def _as_options(change: SettingsChange) -> str:
+    stated = (f"{dotted(path)}={option_value(value)}" for path, value in change.settings.items())
+    return shlex.join(word for text in stated for word in ("--set", text))
+
+
+def _described(change: SettingsChange) -> Iterator[str]:
+    """Describe settings that no editor knows."""
+    for path, value in change.settings.items():
+        if len(path) == 1 and path[0] in _MEMBERS:
+            yield f"Run {len(getattr(change.after, str(path[0])))} {_MEMBERS[str(path[0])]}."
+        elif path == ("services",):
+            new = [
+                one.kind
+                for one in change.after.services
+                if one.name not in {s.name for s in change.before.services}
+            ]
+            yield f"Add to the cluster: {', '.join(new)}." if new else _as_options(change.only([path]))
+        elif path[0] == "nodes":
+            yield f"On {change.after.nodes[int(path[1])].name}, set {dotted(path[2:])} to {plain_value(value)}."
+        elif path[0] == "pgbouncer":
+            yield f"In pgbouncer.ini, set {path[-1]} = {plain_value(value)} and reload PgBouncer."
+        else:
+            yield f"Give your cluster the equivalent of {_as_options(change.only([path]))}."

@@ -1,0 +1,17 @@
+"""Changes settings in Outlast's own cluster file."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from outlast.config.importers.base import Source
+from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts
+from outlast.plugins.postgres.editing.yaml_text import with_values
+
+
+class ClusterFileEditor(ConfigEditor):
+    """The editor of a cluster file in YAML or JSON."""
+
+    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+        """Set each key."""
+        yield {source.file: with_values(source.text, change.settings) for source in sources}

@@ -1,0 +1,138 @@
+"""A unified diff of a user's file that applies to its bytes as they are, and shows no secret."""
+
+from __future__ import annotations
+
+import codecs
+import os
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from difflib import SequenceMatcher
+from pathlib import Path
+from typing import Final
+
+from outlast.config.formats.text import decode
+from outlast.config.importers.base import is_secret, without_secrets
+from outlast.plugins.postgres.editing.editor import NotEditableError
+from outlast.text_encoding import detect_encoding
+
+CONTEXT_LINES: Final = 3
+_SUSPECT: Final = re.compile(
+    r"pass|pwd|\bpw\b|secret|token|credential|auth|key(?![a-z])|vault|command|conninfo|://|\w:\S*@|-----|SCRAM-|md5\w"
+    r"|[A-Za-z0-9+/]{32}|^\W*value\b",
+    re.IGNORECASE,
+)
+"""A line that may hold a secret or introduce one. Context is optional, so this errs on the side of hiding."""
+_UNPRINTABLE: Final = re.compile("[\udc80-\udcff\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u2028\u2029]")
+
+
+@dataclass(frozen=True, slots=True)
+class FileDiff:
+    """A diff. lacks_context: whether ``git apply`` needs ``--unidiff-zero`` for it."""
+
+    text: str
+    lacks_context: bool
+
+
+def _lines(content: bytes) -> list[str]:
+    return re.findall(r"[^\n]*\n|[^\n]+", content.decode("utf-8", "surrogateescape"))
+
+
+def with_text(content: bytes, text: str) -> bytes:
+    """Return a file's bytes for an edit of its decoded text, with the same line ends and byte order mark.
+
+    Raises NotEditableError for a file that ``patch`` cannot change, such as one in UTF-16.
+    """
+    body = content.removeprefix(codecs.BOM_UTF8)
+    if detect_encoding(content) != "utf-8-sig" or re.search(rb"\r(?!\r?\n)", body):
+        raise NotEditableError
+    raw, old, new = _lines(body), _lines(decode(content, file="").encode()), _lines(text.encode())
+    ending = "\r\n" if body.count(b"\r\n") * 2 > body.count(b"\n") else "\n"
+    lines: list[str] = []
+    for kind, old_start, old_end, start, end in SequenceMatcher(None, old, new, autojunk=False).get_opcodes():
+        added = [line.replace("\n", ending) for line in new[start:end]]
+        lines += raw[old_start:old_end] if kind == "equal" else added
+    return content[: len(content) - len(body)] + "".join(lines).encode("utf-8", "surrogateescape")
+
+
+def unified_diff(file: str, before: bytes, after: bytes) -> FileDiff:
+    """Return the diff for ``patch -p1`` or ``git apply``. Raises NotEditableError if a changed line has a secret."""
+    old, new = _lines(before), _lines(after)
+    changes = [
+        op[1:] for op in SequenceMatcher(None, old, new, autojunk=False).get_opcodes() if op[0] != "equal"
+    ]
+    for old_start, old_end, start, end in changes:
+        if any(map(_holds_secret, (*old[old_start:old_end], *new[start:end]))):
+            raise NotEditableError
+    hidden, name = set(_hidden(old)), _diff_name(file)
+    hunks: list[list[tuple[int, int, int, int]]] = []
+    for change in changes:
+        gap = range(hunks[-1][-1][1], change[0]) if hunks else None
+        if gap is None or len(gap) > 2 * CONTEXT_LINES or hidden.intersection(gap):
+            hunks.append([])
+        hunks[-1].append(change)
+    text, lacks_context = f"--- a/{name}\n+++ b/{name}\n", False
+    for hunk in hunks:
+        first, last = hunk[0][0], hunk[-1][1]
+        trail = _showable(range(last, len(old)), hidden)
+        lead = _showable(range(first - 1, -1, -1), hidden)
+        if last + trail < len(
+            old
+        ):  # both programs take less context below than above for the end of the file
+            lead, lacks_context = min(lead, trail), lacks_context or not trail
+        text += _hunk(old, new, hunk, lead, trail)
+    return FileDiff(text, lacks_context)
+
+
+def _holds_secret(line: str) -> bool:
+    names = re.findall(r"([\w-]+)[\"']?\s*[=:]", line)
+    return without_secrets(line) != line or any(map(is_secret, names)) or bool(_UNPRINTABLE.search(line))
+
+
+def _hidden(lines: Sequence[str]) -> Iterator[int]:
+    """Yield the lines that are not shown as context: suspect ones, and those that continue them."""
+    depth: int | None = None
+    for index, line in enumerate(lines):
+        indent = len(line) - len(line.lstrip())
+        if depth is not None and (indent > depth or (indent == depth and line.lstrip().startswith("- "))):
+            yield index
+        elif _SUSPECT.search(line) or _holds_secret(line):
+            depth = indent
+            yield index
+        elif line.strip():
+            depth = None
+
+
+def _showable(indices: range, hidden: set[int]) -> int:
+    near = indices[:CONTEXT_LINES]
+    return next((count for count, index in enumerate(near) if index in hidden), len(near))
+
+
+def _hunk(
+    old: Sequence[str],
+    new: Sequence[str],
+    changes: Sequence[tuple[int, int, int, int]],
+    lead: int,
+    trail: int,
+) -> str:
+    old_first, new_first = changes[0][0] - lead, changes[0][2] - lead
+    lines, position = list[str](), old_first
+    for old_start, old_end, start, end in changes:
+        lines += [f" {line}" for line in old[position:old_start]]
+        lines += [*(f"-{line}" for line in old[old_start:old_end]), *(f"+{line}" for line in new[start:end])]
+        position = old_end
+    lines += [f" {line}" for line in old[position : position + trail]]
+    old_count, new_count = position + trail - old_first, changes[-1][3] + trail - new_first
+    header = f"@@ -{old_first + bool(old_count)},{old_count} +{new_first + bool(new_count)},{new_count} @@\n"
+    return header + "".join(
+        line if line.endswith("\n") else f"{line}\n\\ No newline at end of file\n" for line in lines
+    )
+
+
+def _diff_name(file: str) -> str:
+    """Return the path from the working directory, or from the root for a file outside it."""
+    path = Path(os.path.realpath(file))
+    name = str(path.relative_to(Path.cwd() if path.is_relative_to(Path.cwd()) else path.anchor))
+    if not name.isprintable():
+        raise NotEditableError
+    return f"{name}\t" if " " in name else name

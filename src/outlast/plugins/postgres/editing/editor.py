@@ -1,0 +1,120 @@
+"""``ConfigEditor``: what a plugin knows about changing settings in one kind of file, and on a running cluster."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.cluster import ClusterSpec
+from outlast.config.formats.base import Path
+from outlast.config.importers.base import At, Source
+from outlast.registry import Registry
+
+PARAMETERS: Final[Path] = ("postgresql", "parameters")
+SYNC_PATHS: Final[tuple[Path, ...]] = (("sync",), ("sync_strict",), ("sync_standbys",))
+
+Texts = Mapping[str, str]
+"""The new text of each file that changes, by the file's name."""
+
+
+class NotEditableError(Exception):
+    """A file cannot express a change, or cannot be changed without affecting something else."""
+
+
+@dataclass(frozen=True, slots=True)
+class SettingsChange:
+    """Some settings of a cluster that change.
+
+    Attributes:
+        before: The user's cluster.
+        after: The cluster with the whole remedy.
+        settings: The new values, by their keys in the cluster file.
+        origins: The lines of the user's files that state each key's present value.
+    """
+
+    before: ClusterSpec
+    after: ClusterSpec
+    settings: Mapping[Path, JsonValue]
+    origins: Mapping[Path, Sequence[At]]
+
+    def only(self, paths: Iterable[Path]) -> SettingsChange:
+        """Return the change of some of the keys."""
+        return replace(self, settings={path: self.settings[path] for path in paths})
+
+    def below(self, *section: str | int) -> dict[Path, JsonValue]:
+        """Return the settings in a section, by their keys within it."""
+        depth = len(section)
+        return {path[depth:]: value for path, value in self.settings.items() if path[:depth] == section}
+
+    def named(self, *section: str | int) -> dict[str, JsonValue]:
+        """Return the settings directly in a section, by name."""
+        return {str(path[0]): value for path, value in self.below(*section).items() if len(path) == 1}
+
+    @property
+    def parameters(self) -> dict[str, JsonValue]:
+        """The PostgreSQL parameters, by name."""
+        fsync = {"fsync": self.settings["fsync",]} if ("fsync",) in self.settings else {}
+        return self.named(*PARAMETERS) | fsync
+
+    @property
+    def changes_sync(self) -> bool:
+        """Whether the synchronous mode changes."""
+        return any(path in self.settings for path in SYNC_PATHS)
+
+    @property
+    def is_strict(self) -> bool:
+        """Whether the new mode is stated to block commits when too few standbys are left."""
+        return self.after.sync == "strict" or bool(self.after.sync_strict)
+
+
+class ConfigEditor:
+    """Changes settings in one kind of file. Override what applies.
+
+    An editor need not be careful: its texts are imported again, and are used only if they give the wanted cluster. One
+    that is listed under a system's name also gives the steps for that system's running clusters.
+
+    Attributes:
+        formats: The names of the importers whose files it edits.
+    """
+
+    formats: tuple[str, ...] = ()
+
+    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+        """Yield ways to make a change in these files, the best first. May raise NotEditableError or ConfigError."""
+        return iter(())
+
+    def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
+        """Return what makes the edited files take effect."""
+        return ()
+
+    def steps(self, change: SettingsChange) -> Sequence[str]:
+        """Return how to make a change without a diff. Empty if it has none of this editor's settings."""
+        return ()
+
+
+EDITORS: Final = Registry[ConfigEditor]("editors", ConfigEditor)
+
+
+def conf_value(value: JsonValue) -> str:
+    """Return a value in the syntax of postgresql.conf, which SQL also takes."""
+    if isinstance(value, bool):
+        return "on" if value else "off"
+    return str(value) if isinstance(value, int | float) else "'" + str(value).replace("'", "''") + "'"
+
+
+def plain_value(value: JsonValue) -> str:
+    """Return a value as text without quotes, with ``on`` and ``off`` for a switch."""
+    return value if isinstance(value, str) else conf_value(value)
+
+
+def option_value(value: JsonValue) -> str:
+    """Return a value for an option that reads it as YAML 1.2, such as ``--set``."""
+    is_word = isinstance(value, str) and re.fullmatch(r"[A-Za-z][\w-]*|\d+[A-Za-z]+", value)
+    return (
+        str(value) if is_word and str(value).lower() not in ("true", "false", "null") else json.dumps(value)
+    )

@@ -1,0 +1,48 @@
+"""Replaces a value on the lines that state it, in a file of any format: a variable of Compose, a chart's value."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from outlast.config.importers.base import Source
+from outlast.plugins.postgres.editing.editor import (
+    EDITORS,
+    ConfigEditor,
+    NotEditableError,
+    SettingsChange,
+    Texts,
+    plain_value,
+)
+
+_LAST_VALUE = re.compile(r"""^([^#]*?[=:]\s*["']?)[\w.]+(["']?\s*(?:#.*)?)$""")
+
+
+class LiteralEditor(ConfigEditor):
+    """The last resort, for settings of a section that the user's files state already."""
+
+    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+        """Replace the value at the end of each of those lines."""
+        lines = {source.file: source.text.split("\n") for source in sources}
+        for path, value in change.settings.items():
+            if len(path) == 1 or not change.origins.get(path):
+                raise NotEditableError
+            for at in change.origins[path]:
+                own = lines.get(at.file, [])
+                if (
+                    at.line is None
+                    or at.line > len(own)
+                    or not (match := _LAST_VALUE.match(own[at.line - 1]))
+                ):
+                    raise NotEditableError
+                own[at.line - 1] = match[1] + plain_value(value) + match[2]
+        yield {file: "\n".join(own) for file, own in lines.items()}
+
+    def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
+        """A manager may keep settings in its own store, where a new file does not reach them."""
+        manager = EDITORS.get(change.after.system)
+        steps = manager.steps(change) if manager else ()
+        return [
+            f"Deploy the changed files.{' If the running cluster keeps the old values:' if steps else ''}",
+            *steps,
+        ]

@@ -1,0 +1,92 @@
+"""Changes parameters and synchronous standbys in postgresql.conf, or with ALTER SYSTEM."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from pydantic import JsonValue
+
+from outlast.config.importers.base import Source
+from outlast.plugins.postgres.editing.conf_text import with_assignments
+from outlast.plugins.postgres.editing.editor import (
+    EDITORS,
+    PARAMETERS,
+    ConfigEditor,
+    SettingsChange,
+    Texts,
+    conf_value,
+)
+from outlast.plugins.postgres.importers.postgresql_conf import AUTO_CONF
+
+STANDBY_NAMES: Final = "synchronous_standby_names"
+_NEED_RESTART: Final = re.compile(
+    r"wal_(level|log_hints|buffers)|hot_standby|archive_mode|shared_\w+|track_commit_timestamp"
+    r"|max_(connections|wal_senders|replication_slots|worker_processes|prepared_transactions|locks_per_transaction)"
+)
+_ANY_STANDBY: Final = (
+    "The * matches any WAL receiver. If pg_receivewal or a logical subscriber connects too, list the standbys' "
+    "application names instead."
+)
+_NEVER_FALLS_BACK: Final = (
+    f"PostgreSQL never stops waiting by itself. For sync=on, as it was tested, your failover tooling must clear "
+    f"{STANDBY_NAMES} while no standby is connected."
+)
+
+
+class PostgresqlEditor(ConfigEditor):
+    """The editor of postgresql.conf, for the settings that the cluster's manager leaves to PostgreSQL."""
+
+    formats = ("postgresql",)
+
+    def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
+        """Change each server's file."""
+        manager = EDITORS.get(change.after.system)
+        if manager is not None and manager.steps(change):
+            return
+        origins = {str(path[-1]): at for path, at in change.origins.items() if path[:-1] in (PARAMETERS, ())}
+        origins[STANDBY_NAMES] = origins.get("sync", ())
+        mains = [source for source in sources if source.name not in (AUTO_CONF, "recovery.conf")]
+        named = [source for source in mains if source.name.startswith("postgresql")]
+        yield with_assignments(named or mains, _parameters(change), origins)
+
+    def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
+        """Reload or restart."""
+        return [f"Make this change on every server, then {_activation(change)}", *_caveats(change)]
+
+    def steps(self, change: SettingsChange) -> Sequence[str]:
+        """Use ALTER SYSTEM."""
+        commands = [f"ALTER SYSTEM SET {name} = {conf_value(v)};" for name, v in _parameters(change).items()]
+        if not commands:
+            return ()
+        return [f"On every server, run {' '.join(commands)} Then {_activation(change)}", *_caveats(change)]
+
+
+def standby_names(change: SettingsChange) -> str:
+    """Return the ``synchronous_standby_names`` of the new mode, which is the same on every server."""
+    spec = change.after
+    return (
+        ""
+        if spec.sync == "off"
+        else f"{'ANY' if spec.sync == 'quorum' else 'FIRST'} {spec.sync_standbys} (*)"
+    )
+
+
+def needs_restart(change: SettingsChange) -> bool:
+    """Return whether one of the parameters takes effect only when a server starts."""
+    return any(map(_NEED_RESTART.fullmatch, change.parameters))
+
+
+def _parameters(change: SettingsChange) -> dict[str, JsonValue]:
+    return change.parameters | ({STANDBY_NAMES: standby_names(change)} if change.changes_sync else {})
+
+
+def _activation(change: SettingsChange) -> str:
+    return "restart it." if needs_restart(change) else "reload it: SELECT pg_reload_conf();"
+
+
+def _caveats(change: SettingsChange) -> list[str]:
+    if not change.changes_sync or change.after.sync == "off":
+        return []
+    return [_ANY_STANDBY, *([_NEVER_FALLS_BACK] if change.after.sync == "on" else [])]
