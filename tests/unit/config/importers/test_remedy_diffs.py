@@ -136,6 +136,12 @@ def applied(change: ConfigChange) -> str:
             "wal_level = replica\nfsync = on\t# fast\nsynchronous_standby_names = 'ANY 1 (*)'\n",
         ),
         (
+            "postgresql.conf",
+            "synchronous_standby_names = '1 (\"pg-1\", b)'\n",
+            {"sync": "quorum"},
+            "synchronous_standby_names = 'ANY 1 (\"pg-1\", b)'\n",
+        ),
+        (
             "haproxy.cfg",
             HAPROXY,
             {"haproxy.inter": "1s", "haproxy.fastinter": "1s"},

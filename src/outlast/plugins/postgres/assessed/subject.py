@@ -26,7 +26,7 @@ from outlast.plugins.postgres.importers.this_machine import ThisMachine
 
 
 @dataclass(frozen=True, slots=True)
-class Subject:
+class AssessedCluster:
     """The cluster to assess.
 
     Attributes:
@@ -50,7 +50,7 @@ async def read_subject(
     nodes: int | None = None,
     cluster: str | None = None,
     format_: str | None = None,
-) -> Subject:
+) -> AssessedCluster:
     """Return the cluster that a preset, a cluster file, the user's own files or an attached cluster describe.
 
     An attached cluster is only read. Files beside it fill in what it does not show.
@@ -92,7 +92,7 @@ async def read_subject(
     return replace(subject, warnings=(*warnings, *subject.warnings), sources=tuple(sources))
 
 
-def _described(source: str, options: ImportOptions) -> Subject:
+def _described(source: str, options: ImportOptions) -> AssessedCluster:
     stated = [
         f"{key}={value}" for key, value in (("system", options.system), ("nodes", options.nodes)) if value
     ]
@@ -111,12 +111,12 @@ def _described(source: str, options: ImportOptions) -> Subject:
         else [],
         is_described=True,
     )
-    return Subject(spec, (), (source,), files.changes)
+    return AssessedCluster(spec, (), (source,), files.changes)
 
 
 def _imported(
     files: Sequence[str], live: Sequence[tuple[Importer, Source]], format_: str | None, options: ImportOptions
-) -> Subject:
+) -> AssessedCluster:
     def read(settings: Sequence[str]) -> Imported:
         stated = replace(options, settings=tuple(settings))
         return import_files(files, ThisMachine(), format_=format_, options=stated, more=live)
@@ -145,7 +145,7 @@ def _imported(
         editors=editors,
         origins=_origins(imported),
     )
-    return Subject(imported.spec, warnings, tuple(files), user_files.changes)
+    return AssessedCluster(imported.spec, warnings, tuple(files), user_files.changes)
 
 
 def _editors(snapshot: FileSnapshot, stated: Mapping[str, str]) -> list[tuple[ConfigEditor, list[str]]]:

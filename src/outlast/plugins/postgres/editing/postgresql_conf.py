@@ -21,6 +21,7 @@ from outlast.plugins.postgres.editing.editor import (
 from outlast.plugins.postgres.importers.postgresql_conf import AUTO_CONF
 
 STANDBY_NAMES: Final = "synchronous_standby_names"
+_LIST: Final = re.compile(r"^[^'#]*'(?:[^'(]*\()?([^'()]+)\)?\s*'")
 _NEED_RESTART: Final = re.compile(
     r"wal_(level|log_hints|buffers)|hot_standby|archive_mode|shared_\w+|track_commit_timestamp"
     r"|max_(connections|wal_senders|replication_slots|worker_processes|prepared_transactions|locks_per_transaction)"
@@ -49,11 +50,14 @@ class PostgresqlEditor(ConfigEditor):
         origins[STANDBY_NAMES] = origins.get("sync", ())
         mains = [source for source in sources if source.name not in (AUTO_CONF, "recovery.conf")]
         named = [source for source in mains if source.name.startswith("postgresql")]
-        yield with_assignments(named or mains, _parameters(change), origins)
+        yield with_assignments(named or mains, _parameters(change, _listed(change)), origins)
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Reload or restart."""
-        return [f"Make this change on every server, then {_activation(change)}", *_caveats(change)]
+        return [
+            f"Make this change on every server, then {_activation(change)}",
+            *_caveats(change, _listed(change)),
+        ]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """Use ALTER SYSTEM."""
@@ -63,14 +67,13 @@ class PostgresqlEditor(ConfigEditor):
         return [f"On every server, run {' '.join(commands)} Then {_activation(change)}", *_caveats(change)]
 
 
-def standby_names(change: SettingsChange) -> str:
-    """Return the ``synchronous_standby_names`` of the new mode, which is the same on every server."""
-    spec = change.after
-    return (
-        ""
-        if spec.sync == "off"
-        else f"{'ANY' if spec.sync == 'quorum' else 'FIRST'} {spec.sync_standbys} (*)"
-    )
+def _listed(change: SettingsChange) -> str:
+    """Return the standbys that the user's files list now, if they all agree, or else ``*``."""
+    lists = set()
+    for at in change.origins.get(("sync",), ()):
+        if at.key.lower() == STANDBY_NAMES and at.line:
+            lists.update(_LIST.findall(Source.read(at.file).text.split("\n")[at.line - 1]))
+    return str(lists.pop()) if len(lists) == 1 else "*"
 
 
 def needs_restart(change: SettingsChange) -> bool:
@@ -78,15 +81,22 @@ def needs_restart(change: SettingsChange) -> bool:
     return any(map(_NEED_RESTART.fullmatch, change.parameters))
 
 
-def _parameters(change: SettingsChange) -> dict[str, JsonValue]:
-    return change.parameters | ({STANDBY_NAMES: standby_names(change)} if change.changes_sync else {})
+def _parameters(change: SettingsChange, standbys: str = "*") -> dict[str, JsonValue]:
+    spec = change.after
+    names = f"{'ANY' if spec.sync == 'quorum' else 'FIRST'} {spec.sync_standbys} ({standbys})"
+    return change.parameters | (
+        {STANDBY_NAMES: "" if spec.sync == "off" else names} if change.changes_sync else {}
+    )
 
 
 def _activation(change: SettingsChange) -> str:
     return "restart it." if needs_restart(change) else "reload it: SELECT pg_reload_conf();"
 
 
-def _caveats(change: SettingsChange) -> list[str]:
+def _caveats(change: SettingsChange, standbys: str = "*") -> list[str]:
     if not change.changes_sync or change.after.sync == "off":
         return []
-    return [_ANY_STANDBY, *([_NEVER_FALLS_BACK] if change.after.sync == "on" else [])]
+    return [
+        *([_ANY_STANDBY] if standbys == "*" else []),
+        *([_NEVER_FALLS_BACK] if change.after.sync == "on" else []),
+    ]
