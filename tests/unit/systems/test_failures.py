@@ -72,12 +72,21 @@ def test_the_failures_that_lose_writes_come_first_and_write_to_every_node() -> N
 @pytest.mark.parametrize("ttl", [20, 120])
 def test_patroni_stays_away_until_its_key_has_expired(ttl: int) -> None:
     listed = failures("patroni", "profile=fast", "sync=quorum", f"patroni.ttl={ttl}")
-    (kill,) = listed["manager-kill"].drill.timeline
+    (kill,) = failures("patroni", "sync=off", "profile=fast", f"patroni.ttl={ttl}")[
+        "manager-kill"
+    ].drill.timeline
     orphaned, cut = listed["quorum-orphan"].drill.timeline
 
     assert isinstance(kill.heal, float)
     assert ttl + 5 < kill.heal < ttl + 15
     assert orphaned.at_s < cut.at_s < orphaned.at_s + ttl - 1
+
+
+def test_clients_that_stay_on_a_blocked_primary_are_watched_past_the_outage_limit() -> None:
+    ttl_s, limit_s = 30, 45
+
+    assert failures("patroni")["manager-kill"].drill.duration_s > ttl_s + limit_s
+    assert failures("patroni", "watchdog=on")["manager-kill"].drill.duration_s < ttl_s + limit_s
 
 
 def test_a_weakness_is_tried_only_on_a_cluster_that_has_it() -> None:
