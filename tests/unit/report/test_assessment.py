@@ -27,6 +27,7 @@ from outlast.history.assessment import (
     FindingKind,
     RecoveryObjectives,
     TimelineEvent,
+    UntestedItem,
 )
 from outlast.report.assessment import document, html, junit, print_assessment
 from outlast.report.assessment.changes import diff_lines, steps_of
@@ -171,7 +172,7 @@ def test_a_finding_stands_for_each_failure_that_led_to_it() -> None:
 
 
 def test_a_note_on_several_downtimes_is_one_footnote() -> None:
-    noted = replace(SWITCHOVER, note="the fault was healed", meets_rto=None)
+    noted = replace(SWITCHOVER, note="The fault was healed", meets_rto=None)
     assessment = replace(PASSING, tested=(noted, noted))
     assert text(assessment).count("1.6 s [a]") == 2
     assert text(assessment).count(noted.note) == html(assessment).count(noted.note) == 1
@@ -182,6 +183,19 @@ def test_the_same_edit_of_each_nodes_file_is_printed_once() -> None:
     assessment = failing_assessment(findings=(LOSS,), recommendation=replace(SYNC, changes=changes))
     assert text(assessment).count("+++ ") == 1 and "Change b and c like a." in text(assessment)
     assert text(assessment, verbose=True).count("+++ ") == 3
+
+
+def test_the_recommendation_refers_to_costs_that_were_printed_and_states_any_other() -> None:
+    assert "See findings 1 and 2." in text(failing_assessment())
+    assert "A host whose Patroni" in text(failing_assessment(findings=(LOSS,)))
+
+
+def test_only_a_brief_report_of_a_failure_omits_long_reasons() -> None:
+    untested = (UntestedItem("A power loss", "its run proves nothing: the fault did not take effect"),)
+    failing = failing_assessment(not_tested=untested)
+    assert "A power loss\n" in text(failing)
+    assert "proves nothing" in text(failing, verbose=True)
+    assert "proves nothing" in text(replace(UNTESTED, not_tested=untested))
 
 
 def test_a_step_is_split_into_prose_and_command() -> None:

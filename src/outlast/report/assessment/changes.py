@@ -46,5 +46,5 @@ def steps_of(changes: Sequence[ConfigChange]) -> list[tuple[str, str]]:
         elif introduced := _INTRODUCED_COMMAND.fullmatch(step):
             steps.append((introduced[1], introduced[2]))
         else:
-            steps.append(("", step))
+            steps.append(("Add these options to your commands:" if step.startswith("--") else "", step))
     return steps

@@ -81,7 +81,7 @@ def finding_entries(assessment: Assessment) -> list[FindingEntry]:
 def _status(finding: AssessedFinding) -> str:
     runs = count(finding.runs, "real run")
     if finding.status == "confirmed":
-        return f"confirmed in {finding.failed:,} of {runs}"
+        return "confirmed in " + (f"{finding.failed:,} of {runs}" if finding.runs > 1 else "a real run")
     return f"suspected, not confirmed in {runs}" if finding.runs else "suspected, simulated only"
 
 

@@ -30,6 +30,7 @@ WIDTH_MAX: Final = 100
 _TEXT_WIDTH_MIN: Final = 24
 _LABEL_WIDTH: Final = 11
 _LIST_CHARS_MAX: Final = 130
+_REASON_CHARS_MAX: Final = 45
 _BULLET: Final = ("   - ", "dim")
 _VERDICT_STYLES: Final = {"pass": "bold green", "fail": "bold red", "unknown": "bold yellow"}
 _DIFF_STYLES: Final = {"file": "bold", "hunk": "cyan", "added": "green", "removed": "red", "context": ""}
@@ -85,10 +86,11 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
     out.prose(early_end(assessment), "bold yellow", indent)
     out.prose(assessment.cluster, "dim", indent)
     _recovery_table(out, assessment)
-    for entry in finding_entries(assessment):
+    entries = finding_entries(assessment)
+    for entry in entries:
         _finding(out, entry, verbose)
     if assessment.recommendation is not None:
-        _recommendation(out, assessment.recommendation, verbose)
+        _recommendation(out, assessment.recommendation, entries, verbose)
     _limits(out, assessment, verbose)
     out.line()
     out.prose(simulation_note(assessment))
@@ -182,14 +184,27 @@ def _verification(out: _Lines, remedy: TriedRemedy) -> None:
     out.field("Verified", text, "green" if remedy.verified else "yellow")
 
 
-def _recommendation(out: _Lines, remedy: TriedRemedy, verbose: bool) -> None:
+def _recommendation(out: _Lines, remedy: TriedRemedy, entries: Sequence[FindingEntry], verbose: bool) -> None:
     out.heading("Recommended change")
     out.field("Settings", ", ".join(assignments(remedy.settings)))
     _verification(out, remedy)
-    out.field("Cost", sentence(remedy.cost))
+    out.field("Cost", _combined_cost(remedy, entries))
     if verbose:
         out.command("Rerun", remedy.replay)
     _changes(out, remedy.changes, verbose)
+
+
+def _combined_cost(remedy: TriedRemedy, entries: Sequence[FindingEntry]) -> str:
+    """Return the recommendation's cost, or a reference to the findings that have printed all of it."""
+    rest, numbers = remedy.cost, []
+    for entry in entries:
+        own = entry.finding.remedy
+        if own and own.cost and own.cost in rest and not (entry.same_fix_as or entry.is_recommendation):
+            rest = rest.replace(own.cost, "")
+            numbers.append(str(entry.number))
+    if rest.strip() or not numbers:
+        return sentence(remedy.cost)
+    return f"See finding{'s' if len(numbers) > 1 else ''} {listed(numbers)}."
 
 
 def _changes(out: _Lines, changes: Sequence[ConfigChange], verbose: bool) -> None:
@@ -220,8 +235,15 @@ def _limits(out: _Lines, assessment: Assessment, verbose: bool) -> None:
     if assessment.warnings:
         out.heading("Warnings")
     for warning in assessment.warnings:
-        out.prose(sentence(warning), lead=("   - ", "yellow"))
+        out.prose(warning, lead=("   - ", "yellow"))
     if assessment.not_tested:
         out.heading("Not tested")
+    # Without a finding, the reasons explain the verdict. After a failure, long ones would bury the fix.
+    is_brief = assessment.verdict == "fail" and not verbose
+    unexplained: list[str] = []
     for reason, items in untested_by_reason(assessment).items():
-        out.prose(sentence(f"{_several(items, verbose)}: {reason}"), lead=_BULLET)
+        if is_brief and len(reason) > _REASON_CHARS_MAX:
+            unexplained += items
+        else:
+            out.prose(_several(items, verbose) + (f" ({reason})" if reason else ""), lead=_BULLET)
+    out.prose("; ".join(unexplained), lead=_BULLET)

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
+from typing import Final
+
+_COMMON_WORDS: Final = frozenset({"a", "an", "the", "it", "its", "no", "not", "with"})
 
 
 def count(number: int, noun: str) -> str:
@@ -30,8 +33,10 @@ def listed(items: Sequence[str]) -> str:
 
 
 def sentence(text: str) -> str:
-    """Return text with a full stop. Its first letter stays, because it may begin a node's or a setting's name."""
+    """Return text with a full stop. Only a common first word is capitalised: others may name a node or a setting."""
     text = text.strip()
+    if text.partition(" ")[0] in _COMMON_WORDS:
+        text = text[0].upper() + text[1:]
     return text if not text or text.endswith((".", "!", "?")) else f"{text}."
 
 
