@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from outlast.config.importers.base import Source
+from outlast.plugins.pgpool.settings import LEASE
 from outlast.plugins.postgres.editing.conf_text import with_assignments
 from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, conf_value
 
@@ -17,13 +18,22 @@ class PgpoolEditor(ConfigEditor):
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
         """Change each Pgpool-II's file."""
         origins = {str(path[-1]): at for path, at in change.origins.items() if path[0] == "pgpool"}
-        yield with_assignments(sources, change.named("pgpool"), origins)
+        if LEASE not in change.named("pgpool"):
+            yield with_assignments(sources, change.named("pgpool"), origins)
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """A reload does not apply every setting."""
         return ["Make this change for every Pgpool-II, and restart each."]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
-        """Name the lines."""
-        lines = ", ".join(f"{name} = {conf_value(value)}" for name, value in change.named("pgpool").items())
-        return [f"In every pgpool.conf, set {lines}, and restart Pgpool-II."] if lines else []
+        """Name the lines. The lease is Outlast's own, and no setting of Pgpool-II."""
+        settings = change.named("pgpool")
+        lease_s = settings.pop(LEASE, None)
+        lines = ", ".join(f"{name} = {conf_value(value)}" for name, value in settings.items())
+        steps = [f"In every pgpool.conf, set {lines}, and restart Pgpool-II."] if lines else []
+        if lease_s:
+            steps.append(
+                f"On each server, run an agent that stops a primary which has lost Pgpool-II for {lease_s} s. "
+                "Make your failover_command wait longer than that before it promotes."
+            )
+        return steps

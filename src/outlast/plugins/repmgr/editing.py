@@ -19,18 +19,23 @@ from outlast.plugins.postgres.editing.editor import (
 )
 from outlast.plugins.repmgr.containers import BITNAMI_VARIABLES
 
+_FENCE: Final = "child_nodes_disconnect_command"
 _RESTART: Final = "restart repmgrd there: systemctl restart repmgrd"
 
 
 def _settings(change: SettingsChange) -> dict[str, JsonValue]:
     """Return the lines of repmgr.conf. The key conninfo holds only options that go into the user's own string."""
-    return {name: value for name, value in change.named("repmgr").items() if name != "conninfo"}
+    settings = {name: value for name, value in change.named("repmgr").items() if name != "conninfo"}
+    if settings.get(_FENCE) == "fence":  # a cluster file's word for this command
+        settings[_FENCE] = "pg_ctl stop -m immediate -D DATA_DIRECTORY"
+    return settings
 
 
 class RepmgrEditor(ConfigEditor):
     """The editor of repmgr.conf."""
 
     formats = ("repmgr",)
+    is_always_strict = True
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
         """Change every node's file."""

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from outlast.history.assessment import ConfigChange
+from outlast.plugins.pgpool.settings import LEASE
 from outlast.plugins.postgres.assessed import read_subject
 
 PATRONI = """\
@@ -268,3 +269,19 @@ async def test_pg_auto_failover_gets_its_votes_before_the_number() -> None:
         "pg_autoctl set formation number-sync-standbys 1",
         "When you assess the changed cluster, leave out --set sync=off.",
     )
+
+
+async def test_repmgrs_synchronous_mode_is_postgresqls_own() -> None:
+    text = "shared_preload_libraries = 'repmgr'\n"
+    (change,) = await changes({"postgresql.conf": text}, {"sync": "on"})
+    assert applied(change) == text + "synchronous_standby_names = 'FIRST 1 (*)'\n"
+    assert not any("must clear" in step for step in change.steps)
+
+
+async def test_a_word_that_only_a_cluster_file_knows_is_not_put_into_the_users_file() -> None:
+    fence = {"repmgr.child_nodes_disconnect_command": "fence", "repmgr.child_nodes_disconnect_timeout": 5}
+    edited, rest = await changes({"repmgr.conf": REPMGR}, fence)
+    assert applied(edited) == REPMGR + "child_nodes_disconnect_timeout=5\n"
+    assert "child_nodes_disconnect_command='pg_ctl stop" in rest.steps[0]
+    (lease,) = await changes({"pgpool.conf": "backend_hostname0 = 'a'\n"}, {f"pgpool.{LEASE}": 5})
+    assert not lease.diff and "run an agent" in lease.steps[0] and LEASE not in repr(lease)

@@ -25,11 +25,11 @@ from outlast.history.assessment import ConfigChange
 from outlast.plugins.postgres.editing.diff import unified_diff, with_text
 from outlast.plugins.postgres.editing.editor import (
     EDITORS,
-    PARAMETERS,
     SYNC_PATHS,
     ConfigEditor,
     NotEditableError,
     SettingsChange,
+    falls_back,
     option_value,
     plain_value,
 )
@@ -200,7 +200,8 @@ def _groups(change: SettingsChange) -> list[list[Path]]:
         elif "watchdog" in path[:2]:
             group = ("watchdog",)
         else:
-            group = path if path[:2] == PARAMETERS or len(path) > 2 else path[:1]
+            # An import leaves commands out, so none can be verified.
+            group = path if len(path) > 2 or str(path[-1]).endswith("_command") else path[:1]
         groups.setdefault(group, []).append(path)
     return list(groups.values())
 
@@ -212,6 +213,8 @@ def _effective(spec: ClusterSpec) -> dict[Path, str]:
     values |= {
         ("nodes", index, "role"): "standby" for index, node in enumerate(spec.nodes) if node.role == "primary"
     }
+    if spec.sync == "on" and not falls_back(spec):
+        values["sync",] = "strict"
     values["sync_strict",] = str(spec.sync == "quorum" and (spec.sync_strict or not spec.traits.adapts_sync))
     manager = system(spec.system)
     if isinstance(manager, PostgresSystem):

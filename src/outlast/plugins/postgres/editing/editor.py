@@ -80,9 +80,11 @@ class ConfigEditor:
 
     Attributes:
         formats: The names of the importers whose files it edits.
+        is_always_strict: Of a system's editor: whether its ``sync=on`` blocks commits as ``strict`` does.
     """
 
     formats: tuple[str, ...] = ()
+    is_always_strict = False
 
     def edits(self, sources: Sequence[Source], change: SettingsChange) -> Iterator[Texts]:
         """Yield ways to make a change in these files, the best first. May raise NotEditableError or ConfigError."""
@@ -98,6 +100,12 @@ class ConfigEditor:
 
 
 EDITORS: Final = Registry[ConfigEditor]("editors", ConfigEditor)
+
+
+def falls_back(spec: ClusterSpec) -> bool:
+    """Return whether a synchronous cluster goes on without its standbys, which PostgreSQL alone cannot do."""
+    manager = EDITORS.get(spec.system)
+    return spec.sync == "on" and not (manager and manager.is_always_strict)
 
 
 def conf_value(value: JsonValue) -> str:

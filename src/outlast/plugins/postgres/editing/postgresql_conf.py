@@ -17,6 +17,7 @@ from outlast.plugins.postgres.editing.editor import (
     SettingsChange,
     Texts,
     conf_value,
+    falls_back,
 )
 from outlast.plugins.postgres.importers.postgresql_conf import AUTO_CONF
 
@@ -98,5 +99,5 @@ def _caveats(change: SettingsChange, standbys: str = "*") -> list[str]:
         return []
     return [
         *([_ANY_STANDBY] if standbys == "*" else []),
-        *([_NEVER_FALLS_BACK] if change.after.sync == "on" else []),
+        *([_NEVER_FALLS_BACK] if falls_back(change.after) else []),
     ]
