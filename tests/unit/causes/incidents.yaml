@@ -881,3 +881,23 @@ archive-gap:
     - [42.41, 42.41, "pg-node-1", "patroni", "ERROR: Crash recovery finished with code=1"]
     - [45.18, 45.18, "pg-node-1", "postgresql", "[35] LOG:  database system is ready to accept read-only connections"]
     - [45.27, 45.27, "pg-node-1", "postgresql", "[60] LOG:  started streaming WAL from primary at 0/4000000 on timeline 2"]
+
+quorum-switchover:
+  system: patroni
+  settings: {"sync": "quorum", "watchdog": "off", "route": "libpq"}
+  kinds: {"etcd-node-1": "dcs"}
+  end_s: 40.0
+  finding: ["outage", "out for 28.633 s after switchover on pg-node-1", {"from_s": 5.35, "until_s": 33.98}]
+  cause: switchover-without-quorum
+  faults:
+    - [3.02, 33.02, "net_partition", "pg-node-2", {"kind": "two-way", "peers": "pg-node-3"}]
+    - [5.06, 40.0, "switchover", "pg-node-1", {}]
+  probes:
+    pg-node-1: [[0, "primary", 1], [5.4, "", 0], [9.2, "standby", 1]]
+    pg-node-2: [[0, "standby", 1], [33.97, "primary", 2]]
+    pg-node-3: [[0, "standby", 1]]
+  lines:
+    - [5.07, 5.07, "pg-node-1", "patroni", "INFO: received switchover request with leader=pg-node-1 candidate=None scheduled_at=None"]
+    - [5.29, 5.29, "pg-node-1", "patroni", "INFO: switchover: demoting myself"]
+    - [8.5, 31.8, "pg-node-2", "patroni", "WARNING: Request failed to pg-node-3: GET http://172.28.0.13:8008/patroni"]
+    - [8.6, 31.9, "pg-node-2", "patroni", "INFO: following a different leader because i am not the healthiest node"]

@@ -87,6 +87,19 @@ rules:
       - {log: fault, node: dcs, lasting: true, match: '.'}
     remedy: Run three or five DCS members, on hosts that do not fail together.
 
+  - id: switchover-without-quorum
+    explains: [outage]
+    settings: {sync: quorum}
+    cause: >-
+      {node} stepped down for a switchover, and no standby could reach enough other standbys for a quorum of votes;
+      {outcome}.
+    when:
+      - {log: patroni, at: until-end, match: 'received switchover request with .* candidate=None'}
+      - {log: patroni, node: subject, at: start, match: 'switchover: demoting myself'}
+      - {log: patroni, node: other, at: second-half, lasting: true, match: 'Request failed to '}
+      - {log: patroni, node: other, at: second-half, match: 'following a different leader because i am not the healthiest node'}
+    remedy: Before a switchover, check that every standby is up and can reach the REST API of the others.
+
   - id: no-synchronous-candidate
     explains: [outage, no-failover]
     facts: [same-primary, no-primary]

@@ -26,4 +26,13 @@ WEAKNESSES: Final = (
         ),
         lambda spec: not spec.watchdog,
     ),
+    Weakness(
+        "quorum-switchover",
+        Expected(
+            ("outage", "fault_effects"),
+            "the primary steps down although no standby can collect a quorum of votes",
+            must=True,
+        ),
+        lambda spec: spec.sync == "quorum",
+    ),
 )

@@ -37,6 +37,11 @@ cases:
     drill: quorum-orphan
     system: patroni
     settings: [watchdog=on]
+  - name: quorum-switchover-control
+    title: "A switchover with sync=on needs no votes, so standbys that cannot reach each other do not stop it"
+    drill: quorum-switchover
+    system: patroni
+    settings: [sync=on]
   - name: patroni-no-lag-allowed
     title: "Patroni with maximum_lag_on_failover 0: nobody leads after a primary whose last WAL nobody confirmed"
     drill: unconfirmed-wal
