@@ -29,7 +29,7 @@ WEAKNESSES: Final = (
     Weakness(
         "quorum-switchover",
         Expected(
-            ("outage", "fault_effects"),
+            ("outage", "fault_effects", "leader_changes"),
             "the primary steps down although no standby can collect a quorum of votes",
             must=True,
         ),

@@ -9,4 +9,4 @@ timeline:
   - {at: 3s, fault: net_partition, on: pg-node-2, heal: 30s, params: {kind: two-way, peers: pg-node-3}}
   - {at: 5s, action: switchover, on: primary}
 duration: 40s
-checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 15}
+checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 15, leader_changes: 1}
