@@ -92,6 +92,19 @@ def test_a_worker_runs_a_drill_file_and_the_store_of_what_did_not_pass_comes_bac
     assert fleet.labs() == [*fleet.folder.rglob("outlast-*")] == []
 
 
+def test_a_simulated_search_finds_the_same_on_a_worker_as_here(fleet: Fleet) -> None:
+    def suspects(*words: str) -> list[object]:
+        done = outlast(
+            "search", "--simulate", "--set", "sync=off", "--runs", "10", "--seed", "1", "--json", *words
+        )
+        assert done.code == 2, done.err
+        return [(suspect["title"], suspect["seed"], suspect["run"]) for suspect in done.json["suspects"]]
+
+    fleet.add_workers(1)
+    assert suspects("--executor", fleet.address.replace("tcp", "dask")) == suspects()
+    assert [*fleet.folder.rglob("outlast-*")] == []
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(60 * RUNS)
 def test_a_planted_rate_is_measured_although_a_worker_and_the_campaign_are_killed(

@@ -115,14 +115,14 @@ def test_a_common_finding_hides_no_rare_one_and_both_are_shrunk_cheaply(planted:
     assert planted.runs < 1600
 
 
-@pytest.mark.usefixtures("planted")
 @pytest.mark.parametrize("keep_going", [True, False])
 def test_results_do_not_depend_on_how_seeds_are_split(
-    monkeypatch: pytest.MonkeyPatch, keep_going: bool
+    planted: PlantedSimulator, monkeypatch: pytest.MonkeyPatch, keep_going: bool
 ) -> None:
+    planted.broken_seed = random.Random(1).getrandbits(32) + 149
     whole = searched(300, keep_going=keep_going)
     assert whole.suspects
-    assert (whole.scenarios == 300) is keep_going
+    assert whole.scenarios == (300 if keep_going else 150)
     monkeypatch.setattr(search, "BATCH_SIZES", (3, 70))
     assert searched(300, places=3, keep_going=keep_going) == whole
 

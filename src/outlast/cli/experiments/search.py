@@ -72,7 +72,7 @@ class OutputDirectory(OutputFile):
     click.option(
         "--keep-going",
         is_flag=True,
-        help="Do not stop at the first failure, or with --simulate at the first lost write.",
+        help="Do not stop at the first failure, or with --simulate at an error of the simulation.",
     ),
     click.option(
         "--out", type=OutputDirectory(), metavar="DIR", help="With --simulate: where drill files go."

@@ -20,7 +20,6 @@ from outlast.errors import UnavailableError
 from outlast.experiments.simulated.findings import ScenarioShape, findings, scenario_drill
 from outlast.experiments.simulated.scenarios import RandomScenario, ScenarioSpace
 from outlast.experiments.simulated.shrinking import Polisher, SimulatedFinding, reduced
-from outlast.history.assessment import FindingKind
 from outlast.systems.registry import system
 from outlast.systems.simulation import SimulatedRun, SimulationError, Simulator
 
@@ -32,7 +31,7 @@ class SimulationBatch:
     Attributes:
         cluster: As ``to_document`` writes it.
         seconds: After this time it starts nothing more, once it has done one thing.
-        keep_going: Whether it goes on after a lost write or an error.
+        keep_going: Whether it goes on after an error of the simulation.
         polish_runs: The runs that each finding in ``polish`` may take.
     """
 
@@ -79,11 +78,6 @@ class BatchResult:
     polished: list[SimulatedFinding] = field(default_factory=list)
     errors: list[ScenarioError] = field(default_factory=list)
 
-    @property
-    def is_alarming(self) -> bool:
-        """Whether it ends a search that is not to keep going."""
-        return bool(self.errors) or any(one.shape.kind is FindingKind.LOST_WRITES for one in self.tallies)
-
 
 BATCH_JSON: Final = TypeAdapter(SimulationBatch)
 RESULT_JSON: Final = TypeAdapter(BatchResult)
@@ -115,7 +109,7 @@ def run_batch(batch: SimulationBatch, is_cancelled: Callable[[], bool] = lambda:
 
         for seed in range(batch.first_seed, batch.first_seed + batch.scenarios):
             worker.explore(seed)
-            if is_late() or (result.is_alarming and not batch.keep_going):
+            if is_late() or (result.errors and not batch.keep_going):
                 break
         for finding in batch.polish:
             worker.polish(finding, batch.polish_runs)

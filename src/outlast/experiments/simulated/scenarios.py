@@ -28,7 +28,10 @@ PRIMARY: Final = "primary"
 STANDBY: Final = "standby"
 _STANDBY_TARGETS: Final = ("one-standby", "sync-standby")
 _DCS_TARGETS: Final = ("dcs-leader", "dcs-majority", "dcs-all")
-_STEP_COUNTS: Final = (1, 2, 2, 2, 2, 3, 3, 3, 4, 4)
+_STEP_COUNTS: Final = (1, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 4, 4)
+_LONG_LENGTHS: Final = ((1.1, 1.5), (1.1, 2.0))
+"""Ranges of a fault's length, in failover times. Half of the scenarios have only these, so that all faults overlap."""
+_ANY_LENGTHS: Final = ((0.04, 0.4), (0.4, 1.1), *_LONG_LENGTHS)
 _DRAWS_MAX: Final = 20
 
 
@@ -118,13 +121,14 @@ class ScenarioSpace:
         rng = random.Random(seed)
         steps: list[ScenarioStep] = []
         count = rng.choice(_STEP_COUNTS)
+        lengths = rng.choice((_ANY_LENGTHS, _LONG_LENGTHS))
         for _ in range(_DRAWS_MAX):
-            step = self._draw_step(rng, steps)
+            step = self._draw_step(rng, steps, lengths)
             if self.is_runnable([*steps, step]):
                 steps.append(step)
             if len(steps) == count:
                 break
-        return RandomScenario(tuple(steps), rng.choice(RATES_PER_S), pinned=rng.random() < 0.8)
+        return RandomScenario(tuple(steps), rng.choice(RATES_PER_S), pinned=rng.random() < 0.9)
 
     def role(self, step: ScenarioStep) -> str:
         """Return what a step's target is when the drill starts: ``primary``, ``standby``, or a part of the DCS."""
@@ -155,7 +159,9 @@ class ScenarioSpace:
                 break
         return tuple(named)
 
-    def _draw_step(self, rng: random.Random, earlier: Sequence[ScenarioStep]) -> ScenarioStep:
+    def _draw_step(
+        self, rng: random.Random, earlier: Sequence[ScenarioStep], lengths: Sequence[tuple[float, float]]
+    ) -> ScenarioStep:
         is_hit = any(self.role(step) == PRIMARY for step in earlier)
         # Most actions need a primary, so the few scenarios that still have one get more of them.
         is_degraded = bool(earlier) and all(self.role(step) == STANDBY for step in earlier)
@@ -168,7 +174,7 @@ class ScenarioSpace:
         ]
         step = rng.choices(targets, weights)[0]
         at_s = earlier[-1].at_s + self._draw_gap_s(rng) if earlier else FIRST_S
-        low, high = rng.choice(((0.04, 0.4), (0.4, 1.1), (1.1, 1.5), (1.1, 1.5), (1.5, 2.0)))
+        low, high = rng.choice(lengths)
         lasts_s = None if step.lasts_s is None else round(rng.uniform(low, high) * self.failover_s, 1)
         return replace(step, at_s=round(at_s, 2), lasts_s=lasts_s)
 

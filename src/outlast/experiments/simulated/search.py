@@ -53,7 +53,7 @@ class BatchExecutor(LocalExecutor):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SearchLimits:
-    """A search ends at the first of its limits, and without ``keep_going`` at the first lost write or error."""
+    """A search ends at the first of its limits, and without ``keep_going`` at an error of the simulation."""
 
     scenarios: int | None = None
     seconds: float | None = None
@@ -152,7 +152,7 @@ class SimulatedSearch:
                 batch = replace(self._batch, first_seed=first_seed, scenarios=count)
                 result = self._explored[first_seed] = await self._run_batch(batch, until_s)
                 is_broken = 2 * len(result.errors) > result.scenarios
-                is_over |= is_broken or (result.is_alarming and not self._keep_going)
+                is_over |= is_broken or (bool(result.errors) and not self._keep_going)
                 done = sum(batch.scenarios for batch in self._counted())
                 self._say(f"{done:,} scenarios simulated; suspects so far: {len(self._tallies())}")
                 size = min(2 * size, BATCH_SIZES[1])
@@ -204,7 +204,7 @@ class SimulatedSearch:
         """Yield the batches in order of seeds, up to the one that ends the search: later ones ran only by chance."""
         for _, batch in sorted(self._explored.items()):
             yield batch
-            if batch.is_alarming and not self._keep_going:
+            if batch.errors and not self._keep_going:
                 return
 
     def _tallies(self) -> list[ShapeTally]:
