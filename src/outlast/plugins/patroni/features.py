@@ -98,7 +98,7 @@ def _release(program: Path | None) -> str:
 
 @functools.cache
 def package_folder(program: Path | None) -> Path | None:
-    """Return the directory of a build's source, or of the installed one. None for a build without a Python beside it."""
+    """Return the source directory of a build, or of the installed Patroni. None without a Python beside it."""
     if program is None:
         module = find_spec("patroni")
         origin = module.origin if module else None

@@ -16,6 +16,7 @@ from outlast.faults.targets import aimed_params
 from outlast.history.assessment import TimelineEvent
 from outlast.plugins.patroni import settings
 from outlast.plugins.patroni.features import features_used, require
+from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.simulation import inputs, limits, measurements
 from outlast.plugins.patroni.simulation.adapter.context import Context
 from outlast.plugins.patroni.simulation.adapter.loading import load_patroni
@@ -52,17 +53,26 @@ class PatroniSimulator:
 
     not_modelled = limits.NOT_MODELLED
 
-    def __init__(self, spec: ClusterSpec) -> None:
+    def __init__(self, spec: ClusterSpec, *, skips_idle_rounds: bool = True) -> None:
         package, release = inputs.patroni_source(spec)
         self.version = f"Patroni {release}"
         self.faults = limits.usual_faults(spec)
         self.warnings = limits.warnings(spec)
         self._spec = spec
         self._loop_wait_s = settings.timing(spec).loop_wait
-        self._context = Context({member.address: member.name for member in (*spec.nodes, *spec.dcs)})
+        self._context = Context(
+            {member.address: member.name for member in (*spec.nodes, *spec.dcs)},
+            # With this limit, WAL positions alone change what a round decides.
+            skips_idle_rounds=skips_idle_rounds and "maximum_lag_on_syncnode" not in PATRONI.of(spec),
+        )
+        dynamic = settings.dynamic_document(spec, settings.timing(spec))
         try:
             create = load_patroni(
-                package, self._context, can_rewind=inputs.can_rewind(spec), has_watchdog=spec.watchdog
+                package,
+                self._context,
+                dynamic,
+                can_rewind=inputs.can_rewind(spec),
+                has_watchdog=spec.watchdog,
             )
         except (ImportError, AttributeError, SyntaxError) as error:
             raise UnavailableError(f"the simulation cannot load {self.version}: {error}") from error
@@ -111,7 +121,17 @@ class PatroniSimulator:
         def script() -> None:
             clock.sleep(10 + 6 * self._loop_wait_s)
             primary = world.primary()
-            if not cluster.is_settled() or primary is None or primary.name != self._model.primary:
+            lacks_sync = (
+                self._spec.sync != "off"
+                and world.key("sync") is None
+                and "synchronous_mode" not in PATRONI.of(self._spec)
+            )
+            if (
+                lacks_sync
+                or not cluster.is_settled()
+                or primary is None
+                or primary.name != self._model.primary
+            ):
                 happened = "; ".join(f"{node}: {text}" for _, node, text in world.events[-5:])
                 raise SimulationError(
                     f"the simulated cluster does not become healthy without faults ({happened})"

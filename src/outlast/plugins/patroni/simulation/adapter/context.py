@@ -26,7 +26,7 @@ class Context:
     """Connects one copy of Patroni to the run that is under way.
 
     Attributes:
-        hosts: The names of hosts, by each address and name that Patroni may use for them.
+        hosts: The names of hosts, by address.
         expected: The exceptions that Patroni also meets on a real cluster. Any other is an error of ours.
         log: Patroni's log, or None if nobody wants it.
     """
@@ -34,7 +34,8 @@ class Context:
     world: World
     daemons: Mapping[str, Daemon]
 
-    def __init__(self, hosts: Mapping[str, str]) -> None:
+    def __init__(self, hosts: Mapping[str, str], *, skips_idle_rounds: bool) -> None:
+        self.skips_idle_rounds = skips_idle_rounds
         self.clock = Scheduler()
         self.hosts = hosts
         self.expected: tuple[type[BaseException], ...] = (ConnectionError, TimeoutError)

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from outlast.plugins.patroni.simulation.adapter.context import Context
+from outlast.plugins.patroni.simulation.adapter.rounds import HaRounds
 from outlast.plugins.patroni.simulation.model.scheduler import Process, Task
 
 
@@ -49,7 +50,6 @@ class Daemon:
 
     Attributes:
         api: Its REST API, while that listens.
-        idle_at: When its last round began, if that and all later ones found nothing to do.
     """
 
     def __init__(self, context: Context, node: str, create: Callable[[], Any]) -> None:
@@ -57,17 +57,23 @@ class Daemon:
         self._node = node
         self._create = create
         self._main: Task | None = None
+        self._rounds: HaRounds | None = None
         self._is_stopping = False
         self.process = Process(context.clock, node)
         self.process.kill()
         self.watchdog = WatchdogTimer(context, node)
         self.api: Any = None
-        self.idle_at = 0.0
+
+    @property
+    def idle_at(self) -> float:
+        """When its last round began, if that found nothing to do. Otherwise 0."""
+        return self._rounds.idle_at if self._rounds else 0.0
 
     def start(self, delay_s: float) -> None:
         """Start Patroni, which needs delay_s until its own code runs."""
         clock = self._context.clock
-        self.process, self.api, self.idle_at, self._is_stopping = Process(clock, self._node), None, 0.0, False
+        self.process = Process(clock, self._node)
+        self.api, self._rounds, self._is_stopping = None, None, False
         if not self.watchdog.process.is_alive:
             self.watchdog = WatchdogTimer(self._context, self._node)
         self._main = clock.spawn(self.process, lambda: self._run(delay_s))
@@ -85,23 +91,12 @@ class Daemon:
         with contextlib.suppress(SystemExit):
             self._context.clock.sleep(delay_s)
             patroni = self._create()
-            self._observe(patroni.ha)
+            self._rounds = HaRounds(self._context, patroni.ha)
+            patroni.ha.run_cycle = self._rounds.run
             with contextlib.suppress(SystemExit):
                 patroni.run()
-            self._is_stopping, self.idle_at = True, 0.0
+            self._is_stopping, self._rounds = True, None
             patroni.shutdown()
         process.kill()
         self._context.world.note(self._node, "Patroni exited")
         self._context.world.refresh()
-
-    def _observe(self, ha: Any) -> None:
-        run_cycle, context = ha.run_cycle, self._context
-
-        def observed() -> str:
-            began = context.clock.now
-            context.spend(0.003)
-            outcome: str = run_cycle()
-            self.idle_at = began if outcome.startswith("no action") else 0.0
-            return outcome
-
-        ha.run_cycle = observed

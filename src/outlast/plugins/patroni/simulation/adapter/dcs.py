@@ -81,18 +81,23 @@ class EtcdPool:
         """Close all connections."""
         self._connected = None
 
+    def is_healthy(self) -> bool:
+        """Return whether the client has a connection to a member that would answer at once."""
+        world, client, member = self._context.world, self._client, self._connected or ""
+        return (
+            member in world.etcd.serving
+            and world.etcd.term == self._term
+            and client._base_uri == self._url
+            and not client._update_machines_cache
+            and world.network.connects(self._context.node, member, CLIENT_PORT)
+        )
+
     def call_directly(self, path: str, request: Message) -> Message | None:
         """Return the reply to a request that cannot fail, without HTTP and JSON. Otherwise return None."""
-        context, member = self._context, self._connected
-        world = context.world
-        if member is None or self._client._base_uri != self._url or self._client._update_machines_cache:
+        self._context.spend(_REQUEST_S)
+        if not self.is_healthy():
             return None
-        context.spend(_REQUEST_S)
-        store, path = world.etcd, path.removeprefix("/v3")
-        if member not in store.serving or store.term != self._term:
-            return None
-        if not world.network.connects(context.node, member, CLIENT_PORT):
-            return None
+        store, path, member = self._context.world.etcd, path.removeprefix("/v3"), self._connected or ""
         try:
             reply = store.read(member) if path == "/kv/range" else store.execute(path, request)
         except LeaseNotFoundError:
@@ -189,14 +194,16 @@ def connect(sandbox: Sandbox, context: Context) -> None:
     """Take base64, name resolution and JSON out of the path of Patroni's loaded etcd client."""
     base, etcd3 = sandbox.load("patroni.dcs.etcd"), sandbox.load("patroni.dcs.etcd3")
     base.DnsCachingResolver = lambda: stand_in(resolve_async=nothing, remove=nothing)
+    base.AbstractEtcdClientWithFailover._update_dns_cache = staticmethod(nothing)
     base.set = dict.fromkeys  # it tries the members in the order of a set, which differs between processes
     etcd3.base64_encode = lambda text: text if isinstance(text, str) else text.decode()
     etcd3.base64_decode = str
     etcd3.iter_response_objects = WatchResponse.messages
+    call_directly = context.checked(EtcdPool.call_directly)
     through_http = etcd3.Etcd3Client.api_execute
 
     def api_execute(client: Any, path: str, method: str, request: Message) -> Any:
-        return client.http.call_directly(path, request) or through_http(client, path, method, request)
+        return call_directly(client.http, path, request) or through_http(client, path, method, request)
 
     etcd3.Etcd3Client.api_execute = api_execute
     no_citus = sandbox.load("patroni.postgresql.mpp").Null

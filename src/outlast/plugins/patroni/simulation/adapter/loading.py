@@ -6,7 +6,7 @@ import enum
 import functools
 import inspect
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -28,7 +28,7 @@ class CallbackName(enum.StrEnum):
 
 
 def load_patroni(
-    package: Path, context: Context, *, can_rewind: bool, has_watchdog: bool
+    package: Path, context: Context, dynamic: Mapping[str, Any], *, can_rewind: bool, has_watchdog: bool
 ) -> Callable[[NodeConfig], Any]:
     """Load the Patroni in a package directory, and return what creates its daemon on the current node."""
     tools = programs.Programs(context, can_rewind=can_rewind)
@@ -49,6 +49,7 @@ def load_patroni(
     rest.connect(sandbox, context)
     _install_watchdog(sandbox, context, errors.WatchdogError, is_there=has_watchdog)
     _leave_out_slots(sandbox)
+    _parse_configuration_once(sandbox, dynamic)
     sandbox.load("patroni.postgresql").data_directory_is_empty = lambda _path: not context.server.has_data
     sandbox.load("patroni.ha")
     daemon = sandbox.load("patroni.__main__").Patroni
@@ -102,11 +103,24 @@ def _install_postgresql(sandbox: Sandbox, context: Context) -> None:
 
 
 def _leave_out_slots(sandbox: Sandbox) -> None:
-    """Skip the bookkeeping of replication slots, which is a third of each round's work and has no effect here."""
+    """Skip the bookkeeping of replication slots, which has no effect on the model."""
     store = sandbox.load("patroni.dcs")
     store.Cluster.should_enforce_hot_standby_feedback = lambda *_arguments: False
     store.Cluster.has_permanent_slots = lambda *_arguments: False
     sandbox.load("patroni.postgresql").Postgresql.slots = lambda _self: {}
+
+
+def _parse_configuration_once(sandbox: Sandbox, dynamic: Mapping[str, Any]) -> None:
+    """Remember what Patroni derives from the dynamic configuration, which is the same on all nodes and at all times."""
+    stored = sandbox.load("patroni.dcs").ClusterConfig
+    stored.from_node = staticmethod(functools.lru_cache(maxsize=1)(stored.from_node))
+    sandbox.load("patroni.global_config").update(None, dynamic)
+    modes = type(sandbox.load("patroni.global_config"))
+    for name, derived in list(vars(modes).items()):
+        if isinstance(derived, property) and derived.fget is not None:
+            remembered = functools.cached_property(derived.fget)
+            remembered.__set_name__(modes, name)
+            setattr(modes, name, remembered)
 
 
 def _install_watchdog(sandbox: Sandbox, context: Context, error: type[Exception], *, is_there: bool) -> None:

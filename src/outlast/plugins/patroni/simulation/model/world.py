@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Final
 
 from outlast.plugins.patroni.simulation.model.clients import Worker, Writes
 from outlast.plugins.patroni.simulation.model.etcd import Etcd, Message
@@ -11,6 +13,8 @@ from outlast.plugins.patroni.simulation.model.network import Network
 from outlast.plugins.patroni.simulation.model.postgres import Branch, Server, ServerSettings
 from outlast.plugins.patroni.simulation.model.replication import Replication
 from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, Signal
+
+_POSITIONS: Final = re.compile(r'(?:_location|_lsn)":\d+')
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,6 +73,7 @@ class World:
         self._leader_key, self._sync_key = cluster.prefix + "leader", cluster.prefix + "sync"
         self._leader: str | None = cluster.primary
         self._leaderless_at: float | None = None
+        self._states: dict[str, object] = {}
         self._alive = dict.fromkeys(self.servers, True)
         for server in self.servers.values():
             self.replication.connect(server)
@@ -128,6 +133,8 @@ class World:
                 self.leaders.append(value)
         elif key == self._sync_key:
             self.note(self.leaders[-1], f"synchronous state: {value}")
-        elif (value and '"xlog_location"' in value) or key.endswith("/status"):
+        elif key.endswith("/status"):
             return
-        self.changed_at = self.clock.now
+        state = (event["kv"].get("lease"), _POSITIONS.sub("", value or ""))
+        if self._states.get(key) != state:
+            self._states[key], self.changed_at = state, self.clock.now

@@ -1,0 +1,69 @@
+"""The rounds of Patroni's HA loop. Most find nothing to do, and repeating those would take most of the CPU time."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from outlast.plugins.patroni.simulation.adapter.context import Context
+
+_ROUND_S: Final = 0.003
+"""The interpreter's own time for a round, besides that of its requests."""
+_IDLE_ROUND_MAX_S: Final = 0.09
+"""A longer round has waited for something."""
+
+
+class HaRounds:
+    """Runs each round, unless the last one was idle and nothing but WAL positions has changed since.
+
+    Such a round would decide the same again, so only its effects are applied: the lease is renewed, and the leader
+    feeds its watchdog and publishes its position.
+
+    Attributes:
+        idle_at: When the last round that ran began, if it found nothing to do. Otherwise 0.
+    """
+
+    def __init__(self, context: Context, ha: Any) -> None:
+        self._context = context
+        self._ha = ha
+        self._run_cycle = ha.run_cycle
+        self._outcome = ""
+        self._is_repeatable = False
+        self._is_leader = False
+        self._published_lsn = 0
+        self.idle_at = 0.0
+
+    def run(self) -> str:
+        """Stand in for ``Ha.run_cycle``."""
+        context, ha = self._context, self._ha
+        if self._is_repeatable and self.idle_at > context.world.changed_at and self._repeat():
+            return self._outcome
+        began, self.idle_at = context.clock.now, 0.0
+        context.spend(_ROUND_S)
+        self._outcome = self._run_cycle()
+        if self._outcome.startswith("no action"):
+            self.idle_at, self._is_leader = began, ha.is_leader()
+            self._is_repeatable = context.skips_idle_rounds and self._is_timeless(began)
+        return self._outcome
+
+    def _is_timeless(self, began: float) -> bool:
+        """Whether the idle round that just ran did not depend on the time."""
+        context, ha = self._context, self._ha
+        if context.clock.now - began > _IDLE_ROUND_MAX_S or context.world.key("leader") is None:
+            return False
+        # With quorum commit, a new leader leaves the synchronous standbys alone for loop_wait.
+        return not (self._is_leader and began - ha._promote_timestamp <= ha.dcs.loop_wait)
+
+    def _repeat(self) -> bool:
+        context, ha, dcs = self._context, self._ha, self._ha.dcs
+        world = context.world
+        if not (dcs._client.http.is_healthy() and world.etcd.renew(dcs._lease)):
+            return False
+        dcs._cluster_valid_till = context.clock.now + dcs.ttl
+        if self._is_leader:
+            ha.set_is_leader(True)
+            ha.watchdog.keepalive()
+            world.advance()
+            if (lsn := context.server.lsn) != self._published_lsn:
+                self._published_lsn = lsn
+                world.etcd.put(world.cluster.prefix + "status", f'{{"optime":{lsn}}}')
+        return True
