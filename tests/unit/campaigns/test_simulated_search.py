@@ -128,9 +128,8 @@ def test_results_do_not_depend_on_how_seeds_are_split(
 
 
 def test_an_error_of_the_simulation_is_reported_with_its_seed(planted: PlantedSimulator) -> None:
-    planted.broken_seed = random.Random(1).getrandbits(32) + 7
-    found = searched(50)
-    drawn, shrunk = found.errors  # shrinking another scenario tries this seed too
+    planted.broken_seed = searched(50).suspects[0].seed + 1  # shrinking that suspect tries this seed too
+    drawn, shrunk = searched(50).errors
     assert drawn == ScenarioError(planted.broken_seed, "the adapter broke")
     assert (shrunk.seed, "net_partition" in shrunk.drill) == (planted.broken_seed, True)
     done = outlast_in_process("search", "--simulate", "--replay", str(planted.broken_seed))

@@ -13,6 +13,7 @@ from outlast.config import ClusterSpec, DrillSpec, TimelineEntry
 from outlast.errors import UnavailableError
 from outlast.experiments.campaigns.chaos import own_workload
 from outlast.faults.base import Mechanism
+from outlast.faults.process.process_signal import MANAGER
 from outlast.faults.registry import fault
 from outlast.run.load import CLIENT_HOST
 from outlast.run.timeline_fit import check_timeline_fits
@@ -163,9 +164,8 @@ class ScenarioSpace:
         self, rng: random.Random, earlier: Sequence[ScenarioStep], lengths: Sequence[tuple[float, float]]
     ) -> ScenarioStep:
         is_hit = any(self.role(step) == PRIMARY for step in earlier)
-        # Most actions need a primary, so the few scenarios that still have one get more of them.
         is_degraded = bool(earlier) and all(self.role(step) == STANDBY for step in earlier)
-        odds = [4 if is_degraded and steps[0].lasts_s is None else 1 for steps in self.choices]
+        odds = [_odds(steps[0], is_degraded=is_degraded) for steps in self.choices]
         targets = rng.choices(self.choices, odds)[0]
         # Little happens to a cluster until its primary is hit, so that is favoured until it has been.
         weights = [
@@ -199,6 +199,15 @@ class ScenarioSpace:
             return first.params == second.params
         coexist = {Mechanism.SIGNAL, Mechanism.FILTER, Mechanism.MANAGER}
         return first.label == second.label or not coexist.issuperset(mechanisms)
+
+
+def _odds(step: ScenarioStep, *, is_degraded: bool) -> int:
+    """Return the weight of a fault or action. ``is_degraded``: only standbys have been hit so far."""
+    if step.lasts_s is None:
+        return 6 if is_degraded else 1  # most actions need a primary, and few scenarios still have one
+    # The ways to lose a whole host are much alike. Partial failures differ, and make nodes disagree.
+    is_partial = step.params.get("process") == MANAGER or step.params.get("kind", "isolate") != "isolate"
+    return 2 if is_partial else 1
 
 
 def _aimed(entry: TimelineEntry, spec: ClusterSpec) -> Iterator[ScenarioStep]:
