@@ -87,16 +87,20 @@ class Daemon:
             self._context.clock.wake(self._main)
 
     def _run(self, delay_s: float) -> None:
-        process = self.process
-        with contextlib.suppress(SystemExit):
-            self._context.clock.sleep(delay_s)
+        context, process, ending = self._context, self.process, "Patroni exited"
+        try:
+            context.clock.sleep(delay_s)
             patroni = self._create()
-            self._rounds = HaRounds(self._context, patroni.ha)
+            self._rounds = HaRounds(context, patroni.ha)
             patroni.ha.run_cycle = self._rounds.run
             with contextlib.suppress(SystemExit):
                 patroni.run()
             self._is_stopping, self._rounds = True, None
             patroni.shutdown()
+        except SystemExit:
+            pass
+        except context.expected as error:  # as when etcd has no leader while Patroni starts
+            ending = f"Patroni exited with {error!r}"
         process.kill()
-        self._context.world.note(self._node, "Patroni exited")
-        self._context.world.refresh()
+        context.world.note(self._node, ending)
+        context.world.refresh()
