@@ -122,3 +122,10 @@ def test_a_failure_that_cannot_run_is_listed_as_not_tested() -> None:
     assert "switchover" not in untested(load_cluster("patroni"))
     assert "loss of Pgpool-II" in untested(load_cluster("pgpool"))
     assert "loss of Pgpool-II" not in untested(load_cluster("pgpool-watchdog"))
+
+
+def test_a_primary_that_patroni_may_not_rewind_is_not_awaited_for_long() -> None:
+    def wait_s(*settings: str) -> float:
+        return failures("patroni", *settings)["primary-partition"].drill.recovery_s
+
+    assert wait_s("patroni.postgresql.use_pg_rewind=false") < wait_s() / 2

@@ -74,6 +74,14 @@ class PatroniFailures(FailureCatalog):
         """A primary that still took writes at the failover would go on until Patroni's next round."""
         return "after_failover"
 
+    def partition(self) -> Failure:
+        """The old primary diverges. If Patroni may neither rewind nor erase it, a long wait would be in vain."""
+        failure = super().partition()
+        repairs = ("use_pg_rewind", "remove_data_directory_on_diverged_timelines")
+        if any(postgresql_setting(self.spec, name) for name in repairs):
+            return failure
+        return replace(failure, drill=replace(failure.drill, recovery_s=self.timing.loop_wait + 5))
+
     def dangerous(self) -> Iterator[Failure]:
         """Yield the death of Patroni, alone and with the partition that defeats quorum commit."""
         yield self._manager_lost("process_kill", "manager-kill", "dies")

@@ -164,12 +164,7 @@ class FailureCatalog:
             if self.restarts_postgres:
                 yield self._crash()
             return
-        yield self.replaced(
-            "primary-partition",
-            "The primary is cut off from the network",
-            step("net_partition", "primary", self.partition_heal()),
-            pinned=True,
-        )
+        yield self.partition()
         yield from self.dangerous()
         yield self.power_off()
         yield self._crash()
@@ -185,6 +180,15 @@ class FailureCatalog:
             pinned=True,
         )
         yield from self.pitfalls()
+
+    def partition(self) -> Failure:
+        """Return the primary cut off from the other members, while clients reach both sides."""
+        return self.replaced(
+            "primary-partition",
+            "The primary is cut off from the network",
+            step("net_partition", "primary", self.partition_heal()),
+            pinned=True,
+        )
 
     def power_off(self) -> Failure:
         """Return the loss of the primary's host. No client is pinned, so its outage is that of the user's route."""
