@@ -141,6 +141,8 @@ class VirtualNemesis:
         finally:
             self._aiming.remove(step)
             self._progress.notify()
+        if self._clock.now > self._end:
+            raise HostError(f"there was no {step.on} until the load ended")
         return targets
 
     def _wait_for_failover(self, old: tuple[str, ...]) -> None:

@@ -45,6 +45,7 @@ def load_patroni(
         errors.PostgresException,
         sandbox.load("patroni.utils").RetryFailedError,
     )
+    context.expected += (sandbox.load("patroni.quorum").QuorumError,)  # its own verdict on a state that it meets
     dcs.connect(sandbox, context)
     rest.connect(sandbox, context)
     _install_watchdog(sandbox, context, errors.WatchdogError, is_there=has_watchdog)
