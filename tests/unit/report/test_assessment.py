@@ -73,7 +73,7 @@ def test_the_answer_claims_only_what_real_runs_showed(assessment: Assessment, ex
 def test_the_text_follows_the_order_of_the_report() -> None:
     printed = text(failing_assessment())
     landmarks = [
-        "FAIL", "at most 30 s", "2,410 writes (4.6 s) MISSED", "1. Data loss: confirmed", "by design",
+        "FAIL", "at most 30 s", "2,410 writes MISSED", "1. Data loss: confirmed", "by design",
         "2. Two writers", "3. Data loss: suspected", "Recommended change", "Warnings", "Not tested",
         "Simulated 2,140 scenarios", "gives no verdict", "outlast report -v",
     ]  # fmt: skip
@@ -87,6 +87,12 @@ def test_only_commands_are_wider_than_the_terminal_and_diffs_stay_exact() -> Non
     for line in printed.splitlines():
         assert line == line.rstrip()
         assert len(line) <= 80 or "outlast " in line or COMMAND in line
+
+
+def test_a_fix_without_a_successful_rerun_is_marked() -> None:
+    assert "sync=on (verified)" in text(failing_assessment())
+    unproved = failing_assessment(findings=(replace(LOSS, remedy=replace(SYNC, verified=False)),))
+    assert "sync=on (NOT verified)" in text(unproved) and ">No.<" in html(unproved)
 
 
 def test_timelines_are_printed_only_on_request() -> None:
@@ -138,6 +144,7 @@ def test_junit_fails_a_missed_objective_that_has_no_finding_of_its_own() -> None
 def test_junit_passes_an_accepted_loss() -> None:
     accepting = replace(PASSING, findings=(ACCEPTED, SUSPECT), objectives=RecoveryObjectives(rpo_s=5))
     assert set(outcomes(accepting).values()) == {"pass", "skipped"}
+    assert "2,410 writes (4.6 s)" in text(failing_assessment(objectives=accepting.objectives))
     assert "at most 5 s" in text(accepting) and "accepted" in text(accepting)
 
 
@@ -167,7 +174,7 @@ def test_the_json_has_plain_unrounded_values_and_findings_by_severity() -> None:
 def test_a_finding_stands_for_each_failure_that_led_to_it() -> None:
     assessment = failing_assessment(findings=(replace(LOSS, other_failures=(SWITCHOVER.title,)),))
     assert SWITCHOVER.title not in outcomes(assessment)
-    assert f"Also after {SWITCHOVER.title}" in text(assessment)
+    assert f"Also after {SWITCHOVER.title}" in text(assessment, verbose=True)
     assert html(assessment).count('href="#finding-1"') == 2
 
 

@@ -38,8 +38,8 @@ class RecoveryRow:
     failed: bool
 
 
-def recovery_rows(assessment: Assessment) -> list[RecoveryRow]:
-    """Return a row for each tested failure, in the order of the assessment."""
+def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[RecoveryRow]:
+    """Return a row for each tested failure, in the order of the assessment. ``windows`` adds a loss's time span."""
     findings = by_severity(assessment.findings)
     letters = footnotes(assessment)
     rows = []
@@ -55,7 +55,7 @@ def recovery_rows(assessment: Assessment) -> list[RecoveryRow]:
             RecoveryRow(
                 failure=failure,
                 title=failure.title or failure.name,
-                rpo=Measurement(_loss(failure), failure.meets_rpo),
+                rpo=Measurement(_loss(failure, windows), failure.meets_rpo),
                 rto=Measurement(outage, failure.meets_rto),
                 footnote=letters.get(failure.note, ""),
                 two_writers=seconds(failure.two_writers_s) if failure.two_writers_s else "",
@@ -72,12 +72,12 @@ def footnotes(assessment: Assessment) -> dict[str, str]:
     return {note: chr(ord("a") + place % 26) * (1 + place // 26) for place, note in enumerate(notes)}
 
 
-def _loss(failure: TestedFailure) -> str:
+def _loss(failure: TestedFailure, with_window: bool) -> str:
     if failure.acked_lost is None:
         return "not measured"
     if not failure.acked_lost:
         return "none"
-    window = f" ({seconds(failure.lost_window_s)})" if failure.lost_window_s else ""
+    window = f" ({seconds(failure.lost_window_s)})" if with_window and failure.lost_window_s else ""
     return count(failure.acked_lost, "write") + window
 
 

@@ -18,8 +18,8 @@ _WHAT_HAPPENED: Final = {
     FindingKind.NEEDLESS_FAILOVER: "failed over needlessly",
 }
 _ENDED_EARLY: Final = {
-    "interrupted": "The assessment was interrupted. These are the results so far.",
-    "budget": "The time budget ran out. These are the results so far; a larger --budget tests more.",
+    "interrupted": "The assessment was interrupted; these are the results so far.",
+    "budget": "The time budget ran out; these are the results so far.",
 }
 
 

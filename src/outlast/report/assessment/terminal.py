@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 import textwrap
 from collections.abc import Sequence
@@ -31,6 +32,7 @@ _TEXT_WIDTH_MIN: Final = 24
 _LABEL_WIDTH: Final = 11
 _LIST_CHARS_MAX: Final = 130
 _REASON_CHARS_MAX: Final = 45
+_NO_BREAK: Final = "\N{NO-BREAK SPACE}"
 _BULLET: Final = ("   - ", "dim")
 _VERDICT_STYLES: Final = {"pass": "bold green", "fail": "bold red", "unknown": "bold yellow"}
 _DIFF_STYLES: Final = {"file": "bold", "hunk": "cyan", "added": "green", "removed": "red", "context": ""}
@@ -73,8 +75,9 @@ def _label(text: str) -> Span:
 
 
 def _wrap(text: str, width: int) -> list[str]:
-    text = literal(" ".join(text.split()))
-    return textwrap.wrap(text, max(width, _TEXT_WIDTH_MIN), break_long_words=False, break_on_hyphens=False)
+    text = re.sub(r"(?<=\d) (?=s\b)", _NO_BREAK, literal(" ".join(text.split())))  # "5.7 s" stays on one line
+    rows = textwrap.wrap(text, max(width, _TEXT_WIDTH_MIN), break_long_words=False, break_on_hyphens=False)
+    return [row.replace(_NO_BREAK, " ") for row in rows]
 
 
 def print_assessment(console: Console, assessment: Assessment, *, verbose: bool = False) -> None:
@@ -85,7 +88,7 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
     out.prose(answer(assessment), "bold", verdict)
     out.prose(early_end(assessment), "bold yellow", indent)
     out.prose(assessment.cluster, "dim", indent)
-    _recovery_table(out, assessment)
+    _recovery_table(out, assessment, verbose)
     entries = finding_entries(assessment)
     for entry in entries:
         _finding(out, entry, verbose)
@@ -102,17 +105,17 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
     console.print(Segments(out.segments), soft_wrap=True, end="")
 
 
-def _recovery_table(out: _Lines, assessment: Assessment) -> None:
-    rows = recovery_rows(assessment)
+def _recovery_table(out: _Lines, assessment: Assessment, verbose: bool) -> None:
+    objectives = assessment.objectives
+    rows = recovery_rows(assessment, windows=verbose or objectives.rpo_s is not None)
     if not rows:
         return
-    objectives = assessment.objectives
     table: list[list[Span]] = [
         [("Failure", "bold"), ("Data loss (RPO)", "bold"), ("Downtime (RTO)", "bold")],
         [(text, "dim") for text in ("Your objective", rpo_objective(objectives), rto_objective(objectives))],
     ]
     for row in rows:
-        title = row.title + (f" (two writers for {row.two_writers})" if row.two_writers else "")
+        title = row.title + (" (two writers)" if row.two_writers else "")
         table.append([(title, ""), _cell(row.rpo), _cell(row.rto, row.footnote)])
     rpo_width, rto_width = (max(len(cells[column][0]) for cells in table) for column in (1, 2))
     titles = [_wrap(cells[0][0], out.width - rpo_width - rto_width - 6) or [""] for cells in table]
@@ -141,9 +144,9 @@ def _finding(out: _Lines, entry: FindingEntry, verbose: bool) -> None:
         f"{entry.title}: {', '.join((entry.status, *entry.marks))}", style, (f"{entry.number}. ", style)
     )
     out.prose(sentence(finding.summary), lead=("   ", ""))
-    if finding.failure.lower() not in finding.summary.lower():
-        out.field("Failure", finding.failure)
-    out.field("Also after", _several(finding.other_failures, verbose))
+    others = finding.other_failures
+    out.field("Failure", finding.failure + (f" (and {len(others)} more)" if others and not verbose else ""))
+    out.field("Also after", "; ".join(others) if verbose else "")
     if entry.fails or verbose:
         out.field("Cause", sentence(finding.cause))
     if verbose:
@@ -166,12 +169,8 @@ def _timeline(out: _Lines, entry: FindingEntry) -> None:
 
 
 def _fix(out: _Lines, entry: FindingEntry, remedy: TriedRemedy, verbose: bool) -> None:
-    is_first = entry.same_fix_as is None
-    out.field(
-        "Fix", ", ".join(assignments(remedy.settings)) if is_first else f"As for finding {entry.same_fix_as}."
-    )
-    _verification(out, remedy)
-    if is_first and not entry.is_recommendation:
+    _settings(out, "Fix", remedy)
+    if entry.same_fix_as is None and not entry.is_recommendation:
         out.field("Cost", sentence(remedy.cost))
         if verbose or (remedy.verified and not entry.is_recommended):
             _changes(out, remedy.changes, verbose)
@@ -179,15 +178,15 @@ def _fix(out: _Lines, entry: FindingEntry, remedy: TriedRemedy, verbose: bool) -
         out.command("Rerun", remedy.replay)
 
 
-def _verification(out: _Lines, remedy: TriedRemedy) -> None:
-    text = f"{'Yes' if remedy.verified else 'No'}. {rerun_result(remedy)}"
-    out.field("Verified", text, "green" if remedy.verified else "yellow")
+def _settings(out: _Lines, label: str, remedy: TriedRemedy) -> None:
+    proof = "verified" if remedy.verified else "NOT verified"
+    text = f"{', '.join(assignments(remedy.settings))} ({proof}). {rerun_result(remedy)}"
+    out.field(label, text, "green" if remedy.verified else "yellow")
 
 
 def _recommendation(out: _Lines, remedy: TriedRemedy, entries: Sequence[FindingEntry], verbose: bool) -> None:
     out.heading("Recommended change")
-    out.field("Settings", ", ".join(assignments(remedy.settings)))
-    _verification(out, remedy)
+    _settings(out, "Settings", remedy)
     out.field("Cost", _combined_cost(remedy, entries))
     if verbose:
         out.command("Rerun", remedy.replay)
@@ -246,4 +245,4 @@ def _limits(out: _Lines, assessment: Assessment, verbose: bool) -> None:
             unexplained += items
         else:
             out.prose(_several(items, verbose) + (f" ({reason})" if reason else ""), lead=_BULLET)
-    out.prose("; ".join(unexplained), lead=_BULLET)
+    out.prose(_several(unexplained, verbose), lead=_BULLET)
