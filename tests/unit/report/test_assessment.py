@@ -73,7 +73,7 @@ def test_the_answer_claims_only_what_real_runs_showed(assessment: Assessment, ex
 def test_the_text_follows_the_order_of_the_report() -> None:
     printed = text(failing_assessment())
     landmarks = [
-        "FAIL", "at most 30 s", "2,410 writes MISSED", "1. Data loss: confirmed", "by design",
+        "FAIL", "at most 30 s", "2,410 writes [FAIL]", "1. Data loss: confirmed", "by design",
         "2. Two writers", "3. Data loss: suspected", "Recommended change", "Warnings", "Not tested",
         "Simulated 2,140 scenarios", "gives no verdict", "outlast report -v",
     ]  # fmt: skip

@@ -132,7 +132,7 @@ def _recovery_table(out: _Lines, assessment: Assessment, verbose: bool) -> None:
 def _cell(measured: Measurement, footnote: str = "") -> Span:
     text = measured.text + (f" [{footnote}]" if footnote else "")
     if measured.met is False:
-        return f"{text} MISSED", "red"
+        return f"{text} [FAIL]", "red"
     return text, "green" if measured.met else ""
 
 
@@ -178,15 +178,15 @@ def _fix(out: _Lines, entry: FindingEntry, remedy: TriedRemedy, verbose: bool) -
         out.command("Rerun", remedy.replay)
 
 
-def _settings(out: _Lines, label: str, remedy: TriedRemedy) -> None:
-    proof = "verified" if remedy.verified else "NOT verified"
+def _settings(out: _Lines, label: str, remedy: TriedRemedy, unverified: str = "NOT verified") -> None:
+    proof = "verified" if remedy.verified else unverified
     text = f"{', '.join(assignments(remedy.settings))} ({proof}). {rerun_result(remedy)}"
     out.field(label, text, "green" if remedy.verified else "yellow")
 
 
 def _recommendation(out: _Lines, remedy: TriedRemedy, entries: Sequence[FindingEntry], verbose: bool) -> None:
     out.heading("Recommended change")
-    _settings(out, "Settings", remedy)
+    _settings(out, "Settings", remedy, "NOT verified as a whole")
     out.field("Cost", _combined_cost(remedy, entries))
     if verbose:
         out.command("Rerun", remedy.replay)
