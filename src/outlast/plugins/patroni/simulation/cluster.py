@@ -14,8 +14,9 @@ from outlast.errors import ClusterError
 from outlast.faults.targets import resolve
 from outlast.plugins.patroni.simulation.adapter.context import Context
 from outlast.plugins.patroni.simulation.adapter.daemon import Daemon
-from outlast.plugins.patroni.simulation.model.scheduler import Process
-from outlast.plugins.patroni.simulation.model.world import ClusterModel, World
+from outlast.plugins.patroni.simulation.model.environment import ClusterModel
+from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
+from outlast.plugins.patroni.simulation.model.world import World
 from outlast.systems.base import Cluster, ClusterView, NodeView, Role
 from outlast.workloads.config import CLIENT_HOST
 
@@ -48,7 +49,7 @@ class VirtualCluster:
         """Itself, for the functions of real faults that only choose hosts and rules."""
         return cast("Cluster", self)
 
-    def processes(self, host: str) -> dict[str, Process]:
+    def processes(self, host: str) -> dict[str, VirtualProcess]:
         """Return a host's processes by the names that faults use, dead ones too."""
         if host in self.daemons:
             daemon = self.daemons[host]
@@ -66,7 +67,7 @@ class VirtualCluster:
             if not self.daemons[host].process.is_alive:
                 self.daemons[host].start(clock.jitter(0.3))
         elif not world.etcd.members[host].is_alive:
-            world.etcd.members[host] = Process(clock, host)
+            world.etcd.members[host] = VirtualProcess(clock, host)
         world.refresh()
 
     def targets(self, target: str, rng: random.Random) -> tuple[str, ...]:
@@ -90,7 +91,7 @@ class VirtualCluster:
     async def view(self) -> ClusterView:
         """Return the primary and the nodes."""
         primary = self.world.primary()
-        return ClusterView(False, primary and primary.name, self.nodes())
+        return ClusterView(False, primary.name if primary else None, self.nodes())
 
     def nodes(self) -> tuple[NodeView, ...]:
         """Return each node as a real cluster's view shows it."""
@@ -104,7 +105,9 @@ class VirtualCluster:
             if server.is_primary:
                 role = Role.PRIMARY
             state = "running" if is_managed else "unreachable"
-            is_healthy = is_managed and server.accepts and (server is primary or node.name in sync)
+            stream = world.replication.receiver(server)
+            is_streaming = primary is not None and stream is not None and stream.is_sending
+            is_healthy = is_managed and server.accepts and (server is primary or is_streaming)
             views.append(
                 NodeView(
                     node.name, role, "", 0, None, state, is_healthy, lsn=server.lsn, sync=sync.get(node.name)

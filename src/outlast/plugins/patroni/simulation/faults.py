@@ -16,7 +16,7 @@ from outlast.plugins.patroni.rest import is_unfinished
 from outlast.plugins.patroni.simulation.adapter import rest
 from outlast.plugins.patroni.simulation.adapter.context import nothing
 from outlast.plugins.patroni.simulation.cluster import VirtualCluster
-from outlast.plugins.patroni.simulation.model.scheduler import Process
+from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
 from outlast.systems.base import Role
 
 Heal = Callable[[], None]
@@ -152,7 +152,7 @@ class AimedFault:
             self._ask(node, "restart", {})
         return nothing
 
-    def _processes(self) -> list[Process]:
+    def _processes(self) -> list[VirtualProcess]:
         name, found = str(self.params.get("process", "server")), []
         for host in self.targets:
             names = NODE_PROCESSES if host in self.cluster.daemons else DCS_PROCESSES

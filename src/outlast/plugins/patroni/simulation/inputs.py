@@ -13,10 +13,9 @@ from outlast.errors import UnavailableError
 from outlast.plugins.etcd.member import timing_of
 from outlast.plugins.patroni import settings
 from outlast.plugins.patroni.features import package_folder
-from outlast.plugins.patroni.simulation.adapter.configuration import NodeConfig
+from outlast.plugins.patroni.simulation.adapter.configuration import PatroniConfig
 from outlast.plugins.patroni.simulation.adapter.sql import SYSTEM_ID
-from outlast.plugins.patroni.simulation.model.postgres import ServerSettings
-from outlast.plugins.patroni.simulation.model.world import ClusterModel
+from outlast.plugins.patroni.simulation.model.environment import ClusterModel, ServerSettings
 from outlast.plugins.patroni.sites import sites
 from outlast.plugins.postgres.servers.settings import server_parameters
 from outlast.systems.builds import own_program
@@ -44,12 +43,12 @@ def patroni_source(spec: ClusterSpec) -> tuple[Path, str]:
     return package, release
 
 
-def node_config(spec: ClusterSpec, node: NodeSpec) -> NodeConfig:
+def node_config(spec: ClusterSpec, node: NodeSpec) -> PatroniConfig:
     """Return a node's effective configuration: the file that a lab writes, over the dynamic configuration."""
     no_secrets = Credentials(defaultdict(str), Path())
     own: dict[str, Any] = settings.node_document(spec, node, Path(), no_secrets, Path())
     dynamic = settings.dynamic_document(spec, settings.timing(spec))
-    config = NodeConfig(settings.merge(dynamic, own))
+    config = PatroniConfig(settings.merge(dynamic, own))
     config["postgresql"] |= {
         "name": node.name,
         "scope": own["scope"],

@@ -11,6 +11,7 @@ from outlast.config.drill import DrillSpec, TimelineEntry, WorkloadSpec, check_t
 from outlast.config.target_lists import split_targets
 from outlast.config.zones import LINK, ZONE, zones_of
 from outlast.errors import ConfigError
+from outlast.plugins.etcd.section import ETCD
 from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.settings import as_run_on
 from outlast.plugins.patroni.simulation.faults import DCS_PROCESSES, NODE_PROCESSES
@@ -55,6 +56,8 @@ _ARCHIVE: Final = "the WAL archive is not modelled"
 _LAG: Final = "replication lag is not modelled"
 _PATRONI_LIMITS: Final = {
     "slots": _SLOTS,
+    "restapi.allowlist": "the REST API accepts every request",
+    "etcd3": "Patroni connects directly to each etcd member of the lab",
     "pause": "pause mode is not modelled",
     "postgresql.callbacks": _SCRIPTS,
     "postgresql.pre_promote": _SCRIPTS,
@@ -86,7 +89,7 @@ def obstacle(spec: ClusterSpec) -> str | None:
 
 def warnings(spec: ClusterSpec) -> tuple[str, ...]:
     """Return the settings that depend on something that is not modelled."""
-    return tuple(dict.fromkeys(f"{setting}: {why} in the simulation" for setting, why in _unmodelled(spec)))
+    return tuple(dict.fromkeys(f"{setting}: in the simulation, {why}" for setting, why in _unmodelled(spec)))
 
 
 def _unmodelled(spec: ClusterSpec) -> Iterator[tuple[str, str]]:
@@ -107,6 +110,12 @@ def _unmodelled(spec: ClusterSpec) -> Iterator[tuple[str, str]]:
         ("disks", spec.disks or spec.wal_disks, "disks are not modelled"),
         ("links", spec.links, "latency and loss between zones are not modelled"),
         ("hostnames", spec.hostnames == "dns", "name resolution is not modelled"),
+        ("version", spec.version == 12, "a standby changes its primary without a restart"),
+        (
+            "etcd.quota-backend-bytes",
+            "quota-backend-bytes" in ETCD.of(spec),
+            "etcd's storage is not modelled",
+        ),
         ("dataset_rows", spec.dataset_rows, "the size of the database has no effect"),
     ):
         if is_used:
@@ -202,9 +211,11 @@ def workers(drill: DrillSpec, spec: ClusterSpec) -> list[WorkerSpec]:
     for name in (*load.params, *keepalives):
         raise _refusal(drill, "workload.append", f"{name} is not simulated", "leave it out")
     follow = load.clients.follow
-    each_per_s = load.rate_per_s / max(1, follow) if load.rate_per_s else _CLOSED_LOOP_PER_S
+    if not follow:
+        raise _refusal(drill, "workload.append.clients", "the outage needs clients that follow the primary")
+    each_per_s = load.rate_per_s / follow if load.rate_per_s else _CLOSED_LOOP_PER_S
     pinned = [_worker(load, node.name, 1, each_per_s) for node in spec.nodes if load.clients.pinned]
-    return [*([_worker(load, None, follow, each_per_s * follow)] if follow else []), *pinned]
+    return [_worker(load, None, follow, each_per_s * follow), *pinned]
 
 
 def _worker(load: WorkloadSpec, node: str | None, clients: int, rate_per_s: float) -> WorkerSpec:

@@ -7,10 +7,10 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from outlast.plugins.patroni.simulation.model.clients import WRITE_BYTES, Writes
-from outlast.plugins.patroni.simulation.model.postgres import Server
+from outlast.plugins.patroni.simulation.model.postgres import VirtualServer
 
 
-def surviving(acked: Sequence[Writes], primary: Server | None) -> list[int]:
+def surviving(acked: Sequence[Writes], primary: VirtualServer | None) -> list[int]:
     """Return how many of each range the final read finds. Without a primary there is none, and all count."""
     if primary is None:
         return [writes.size for writes in acked]

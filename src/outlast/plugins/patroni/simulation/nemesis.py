@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from typing import Final
 
 from outlast.config.drill import DrillSpec
-from outlast.errors import HostError
+from outlast.errors import ConfigError, HostError, OutlastError
 from outlast.faults.targets import aimed_params
 from outlast.plugins.patroni.settings import outage_model
 from outlast.plugins.patroni.simulation.cluster import VirtualCluster
 from outlast.plugins.patroni.simulation.faults import AimedFault, Heal
-from outlast.plugins.patroni.simulation.model.scheduler import Process, Signal
+from outlast.plugins.patroni.simulation.model.scheduler import Signal, VirtualProcess
 from outlast.run.injections import OPERATION_GRACE_S, OPERATIONS
 from outlast.run.nemesis import FAILOVER_GRACE_S
 from outlast.run.plan import PlannedInjection, step_rng
@@ -47,7 +47,7 @@ class VirtualNemesis:
         self._drill = drill
         self._plan = plan
         self._seed = seed
-        self._process = Process(self._clock, "")
+        self._process = VirtualProcess(self._clock, "")
         self._progress = Signal(self._clock)
         self._promised_s = outage_model(cluster.spec).outage_s
         self._start = self._clock.now
@@ -102,6 +102,7 @@ class VirtualNemesis:
 
     def _inject(self, step: PlannedInjection, rng: random.Random) -> _OpenFault | None:
         world, is_operation = self._world, step.fault in OPERATIONS
+        self._awaited += 1
         try:
             targets = self._aim(step, rng)
             aimed = AimedFault(
@@ -110,14 +111,16 @@ class VirtualNemesis:
             self.first_fault_at = self.first_fault_at or self._clock.now
             world.note(", ".join(targets), _describe(step))
             world.advance()
-            self._awaited += 1
-            try:
-                undo = getattr(aimed, step.fault)()
-            finally:
-                self._awaited -= 1
-        except HostError as error:
+            undo = getattr(aimed, step.fault)()
+        except (
+            HostError,
+            ConfigError,
+        ) as error:  # a partition may have nothing to cut once roles have changed
             self._record_failure(step, error)
             return None
+        finally:
+            self._awaited -= 1
+            self._progress.notify()
         if is_operation:
             return None
         self._open.append(_OpenFault(step, targets, undo))
@@ -135,9 +138,7 @@ class VirtualNemesis:
             while not (targets := self._cluster.targets(step.on, rng)):
                 if self._clock.now > deadline:
                     raise HostError(f"there is no {step.on} now")
-                changed_at = self._world.changed_at
-                self._world.changes.until(lambda seen=changed_at: self._world.changed_at != seen, 2 * _POLL_S)  # type: ignore[misc]
-                self._cluster.context.spend(0.15)
+                self._cluster.context.spend(_POLL_S / 2)
         finally:
             self._aiming.remove(step)
             self._progress.notify()
@@ -179,7 +180,7 @@ class VirtualNemesis:
                 cluster.bring_back(host)
         world.refresh()
 
-    def _record_failure(self, step: PlannedInjection, error: HostError) -> None:
+    def _record_failure(self, step: PlannedInjection, error: OutlastError) -> None:
         self.ineffective.append(f"{step.fault} on {step.on} at {step.at_s:g} s: {error.message}")
         self._world.note(step.on, f"{step.fault} did not take effect: {error.message}")
 

@@ -21,7 +21,7 @@ from outlast.plugins.patroni.simulation import inputs, limits, measurements
 from outlast.plugins.patroni.simulation.adapter.context import Context
 from outlast.plugins.patroni.simulation.adapter.loading import load_patroni
 from outlast.plugins.patroni.simulation.cluster import VirtualCluster
-from outlast.plugins.patroni.simulation.model.clients import Worker
+from outlast.plugins.patroni.simulation.model.clients import VirtualWorker
 from outlast.plugins.patroni.simulation.nemesis import VirtualNemesis
 from outlast.run.plan import PlannedInjection, step_rng
 from outlast.systems.simulation import SimulatedRun, SimulationError, Simulator
@@ -92,7 +92,9 @@ class PatroniSimulator:
         def script() -> None:
             clock.sleep(_ADOPTION_S + clock.rng.random() * self._loop_wait_s)
             start = clock.now
-            world.workers = [Worker(world, worker, world.acked) for worker in workers]
+            world.workers = [
+                VirtualWorker(world, world.replication, worker, world.acked) for worker in workers
+            ]
             nemesis = VirtualNemesis(cluster, drill, plan, seed)
             nemesis.run()
             world.advance()

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from outlast.plugins.patroni.simulation.adapter.context import Context, nothing
-from outlast.plugins.patroni.simulation.model.postgres import ServerSettings
+from outlast.plugins.patroni.simulation.model.environment import ServerSettings
 
 
-class NodeConfig(dict[str, Any]):
+class PatroniConfig(dict[str, Any]):
     """A node's file merged with the dynamic configuration, which never changes during a run."""
 
     dynamic_configuration: Mapping[str, Any]

@@ -5,14 +5,11 @@ from __future__ import annotations
 import functools
 import sys
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, ParamSpec, TypeVar
+from typing import Any, ParamSpec, Protocol, TypeVar
 
-from outlast.plugins.patroni.simulation.model.postgres import Server
-from outlast.plugins.patroni.simulation.model.scheduler import Scheduler
+from outlast.plugins.patroni.simulation.model.postgres import VirtualServer
+from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, VirtualProcess
 from outlast.plugins.patroni.simulation.model.world import World
-
-if TYPE_CHECKING:
-    from outlast.plugins.patroni.simulation.adapter.daemon import Daemon
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -20,6 +17,14 @@ R = TypeVar("R")
 
 def nothing(*_args: object, **_kwargs: object) -> None:
     """Stand in for a call that has no effect on the model."""
+
+
+class NodeProcesses(Protocol):
+    """What the edges need of a node's Patroni: its process, its REST API while that listens, and its watchdog."""
+
+    process: VirtualProcess
+    api: Any
+    watchdog: Any
 
 
 class Context:
@@ -32,7 +37,7 @@ class Context:
     """
 
     world: World
-    daemons: Mapping[str, Daemon]
+    daemons: Mapping[str, NodeProcesses]
 
     def __init__(self, hosts: Mapping[str, str], *, skips_idle_rounds: bool) -> None:
         self.skips_idle_rounds = skips_idle_rounds
@@ -47,7 +52,7 @@ class Context:
         return self.clock.current.process.host
 
     @property
-    def server(self) -> Server:
+    def server(self) -> VirtualServer:
         """That node's PostgreSQL."""
         return self.world.servers[self.clock.current.process.host]
 

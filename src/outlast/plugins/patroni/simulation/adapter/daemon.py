@@ -8,7 +8,7 @@ from typing import Any
 
 from outlast.plugins.patroni.simulation.adapter.context import Context
 from outlast.plugins.patroni.simulation.adapter.rounds import HaRounds
-from outlast.plugins.patroni.simulation.model.scheduler import Process, Task
+from outlast.plugins.patroni.simulation.model.scheduler import Task, VirtualProcess
 
 
 class WatchdogTimer:
@@ -17,7 +17,7 @@ class WatchdogTimer:
     def __init__(self, context: Context, node: str) -> None:
         self._context = context
         self._node = node
-        self.process = Process(context.clock, node)
+        self.process = VirtualProcess(context.clock, node)
         self.timeout_s = 60
         self._fires_at: float | None = None
         self._task: Task | None = None
@@ -59,7 +59,7 @@ class Daemon:
         self._main: Task | None = None
         self._rounds: HaRounds | None = None
         self._is_stopping = False
-        self.process = Process(context.clock, node)
+        self.process = VirtualProcess(context.clock, node)
         self.process.kill()
         self.watchdog = WatchdogTimer(context, node)
         self.api: Any = None
@@ -72,7 +72,7 @@ class Daemon:
     def start(self, delay_s: float) -> None:
         """Start Patroni, which needs delay_s until its own code runs."""
         clock = self._context.clock
-        self.process = Process(clock, self._node)
+        self.process = VirtualProcess(clock, self._node)
         self.api, self._rounds, self._is_stopping = None, None, False
         if not self.watchdog.process.is_alive:
             self.watchdog = WatchdogTimer(self._context, self._node)

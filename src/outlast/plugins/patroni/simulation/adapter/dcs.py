@@ -18,7 +18,7 @@ from outlast.plugins.patroni.simulation.model.etcd import LeaseNotFoundError, Me
 _REQUEST_S: Final = 0.004
 _LOCAL_PATHS: Final = ("/version", "/cluster/member/list", "/kv/range", "/watch")
 """A member answers these without a leader."""
-_LEASE_NOT_FOUND: Final = {"error": "etcdserver: requested lease not found", "code": 5}
+_LEASE_NOT_FOUND: Final[Message] = {"error": "etcdserver: requested lease not found", "code": 5}
 
 
 class WatchResponse:
@@ -154,7 +154,7 @@ class EtcdPool:
 def install(sandbox: Sandbox, context: Context) -> None:
     """Replace the libraries under Patroni's etcd client."""
 
-    class Client:
+    class EtcdClientBase:
         """What Patroni uses of python-etcd's client."""
 
         _MGET, _MPOST = "GET", "POST"
@@ -177,7 +177,7 @@ def install(sandbox: Sandbox, context: Context) -> None:
     errors = {name: value for name, value in vars(etcd).items() if name.startswith("Etcd")}
     errors["EtcdError"] = stand_in(error_exceptions={})
     sandbox.modules |= {
-        "etcd": stand_in(Client=Client, **errors),
+        "etcd": stand_in(Client=EtcdClientBase, **errors),
         "urllib3": stand_in(
             Timeout=timeout,
             make_headers=lambda **_options: {},

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from outlast.plugins.patroni.simulation.adapter import dcs, programs, rest, sql, threads
-from outlast.plugins.patroni.simulation.adapter.configuration import NodeConfig, ServerConfigHandler
+from outlast.plugins.patroni.simulation.adapter.configuration import PatroniConfig, ServerConfigHandler
 from outlast.plugins.patroni.simulation.adapter.context import Context, PatroniLog, nothing
 from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
 
@@ -29,9 +29,9 @@ class CallbackName(enum.StrEnum):
 
 def load_patroni(
     package: Path, context: Context, dynamic: Mapping[str, Any], *, can_rewind: bool, has_watchdog: bool
-) -> Callable[[NodeConfig], Any]:
+) -> Callable[[PatroniConfig], Any]:
     """Load the Patroni in a package directory, and return what creates its daemon on the current node."""
-    tools = programs.Programs(context, can_rewind=can_rewind)
+    tools = programs.ServerPrograms(context, can_rewind=can_rewind)
     sandbox = Sandbox(package, context.checked(tools.open))
     threads.install(sandbox, context.clock)
     dcs.install(sandbox, context)
@@ -45,7 +45,9 @@ def load_patroni(
         errors.PostgresException,
         sandbox.load("patroni.utils").RetryFailedError,
     )
-    context.expected += (sandbox.load("patroni.quorum").QuorumError,)  # its own verdict on a state that it meets
+    context.expected += (
+        sandbox.load("patroni.quorum").QuorumError,
+    )  # its own verdict on a state that it meets
     dcs.connect(sandbox, context)
     rest.connect(sandbox, context)
     _install_watchdog(sandbox, context, errors.WatchdogError, is_there=has_watchdog)
@@ -73,7 +75,7 @@ def _install_process(sandbox: Sandbox, context: Context) -> object:
         "platform": stand_in(system=lambda: "Linux", python_version=lambda: "3"),
         "logging": stand_in(getLogger=lambda _name: log, DEBUG=10),
         "patroni.log": stand_in(PatroniLogger=lambda: manager),
-        "patroni.config": stand_in(Config=NodeConfig),
+        "patroni.config": stand_in(Config=PatroniConfig),
         "patroni.request": stand_in(PatroniRequest=lambda *_config: call_peer, get=None),
     }
     return manager
@@ -126,7 +128,8 @@ def _parse_configuration_once(sandbox: Sandbox, dynamic: Mapping[str, Any]) -> N
 
 def _install_watchdog(sandbox: Sandbox, context: Context, error: type[Exception], *, is_there: bool) -> None:
     class MissingDevice(sandbox.load("patroni.watchdog.base").WatchdogBase):  # type: ignore[misc]
-        close = keepalive = get_timeout = staticmethod(nothing)
+        close: Callable[..., object] = staticmethod(nothing)
+        keepalive = get_timeout = close
 
         def open(self) -> None:
             raise error("a lab has no such watchdog device")
@@ -155,7 +158,7 @@ def _install_watchdog(sandbox: Sandbox, context: Context, error: type[Exception]
             self._timer.feed()
 
         def get_timeout(self) -> int:
-            return self._timer.timeout_s
+            return int(self._timer.timeout_s)
 
     sandbox.modules["patroni.watchdog.linux"] = stand_in(
         TestingWatchdogDevice=Device if is_there else MissingDevice, LinuxWatchdogDevice=MissingDevice

@@ -8,12 +8,15 @@ import subprocess
 from collections.abc import Sequence
 from typing import Any, Final
 
-from psutil import TimeoutExpired
-
 from outlast.plugins.patroni.simulation.adapter.context import Context, nothing
 from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
-from outlast.plugins.patroni.simulation.adapter.sql import SERVER_VERSION, SYSTEM_ID, SqlConnection, SqlError
-from outlast.plugins.patroni.simulation.model.postgres import CHECKPOINT_BYTES, Server, format_lsn
+from outlast.plugins.patroni.simulation.adapter.sql import (
+    SERVER_VERSION,
+    SYSTEM_ID,
+    DriverError,
+    SqlConnection,
+)
+from outlast.plugins.patroni.simulation.model.postgres import CHECKPOINT_BYTES, VirtualServer, format_lsn
 
 _PROGRAM_S: Final = 0.008
 _POSTMASTER_SPAWN_S: Final = 0.5
@@ -49,7 +52,7 @@ class Postmaster:
     def wait(self, timeout: float | None = None) -> None:
         """Wait for its end."""
         if not self._world.changes.until(lambda: not self._process.is_alive, timeout):
-            raise TimeoutExpired(timeout or 0)
+            raise TimeoutError("the postmaster has not ended")
 
     def wait_for_user_backends_to_close(self, timeout: float | None) -> bool:
         """Wait until no session is left."""
@@ -58,7 +61,7 @@ class Postmaster:
         )
 
 
-class Programs:
+class ServerPrograms:
     """Runs PostgreSQL's programs on the current node."""
 
     def __init__(self, context: Context, *, can_rewind: bool) -> None:
@@ -144,17 +147,17 @@ class Programs:
         files = {"PG_VERSION": str(SERVER_VERSION // 10000), "postmaster.opts": "", "null": ""}
         return io.StringIO(files[posixpath.basename(path)])
 
-    def _copy_source(self, host: str) -> Server | None:
+    def _copy_source(self, host: str) -> VirtualServer | None:
         """Spend the time of a copy, and return its source if that was there from start to end."""
         try:
             connection = SqlConnection(self._context, host, _CONNECT_TIMEOUT_S)
             self._context.spend(0.5)
             connection.execute("SELECT 1")
-        except SqlError:
+        except DriverError:
             return None
         return self._context.world.servers[self._context.hosts[host]]
 
-    def _rewind(self, target: Server, host: str) -> int:
+    def _rewind(self, target: VirtualServer, host: str) -> int:
         source = self._copy_source(host)
         if source is None or source.in_recovery or target.process.is_alive:
             return 1
@@ -167,7 +170,7 @@ class Programs:
         return 0
 
 
-def install(sandbox: Sandbox, context: Context, programs: Programs) -> None:
+def install(sandbox: Sandbox, context: Context, programs: ServerPrograms) -> None:
     """Replace Patroni's access to files and subprocesses."""
     call = context.checked(programs.call)
 
@@ -213,6 +216,7 @@ def install(sandbox: Sandbox, context: Context, programs: Programs) -> None:
     bootstrap = stand_in(running_custom_bootstrap=False, clone=context.checked(programs.clone))
     sandbox.modules |= {
         "os": stand_in(name="posix", environ={}, devnull="null", path=paths, listdir=lambda _path: []),
+        "psutil": stand_in(TimeoutExpired=TimeoutError),
         "shutil": stand_in(rmtree=remove_data),
         "subprocess": stand_in(
             call=call,
@@ -225,4 +229,3 @@ def install(sandbox: Sandbox, context: Context, programs: Programs) -> None:
         "patroni.postgresql.cancellable": stand_in(CancellableSubprocess=CancellableSubprocess),
         "patroni.postgresql.bootstrap": stand_in(Bootstrap=lambda _postgresql: bootstrap),
     }
-    context.expected += (TimeoutExpired,)

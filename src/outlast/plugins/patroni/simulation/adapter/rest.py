@@ -62,7 +62,7 @@ def connect(sandbox: Sandbox, context: Context) -> None:
     """Replace the HTTP server around Patroni's handlers."""
     api = sandbox.load("patroni.api")
 
-    class Handler(api.RestApiHandler):  # type: ignore[misc,name-defined]
+    class DirectHandler(api.RestApiHandler):  # type: ignore[misc,name-defined]
         def __init__(self, server: object, body: object) -> None:
             self.server, self._body = server, body
             self.reply = SimpleNamespace()
@@ -95,7 +95,7 @@ def connect(sandbox: Sandbox, context: Context) -> None:
             return True
 
         def handle(self, route: str, body: object) -> SimpleNamespace:
-            handler = Handler(self, body)
+            handler = DirectHandler(self, body)
             try:
                 getattr(handler, f"do_{route}")()
             except context.expected as error:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, Final
 
 from outlast.plugins.patroni.simulation.adapter.context import Context
@@ -25,7 +26,7 @@ class HaRounds:
     def __init__(self, context: Context, ha: Any) -> None:
         self._context = context
         self._ha = ha
-        self._run_cycle = ha.run_cycle
+        self._run_cycle: Callable[[], str] = ha.run_cycle
         self._outcome = ""
         self._is_repeatable = False
         self._is_leader = False

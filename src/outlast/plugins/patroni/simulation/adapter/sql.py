@@ -9,7 +9,7 @@ from typing import Any, Final, Self
 
 from outlast.plugins.patroni.simulation.adapter.context import Context
 from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
-from outlast.plugins.patroni.simulation.model.postgres import Server
+from outlast.plugins.patroni.simulation.model.postgres import VirtualServer
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 
 Row = tuple[Any, ...]
@@ -20,7 +20,7 @@ _LOGIN_S: Final = 0.012
 _QUERY_S: Final = 0.002
 
 
-class SqlError(Exception):
+class DriverError(Exception):
     """Every error of the driver. The model has only lost and refused connections."""
 
     diag = SimpleNamespace(sqlstate=None)
@@ -40,9 +40,9 @@ class SqlConnection:
             lambda: server.answers and world.network.connects(node, server.name, POSTGRES_PORT),
             connect_timeout or None,
         ):
-            raise SqlError(f"connection to {server.name} timed out")
+            raise DriverError(f"connection to {server.name} timed out")
         if not server.accepts or (server.in_recovery and options.get("target_session_attrs") == "read-write"):
-            raise SqlError(f"{server.name} refused the connection")
+            raise DriverError(f"{server.name} refused the connection")
         self._backend = server.process
         self._rows: list[Row] = []
         self.connection = self
@@ -65,7 +65,7 @@ class SqlConnection:
             context.world.changes.until(lambda: backend.is_running or not backend.is_alive)
         if not backend.is_alive or self._server.phase != "up":
             self.closed = 2
-            raise SqlError("server closed the connection unexpectedly")
+            raise DriverError("server closed the connection unexpectedly")
         try:
             context.world.advance()
             self._rows = [_answer_to(statement)(context, self._server)]
@@ -91,14 +91,14 @@ class SqlConnection:
         return {"in_hot_standby": "on" if self._server.in_recovery else "off"}[name]
 
 
-def _positions(server: Server) -> Row:
+def _positions(server: VirtualServer) -> Row:
     """Return the timeline, the flushed, replayed and received positions, and whether replay is paused."""
     if server.in_recovery:
         return 0, 0, server.lsn, server.lsn, False
     return server.branch.timeline, server.lsn, None, 0, False
 
 
-def _cluster_info(context: Context, server: Server, *, has_written: bool, has_senders: bool) -> Row:
+def _cluster_info(context: Context, server: VirtualServer, *, has_written: bool, has_senders: bool) -> Row:
     """Answer the query of each round of the HA loop."""
     replication = context.world.replication
     is_streaming = server.in_recovery and replication.receiver(server)
@@ -116,22 +116,22 @@ def _cluster_info(context: Context, server: Server, *, has_written: bool, has_se
     return *_positions(server), 0, timeline, *written, None, None, state, "", None, *synchronous
 
 
-def _api_status(context: Context, server: Server, *, has_end: bool, has_written: bool) -> Row:
+def _api_status(context: Context, server: VirtualServer, *, has_end: bool, has_written: bool) -> Row:
     """Answer the query behind GET /patroni."""
     state = "streaming" if context.world.replication.receiver(server) else None
     return None, *_positions(server), None, *(None,) * has_end, state, "", *(None,) * has_written, None
 
 
-def _checkpoint(context: Context, server: Server) -> Row:
+def _checkpoint(context: Context, server: VirtualServer) -> Row:
     backend = server.process
     context.spend(0.06)
     if not backend.is_alive or server.phase != "up":
-        raise SqlError("server closed the connection unexpectedly")
+        raise DriverError("server closed the connection unexpectedly")
     server.checkpoint()
     return ()
 
 
-def _empty_transaction(context: Context, server: Server) -> Row:
+def _empty_transaction(context: Context, server: VirtualServer) -> Row:
     if not server.in_recovery:
         server.write(40)
         context.world.replication.propagate()
@@ -139,7 +139,7 @@ def _empty_transaction(context: Context, server: Server) -> Row:
 
 
 @functools.lru_cache(maxsize=64)
-def _answer_to(statement: str | bytes) -> Callable[[Context, Server], Row]:
+def _answer_to(statement: str | bytes) -> Callable[[Context, VirtualServer], Row]:
     """Recognise a statement. Releases of Patroni differ in a few columns."""
     text = statement if isinstance(statement, str) else statement.decode()
     has_written = "written_lsn" in text
@@ -147,7 +147,7 @@ def _answer_to(statement: str | bytes) -> Callable[[Context, Server], Row]:
         return functools.partial(_cluster_info, has_written=has_written, has_senders="sync_state" in text)
     if text.startswith("SELECT pg_catalog.pg_postmaster_start_time(), CASE"):
         return functools.partial(_api_status, has_end="latest_end_lsn" in text, has_written=has_written)
-    answers: dict[str, Callable[[Context, Server], Row]] = {
+    answers: dict[str, Callable[[Context, VirtualServer], Row]] = {
         "IDENTIFY_SYSTEM": lambda _, server: (SYSTEM_ID, server.branch.timeline),
         "TIMELINE_HISTORY ": lambda _, server: ("", server.branch.history()),
         "CHECKPOINT": _checkpoint,
@@ -170,6 +170,6 @@ def install(sandbox: Sandbox, context: Context) -> None:
     sandbox.modules["patroni.psycopg"] = stand_in(
         connect=context.checked(lambda **options: SqlConnection(context, **options)),
         quote_ident=lambda name: '"' + name.replace('"', '""') + '"',
-        **dict.fromkeys(("Error", "DatabaseError", "OperationalError"), SqlError),
+        **dict.fromkeys(("Error", "DatabaseError", "OperationalError"), DriverError),
     )
-    context.expected += (SqlError,)
+    context.expected += (DriverError,)

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from outlast.plugins.patroni.simulation.model.postgres import Branch, Server
-from outlast.plugins.patroni.simulation.model.scheduler import Process
+from outlast.plugins.patroni.simulation.model.environment import Surroundings
+from outlast.plugins.patroni.simulation.model.postgres import Branch, VirtualServer
+from outlast.plugins.patroni.simulation.model.replication import Replication
+from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
 from outlast.workloads.config import CLIENT_HOST
-
-if TYPE_CHECKING:
-    from outlast.plugins.patroni.simulation.model.world import World
 
 WRITE_BYTES: Final = 168
 """The WAL of one insert: the row, its index entry and the commit."""
@@ -44,18 +43,21 @@ class Writes(NamedTuple):
     last_acked: float
 
 
-class Worker:
+class VirtualWorker:
     """Clients that are connected to the same server, or to none."""
 
-    def __init__(self, world: World, spec: WorkerSpec, acked: list[Writes]) -> None:
+    def __init__(
+        self, world: Surroundings, replication: Replication, spec: WorkerSpec, acked: list[Writes]
+    ) -> None:
         self._world = world
         self._clock = world.clock
+        self._replication = replication
         self._spec = spec
         self._acked = acked
-        self._hosts = [world.servers[spec.node]] if spec.node else list(world.servers.values())
+        self._hosts = [replication.servers[spec.node]] if spec.node else list(replication.servers.values())
         self._due = self._clock.now + self._clock.rng.random() / spec.rate_per_s
-        self._server: Server | None = None
-        self._backend: Process | None = None
+        self._server: VirtualServer | None = None
+        self._backend: VirtualProcess | None = None
         self._waiting: list[Writes] = []
         self._is_connecting = False
         self._stalls = 0
@@ -98,7 +100,7 @@ class Worker:
         was_sending, was_acked = self.is_sending, self.is_acked
         self.is_sending = is_connected and backend.is_running
         waits = self._world.cluster.synchronous_commit[server.name] not in ("off", "local")
-        self.is_acked = self.is_sending and (not waits or self._world.replication.confirms_commits(server))
+        self.is_acked = self.is_sending and (not waits or self._replication.confirms_commits(server))
         now = self._clock.now
         if self.is_sending and not was_sending and self._due < now:
             self._due += math.ceil((now - self._due) * self._spec.rate_per_s) / self._spec.rate_per_s
@@ -109,10 +111,10 @@ class Worker:
         elif was_acked and not self.is_acked:
             self._time_out(is_connected=is_connected)
 
-    def _reaches(self, server: Server) -> bool:
+    def _reaches(self, server: VirtualServer) -> bool:
         return self._world.network.connects(CLIENT_HOST, server.name, POSTGRES_PORT)
 
-    def _writable(self) -> Server | None:
+    def _writable(self) -> VirtualServer | None:
         for server in self._hosts:
             if not server.in_recovery and server.accepts and self._reaches(server):
                 return server

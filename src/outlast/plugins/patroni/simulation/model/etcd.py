@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from outlast.plugins.etcd.member import CLIENT_PORT
 from outlast.plugins.patroni.simulation.model.network import Network, retransmission_delay_s
-from outlast.plugins.patroni.simulation.model.scheduler import Process, Scheduler
+from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, VirtualProcess
 
 Message = dict[str, Any]
 
@@ -28,8 +28,8 @@ class LeaseNotFoundError(Exception):
 class Watch:
     """A stream of changes from one member to one client. position: in the store's list of events."""
 
-    client: Process
-    member: Process
+    client: VirtualProcess
+    member: VirtualProcess
     position: int
     deliver: Callable[[Message], None]
     is_flowing: bool = True
@@ -51,8 +51,8 @@ class Etcd:
         self._network = network
         self._election_s = election_s
         self._changed = changed
-        self.members = {name: Process(clock, name) for name in names}
-        self.leader: Process | None = self.members[clock.rng.choice(names)]
+        self.members = {name: VirtualProcess(clock, name) for name in names}
+        self.leader: VirtualProcess | None = self.members[clock.rng.choice(names)]
         self.term = 2
         self.serving = set(names)
         self.revision = 1
@@ -128,7 +128,9 @@ class Etcd:
         self.keys[key] = {"key": key, "value": value, "lease": lease, "mod_revision": self.revision}
         self._publish({"kv": self.keys[key]})
 
-    def watch(self, client: Process, member: str, revision: int, deliver: Callable[[Message], None]) -> Watch:
+    def watch(
+        self, client: VirtualProcess, member: str, revision: int, deliver: Callable[[Message], None]
+    ) -> Watch:
         """Deliver the events from a revision on."""
         position = len(self._events)
         while position and self._events[position - 1]["kv"]["mod_revision"] >= revision:
@@ -186,7 +188,7 @@ class Etcd:
         if self._leases.pop(lease, None):
             self._delete(*sorted(key for key, stored in self.keys.items() if stored["lease"] == lease))
 
-    def _majority_around(self, member: Process | None) -> list[str]:
+    def _majority_around(self, member: VirtualProcess | None) -> list[str]:
         """Return the running members that a member reaches, or nothing if they are a minority."""
         if member is None or not member.is_running:
             return []
@@ -197,7 +199,7 @@ class Etcd:
         ]
         return reached if 2 * len(reached) > len(self.members) else []
 
-    def _candidates(self) -> list[Process]:
+    def _candidates(self) -> list[VirtualProcess]:
         return [member for member in self.members.values() if self._majority_around(member)]
 
     def _leader_notices(self) -> bool:

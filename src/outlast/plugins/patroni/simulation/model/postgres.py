@@ -5,12 +5,10 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
-from outlast.plugins.patroni.simulation.model.scheduler import Process
-
-if TYPE_CHECKING:
-    from outlast.plugins.patroni.simulation.model.world import World
+from outlast.plugins.patroni.simulation.model.environment import ServerSettings, Surroundings
+from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
 
 FIRST_LSN: Final = 0x3000000
 CHECKPOINT_BYTES: Final = 120
@@ -32,7 +30,7 @@ class Branch:
         limit = math.inf
         while branch is not None:
             yield branch, limit
-            branch, limit = branch.parent, min(limit, branch.start)
+            limit, branch = min(limit, branch.start), branch.parent
 
     def shared_with(self, other: Branch) -> float:
         """Return the position up to which two branches hold the same WAL."""
@@ -56,15 +54,7 @@ def format_lsn(lsn: int) -> str:
     return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
 
 
-@dataclass(frozen=True, slots=True)
-class ServerSettings:
-    """The settings that Patroni changes. upstream: the node that ``primary_conninfo`` names."""
-
-    upstream: str | None = None
-    synchronous_standby_names: str = ""
-
-
-class Server:
+class VirtualServer:
     """One node's PostgreSQL. A standby receives, flushes and replays in one step.
 
     Attributes:
@@ -75,13 +65,14 @@ class Server:
         is_postmaster_paused: Sessions go on, but nobody accepts connections or signals.
     """
 
-    def __init__(self, world: World, name: str, branch: Branch, files: ServerSettings) -> None:
+    def __init__(self, world: Surroundings, name: str, branch: Branch, files: ServerSettings) -> None:
         self._world = world
         self._clock = world.clock
         self.name = name
-        self.process = Process(world.clock, name)
+        self.process = VirtualProcess(world.clock, name)
         self.phase: Literal["starting", "up", "stopping"] = "up"
         self.is_postmaster_paused = False
+        self.has_stalled_sender = False
         self.has_data = True
         self.branch = branch
         self.lsn = self.inserted = self.checkpoint_lsn = branch.end
@@ -116,7 +107,7 @@ class Server:
     def start(self) -> None:
         """Start the postmaster, with the settings on disk."""
         self._world.advance()
-        self.process = Process(self._clock, self.name)
+        self.process = VirtualProcess(self._clock, self.name)
         self.phase, self.is_postmaster_paused = "starting", False
         self.settings, self.in_recovery, self.inserted = self.files, self.has_standby_signal, self.lsn
         was_clean = self.control_state.startswith("shut down")
@@ -151,7 +142,7 @@ class Server:
         self.checkpoint_lsn, self.checkpoint_timeline = self.inserted, self.branch.timeline
         if not self.in_recovery:
             self.write(CHECKPOINT_BYTES)
-            self._world.replication.propagate()
+            self._world.refresh()
 
     def stop(self, mode: str) -> None:
         """Begin a fast or an immediate shutdown."""
@@ -167,7 +158,7 @@ class Server:
         self.checkpoint()
         self.control_state = "shut down"
 
-    def copy_from(self, source: Server) -> None:
+    def copy_from(self, source: VirtualServer) -> None:
         """Take over another server's data and WAL, as pg_rewind and pg_basebackup do."""
         self._world.advance()
         self.branch, self.has_data, self.has_standby_signal = source.branch, True, False
@@ -208,7 +199,6 @@ class Server:
         self.checkpoint()
         self.control_state = "shut down in recovery" if self.in_recovery else "shut down"
         # A WAL sender exits only once its standby has confirmed everything, or at wal_sender_timeout.
-        senders = self._world.replication.senders
-        self._world.changes.until(lambda: all(stream.is_flowing for stream in senders(self)))
+        self._world.changes.until(lambda: not self.has_stalled_sender)
         self._clock.sleep(self._clock.jitter(0.01))
         self.process.kill()

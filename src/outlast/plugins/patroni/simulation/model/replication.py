@@ -4,26 +4,24 @@ from __future__ import annotations
 
 import functools
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
+from outlast.plugins.patroni.simulation.model.environment import Surroundings
 from outlast.plugins.patroni.simulation.model.network import retransmission_delay_s
-from outlast.plugins.patroni.simulation.model.postgres import Server
-from outlast.plugins.patroni.simulation.model.scheduler import Process
+from outlast.plugins.patroni.simulation.model.postgres import VirtualServer
+from outlast.plugins.patroni.simulation.model.scheduler import VirtualProcess
 from outlast.plugins.postgres.servers.settings import POSTGRES_PORT
-
-if TYPE_CHECKING:
-    from outlast.plugins.patroni.simulation.model.world import World
 
 
 @dataclass(slots=True, eq=False)
 class Stream:
     """A replication connection. Each end keeps it until it hears of the other's end, or times out."""
 
-    source: Server
-    standby: Server
-    sender: Process
-    receiver: Process
+    source: VirtualServer
+    standby: VirtualServer
+    sender: VirtualProcess
+    receiver: VirtualProcess
     confirmed_lsn: int
     is_sending: bool = True
     is_receiving: bool = True
@@ -45,25 +43,26 @@ def parse_standby_names(setting: str) -> tuple[bool, int, tuple[str, ...]]:
 class Replication:
     """All replication connections of the cluster."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: Surroundings, servers: Mapping[str, VirtualServer]) -> None:
+        self.servers = servers
         self._world = world
         self._clock = world.clock
         self.streams: list[Stream] = []
         self._connecting: set[str] = set()
-        self._failing: dict[str, tuple[Process, str | None]] = {}
+        self._failing: dict[str, tuple[VirtualProcess, str | None]] = {}
 
-    def senders(self, source: Server) -> list[Stream]:
+    def senders(self, source: VirtualServer) -> list[Stream]:
         """Return the connections in a server's pg_stat_replication."""
         return [stream for stream in self.streams if stream.source is source and stream.is_sending]
 
-    def receiver(self, standby: Server) -> Stream | None:
+    def receiver(self, standby: VirtualServer) -> Stream | None:
         """Return the connection of a server's WAL receiver."""
         for stream in self.streams:
             if stream.standby is standby and stream.is_receiving:
                 return stream
         return None
 
-    def sync_states(self, source: Server) -> dict[Stream, str]:
+    def sync_states(self, source: VirtualServer) -> dict[Stream, str]:
         """Return the ``sync_state`` of each of a server's standbys."""
         is_quorum, count, names = parse_standby_names(source.settings.synchronous_standby_names)
         states = dict.fromkeys(self.senders(source), "async")
@@ -74,7 +73,7 @@ class Replication:
                     count -= 1
         return states
 
-    def confirms_commits(self, source: Server) -> bool:
+    def confirms_commits(self, source: VirtualServer) -> bool:
         """Return whether enough synchronous standbys answer."""
         _, count, _ = parse_standby_names(source.settings.synchronous_standby_names)
         states = self.sync_states(source).items() if count else ()
@@ -92,7 +91,7 @@ class Replication:
                     standby.lsn = standby.inserted = stream.confirmed_lsn = source.lsn
                     is_moving = True
 
-    def connect(self, standby: Server) -> None:
+    def connect(self, standby: VirtualServer) -> None:
         """Start streaming, if the standby can."""
         if source := self._source(standby):
             # The slot has one user, so the source has given up any earlier connection.
@@ -105,12 +104,14 @@ class Replication:
         for stream in self.streams:
             self._refresh_stream(stream)
         self.streams = [stream for stream in self.streams if stream.is_sending or stream.is_receiving]
-        for standby in self._world.servers.values():
-            if standby.in_recovery and standby.name not in self._connecting and not self.receiver(standby):
-                self._plan_connection(standby)
+        stalled = [stream.source for stream in self.streams if stream.is_sending and not stream.is_flowing]
+        for server in self.servers.values():
+            server.has_stalled_sender = server in stalled
+            if server.in_recovery and server.name not in self._connecting and not self.receiver(server):
+                self._plan_connection(server)
         self.propagate()
 
-    def _plan_connection(self, standby: Server) -> None:
+    def _plan_connection(self, standby: VirtualServer) -> None:
         attempt = (standby.process, standby.settings.upstream)
         if self._source(standby) is None:
             if standby.phase == "up":
@@ -129,8 +130,8 @@ class Replication:
         self._connecting.add(standby.name)
         self._clock.after(delay_s, connect)
 
-    def _source(self, standby: Server) -> Server | None:
-        source = self._world.servers.get(standby.settings.upstream or "")
+    def _source(self, standby: VirtualServer) -> VirtualServer | None:
+        source = self.servers.get(standby.settings.upstream or "")
         if source is None or not (
             standby.in_recovery and standby.phase == "up" and standby.process.is_running
         ):
@@ -171,7 +172,7 @@ class Replication:
             self._clock.after(self._world.cluster.wal_receiver_timeout_s + 1e-6, self._world.refresh)
 
 
-def _can_follow(standby: Server, source: Server) -> bool:
+def _can_follow(standby: VirtualServer, source: VirtualServer) -> bool:
     """Whether the source's WAL continues the standby's."""
     is_ancestor = standby.lsn <= min(source.lsn, standby.branch.shared_with(source.branch))
     return is_ancestor and standby.branch.timeline <= source.branch.timeline

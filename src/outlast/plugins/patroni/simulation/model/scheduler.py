@@ -19,7 +19,7 @@ EPOCH_S: Final = 1_000_000.0
 _STEPS_AT_ONCE_MAX: Final = 100_000
 
 
-class Process:
+class VirtualProcess:
     """A group of tasks that are paused or killed together."""
 
     def __init__(self, scheduler: Scheduler, host: str) -> None:
@@ -45,10 +45,10 @@ class Process:
         self.is_alive = self.is_running = False
 
 
-class Task(greenlet):
+class Task(greenlet):  # type: ignore[misc]
     """A thread of a process. A wake-up counts only if it carries the current ticket."""
 
-    process: Process
+    process: VirtualProcess
     ticket = 0
     interrupt: BaseException | None = None
 
@@ -80,7 +80,7 @@ class Scheduler:
         """Set a timer. The call must not block."""
         heappush(self._queue, (self.now + delay_s, next(self._order), call, -1))
 
-    def spawn(self, process: Process, call: Callable[[], object], delay_s: float = 0.0) -> Task:
+    def spawn(self, process: VirtualProcess, call: Callable[[], object], delay_s: float = 0.0) -> Task:
         """Start a task."""
         task = Task(call, self._main)
         task.process = process
@@ -113,7 +113,7 @@ class Scheduler:
 
     def run(self, script: Callable[[], None]) -> None:
         """Run until the script returns. Raises SimulationError."""
-        first, queue, steps = self.spawn(Process(self, ""), script), self._queue, 0
+        first, queue, steps = self.spawn(VirtualProcess(self, ""), script), self._queue, 0
         try:
             while not first.dead and self.failure is None:
                 at, _, what, ticket = heappop(queue)

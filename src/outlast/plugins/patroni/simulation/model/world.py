@@ -3,73 +3,44 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Final
 
-from outlast.plugins.patroni.simulation.model.clients import Worker, Writes
+from outlast.plugins.patroni.simulation.model.clients import VirtualWorker, Writes
+from outlast.plugins.patroni.simulation.model.environment import ClusterModel, Surroundings
 from outlast.plugins.patroni.simulation.model.etcd import Etcd, Message
-from outlast.plugins.patroni.simulation.model.network import Network
-from outlast.plugins.patroni.simulation.model.postgres import Branch, Server, ServerSettings
+from outlast.plugins.patroni.simulation.model.postgres import Branch, VirtualServer
 from outlast.plugins.patroni.simulation.model.replication import Replication
-from outlast.plugins.patroni.simulation.model.scheduler import Scheduler, Signal
+from outlast.plugins.patroni.simulation.model.scheduler import Scheduler
 
 _POSITIONS: Final = re.compile(r'(?:_location|_lsn)":\d+')
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ClusterModel:
-    """What the model needs of a cluster's settings, and the state that a run begins in.
+class World(Surroundings):
+    """All parts of the model.
 
     Attributes:
-        servers: The first settings of each node's server.
-        keys: What etcd holds at first.
-        prefix: Of the cluster's keys.
-        synchronous_commit: By node.
-    """
-
-    primary: str
-    servers: Mapping[str, ServerSettings]
-    dcs: tuple[str, ...]
-    keys: Mapping[str, str]
-    prefix: str
-    election_s: float
-    synchronous_commit: Mapping[str, str]
-    wal_retry_s: float
-    wal_sender_timeout_s: float
-    wal_receiver_timeout_s: float
-
-
-class World:
-    """Call ``advance`` before you read or change a WAL position, and ``refresh`` after any other change.
-
-    Attributes:
-        changes: Notified by each refresh.
         changed_at: The time of the last refresh, or of the last change of a key that is not only a WAL position.
         faults: How many faults are in effect.
         leaders: The holders of the leader key, in order.
-        events: The time, node and text of what a report shows.
     """
 
     def __init__(self, clock: Scheduler, cluster: ClusterModel) -> None:
-        self.clock = clock
-        self.cluster = cluster
-        self.changes = Signal(clock)
+        super().__init__(clock, cluster)
         self.changed_at = clock.now
-        self.network = Network()
         self.etcd = Etcd(clock, self.network, cluster.dcs, cluster.election_s, self.refresh)
         for key, value in cluster.keys.items():
             self.etcd.put(key, value)
         self.etcd.on_event = self._key_changed
         first = Branch(1, cluster.primary)
-        self.servers = {name: Server(self, name, first, files) for name, files in cluster.servers.items()}
-        self.replication = Replication(self)
-        self.workers: list[Worker] = []
+        self.servers = {
+            name: VirtualServer(self, name, first, files) for name, files in cluster.servers.items()
+        }
+        self.replication = Replication(self, self.servers)
+        self.workers: list[VirtualWorker] = []
         self.acked: list[Writes] = []
         self.faults = 0
         self.leaders = [cluster.primary]
         self.leaderless_s = 0.0
-        self.events: list[tuple[float, str, str]] = []
         self._leader_key, self._sync_key = cluster.prefix + "leader", cluster.prefix + "sync"
         self._leader: str | None = cluster.primary
         self._leaderless_at: float | None = None
@@ -106,16 +77,12 @@ class World:
         self._leaderless_at = None if is_led or self.faults else self._leaderless_at or now
         self.changes.notify()
 
-    def note(self, node: str, text: str) -> None:
-        """Record an event."""
-        self.events.append((self.clock.now, node, text))
-
     def key(self, name: str) -> str | None:
         """Return the value of one of the cluster's keys."""
         stored = self.etcd.keys.get(self.cluster.prefix + name)
         return None if stored is None else str(stored["value"])
 
-    def primary(self) -> Server | None:
+    def primary(self) -> VirtualServer | None:
         """Return the primary that a real drill believes in: the leader, or else the one on the newest timeline."""
         primaries = [
             server
