@@ -215,7 +215,7 @@ async def _observed(cluster: AttachedCluster) -> LiveImporter:
     async with await cluster.connect(primary, timeout_s=scaled(LOOK_TIMEOUT_S)) as connection:
         parameters = dict(await fetch_within(connection, _QUERY, scaled(LOOK_TIMEOUT_S)))
         if attached.attachment is not None:
-            await attached.attachment.read_configuration(cluster.reached(), connection, live)
+            await attached.attachment.read_configuration(cluster.reached().access, connection, live)
         elif attached.manager_name == NO_MANAGER:
             await _find_manager(cluster.reached(), connection, live)
     return LiveImporter(attached, live, {one.name: one.survey for one in seen}, primary, parameters)
@@ -225,7 +225,7 @@ async def _find_manager(attached: AttachedSpec, connection: Connection, live: Li
     """Look for a manager that the cluster's file does not name. A proxy counts only if there is no other."""
     for attachment in ATTACHMENTS.values():
         if not isinstance(attachment, SwitchoverAttachment):
-            await attachment.read_configuration(attached, connection, live)
+            await attachment.read_configuration(attached.access, connection, live)
         elif attachment.sign and await fetch_within(connection, attachment.sign, scaled(LOOK_TIMEOUT_S)):
             raise ClusterError(
                 f"{attached.name} seems to be managed by {attachment.name}, but was attached without it",

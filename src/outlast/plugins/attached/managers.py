@@ -15,7 +15,6 @@ from outlast.registry import Registry
 if TYPE_CHECKING:
     from outlast.plugins.attached.identity import ServerIdentity
     from outlast.plugins.attached.live_configuration import LiveConfiguration
-    from outlast.plugins.attached.spec import AttachedSpec
     from outlast.plugins.attached.sync_mode import SyncPolicy
     from outlast.plugins.postgres.servers.views import Connection
 
@@ -81,6 +80,7 @@ class ManagerAccess:
     """The keys of an attached cluster's file that say how to reach its manager. apis: URLs by node.
 
     places: the host and port of each node's server. secrets: given by the cluster's platform.
+    clients: the connection string of the clients' route, which may lead through the manager.
     """
 
     apis: Mapping[str, str]
@@ -91,6 +91,7 @@ class ManagerAccess:
     tls: ApiTls = field(default_factory=ApiTls)
     places: Mapping[str, tuple[str, int]] = field(default_factory=dict)
     secrets: ApiSecrets | None = None
+    clients: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,7 +174,7 @@ class ManagerAttachment:
         """Add the nodes that the other end of a connection lists. A psycopg.Error means that it lists none."""
 
     async def read_configuration(
-        self, attached: AttachedSpec, primary: Connection, live: LiveConfiguration
+        self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
     ) -> None:
         """Fill in what a lab needs to behave like the cluster. Raises OSError or psycopg.Error.
 

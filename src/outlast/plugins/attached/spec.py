@@ -337,7 +337,16 @@ class AttachedSpec:
         """How its manager is reached."""
         apis = {node.name: node.api for node in self.nodes if node.api}
         places = {node.name: (node.host, node.port) for node in self.nodes}
-        return ManagerAccess(apis, self.monitor, self.system_id, self.compose, self.scope, self.tls, places)
+        return ManagerAccess(
+            apis,
+            self.monitor,
+            self.system_id,
+            self.compose,
+            self.scope,
+            self.tls,
+            places,
+            clients=self.clients,
+        )
 
     @property
     def tls(self) -> ApiTls:

@@ -28,7 +28,7 @@ from outlast.plugins.attached.managers import (
     SwitchoverAttachment,
     WantedLeader,
 )
-from outlast.plugins.attached.spec import AttachedSpec, as_name
+from outlast.plugins.attached.spec import as_name
 from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.patroni.https import HTTPS, explain, is_tls_failure, tls_context
 from outlast.plugins.patroni.rest import REST_PORT, MoveRefusedError, PatroniApi
@@ -107,12 +107,12 @@ class PatroniAttachment(SwitchoverAttachment):
             await self.ask(f"http://{place}", found)
 
     async def read_configuration(
-        self, attached: AttachedSpec, primary: Connection, live: LiveConfiguration
+        self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
     ) -> None:
         """Read the dynamic configuration and the members' tags."""
         from outlast.plugins.patroni.live_configuration import take_answers  # here: only assess needs it
 
-        manager = self.manager(attached.access)
+        manager = self.manager(access)
         config, cluster = await manager.ask("/config"), await manager.ask("/cluster")
         if not isinstance(config.body, Mapping):
             raise ConnectionError("Patroni's answer to GET /config is not a JSON object")

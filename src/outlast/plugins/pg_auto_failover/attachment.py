@@ -28,7 +28,7 @@ from outlast.plugins.attached.managers import (
     WantedLeader,
 )
 from outlast.plugins.attached.scopes import matching_scopes, scopes_of
-from outlast.plugins.attached.spec import AttachedSpec, as_name
+from outlast.plugins.attached.spec import as_name
 from outlast.plugins.attached.sync_mode import SyncPolicy
 from outlast.plugins.pg_auto_failover.monitor import WRITES, Monitor
 from outlast.plugins.pg_auto_failover.section import MONITOR_DATABASE, MONITOR_DEFAULTS, PG_AUTO_FAILOVER
@@ -88,10 +88,10 @@ class MonitorAttachment(SwitchoverAttachment):
         found.outage_s = outage_model(spec).outage_s
 
     async def read_configuration(
-        self, attached: AttachedSpec, primary: Connection, live: LiveConfiguration
+        self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
     ) -> None:
         """Read the monitor's timeouts, the synchronous mode, and each node's priority and vote."""
-        monitor = self.manager(attached.access)
+        monitor = self.manager(access)
         live.system, live.sync = self.name, await monitor.sync_policy()
         live.settings |= {(self.name, name): value for name, value in (await monitor.timeouts()).items()}
         for name, priority, votes in await monitor.roles():

@@ -5,8 +5,7 @@ from __future__ import annotations
 import re
 
 from outlast.plugins.attached.live_configuration import LiveConfiguration
-from outlast.plugins.attached.managers import Discovered, ListedMember, ManagerAttachment
-from outlast.plugins.attached.spec import AttachedSpec
+from outlast.plugins.attached.managers import Discovered, ListedMember, ManagerAccess, ManagerAttachment
 from outlast.plugins.postgres.servers.sighting import LOOK_TIMEOUT_S
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
@@ -25,11 +24,11 @@ class PgpoolAttachment(ManagerAttachment):
         found.name, found.clients = self.name, dsn
 
     async def read_configuration(
-        self, attached: AttachedSpec, primary: Connection, live: LiveConfiguration
+        self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
     ) -> None:
         """Take it for the manager if the cluster was found through it, and shows no other."""
-        is_listed = all(re.fullmatch(r"backend-\d+", node.name) for node in attached.nodes)
-        if attached.clients and is_listed and not live.system:
+        is_listed = all(re.fullmatch(r"backend-\d+", name) for name in access.places)
+        if access.clients and is_listed and not live.system:
             live.system, live.is_certain = self.name, False
             live.unseen[self.name,] = (
                 "Pgpool-II's health checks were not read, so the lab has its own; add your pgpool.conf"

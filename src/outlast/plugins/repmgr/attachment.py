@@ -8,8 +8,8 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast.plugins.attached.live_configuration import LiveConfiguration, LiveNode
-from outlast.plugins.attached.managers import Discovered, ListedMember, ManagerAttachment
-from outlast.plugins.attached.spec import AttachedSpec, as_name
+from outlast.plugins.attached.managers import Discovered, ListedMember, ManagerAccess, ManagerAttachment
+from outlast.plugins.attached.spec import as_name
 from outlast.plugins.postgres.servers.sighting import LOOK_TIMEOUT_S
 from outlast.plugins.postgres.servers.views import Connection, fetch_within
 
@@ -36,7 +36,7 @@ class RepmgrAttachment(ManagerAttachment):
             found.members = [_member(*node) for node in nodes]
 
     async def read_configuration(
-        self, attached: AttachedSpec, primary: Connection, live: LiveConfiguration
+        self, access: ManagerAccess, primary: Connection, live: LiveConfiguration
     ) -> None:
         """Read the witness, priorities and locations, if the servers have repmgr and this user sees its table."""
         if not await fetch_within(primary, _HAS_TRACE, LOOK_TIMEOUT_S):
@@ -54,11 +54,10 @@ class RepmgrAttachment(ManagerAttachment):
                 "priorities, locations and a witness were not read; attach it with repmgr's own database and user"
             )
             return
-        known = {node.name for node in attached.nodes}
         for name, kind, priority, location in rows:
             if kind == "witness":
                 live.services.append("witness")
-            elif as_name(name) in known:
+            elif as_name(name) in access.places:
                 live.nodes[as_name(name)] = LiveNode(
                     priority, {} if location == "default" else {"location": location}
                 )
