@@ -79,8 +79,7 @@ class Assessor:
 
     def __init__(self, request: AssessmentRequest, progress: Callable[[str], None]) -> None:
         self._request, self._progress = request, progress
-        # Labs that run side by side cannot share the user's ports.
-        self._spec = spec = replace(request.spec, ports={}, ports_if_free=())
+        self._spec = spec = _on_free_ports(request.spec)
         self._started = timestamp()
         self._estimates = Estimates()
         self._cases: list[FailureCase] = []
@@ -191,6 +190,8 @@ class Assessor:
                 done, _ = await asyncio.wait(
                     running, timeout=self._left_s, return_when=asyncio.FIRST_COMPLETED
                 )
+                if not done:
+                    return
                 for task in done:
                     running.pop(task).is_running = False
                     task.result()
@@ -292,6 +293,18 @@ async def _ended(tasks: set[asyncio.Task[None]]) -> None:
     except asyncio.CancelledError:
         await asyncio.wait(tasks)
         raise
+
+
+def _on_free_ports(spec: ClusterSpec) -> ClusterSpec:
+    """Return the cluster without its pinned ports, which labs that run side by side cannot share."""
+    return replace(
+        spec,
+        nodes=tuple(replace(node, port=None) for node in spec.nodes),
+        dcs=tuple(replace(member, port=None) for member in spec.dcs),
+        services=tuple(replace(service, port=None) for service in spec.services),
+        ports={},
+        ports_if_free=(),
+    )
 
 
 def _described(spec: ClusterSpec) -> str:

@@ -78,9 +78,9 @@ async def propose(
         proposals.warnings.append(
             f"The simulation itself failed in some scenarios, first with seed {first.seed}: {first.message}"
         )
-    if found.scenarios and found.not_modelled:
-        what = "; ".join(found.not_modelled)
-        proposals.not_tested.append(UntestedItem(what, "the simulation does not model these"))
+    proposals.not_tested += (
+        UntestedItem(what, "the simulation does not model it") for what in found.not_modelled
+    )
     covered = [steps(failure.drill) for failure in standard]
     kept: dict[FindingKind, int] = {}
     for suspect in found.suspects:

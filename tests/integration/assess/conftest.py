@@ -1,0 +1,76 @@
+"""An assessment of three fixed failures with fixed remedies, on labs that a script plays."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+from scripted_labs import ScriptedLabs
+
+from outlast.config import ClusterSpec, load_cluster
+from outlast.config.loader import stored_drill
+from outlast.experiments.assess import assessor
+from outlast.experiments.assess.objectives import read_objectives
+from outlast.history.assessment import Assessment, FindingKind
+from outlast.systems.assessment import Failure, Remedy, Symptom
+from outlast.systems.registry import system
+
+REMEDIES: dict[FindingKind, list[dict[str, object]]] = {
+    FindingKind.LOST_WRITES: [{"sync": "on"}, {"sync": "strict"}],
+    FindingKind.TWO_WRITERS: [{"watchdog": True}],
+    FindingKind.SLOW_RECOVERY: [{"patroni.retry_timeout": 4}],
+    FindingKind.NEEDLESS_FAILOVER: [{"patroni.ttl": 60}],
+    FindingKind.NO_REJOIN: [{"patroni.ttl": 45}],
+}
+
+
+def _failure(name: str, fault: str, heal_s: int, changes: int, **params: str) -> Failure:
+    document: Any = {
+        "name": name,
+        "title": name,
+        "workload": {"append": {"clients": 2, "rate": 20}},
+        "timeline": [{"at": 2, "fault": fault, "on": "primary", "heal": heal_s, "params": params}],
+        "duration": heal_s + 3,
+        "checks": {"replicas_equal": True, "leader_changes": changes},
+    }
+    return Failure(drill=stored_drill(document, name), needs_failover=bool(changes), tolerated=not changes)
+
+
+@pytest.fixture
+def assess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Awaitable[Assessment]]:
+    def failures(_self: object, spec: ClusterSpec) -> Sequence[Failure]:
+        is_original = "ttl" not in spec.patroni  # a system may offer nothing comparable for other settings
+        return [
+            _failure("partition", "net_partition", 30, 1),
+            _failure("manager", "process_kill", 30, 1, process="manager"),
+            _failure("blip", "net_partition", 3, 0),
+        ] * is_original
+
+    def remedies(_self: object, _spec: ClusterSpec, symptom: Symptom) -> Sequence[Remedy]:
+        return [Remedy(settings, f"Cost of {settings}.") for settings in REMEDIES.get(symptom.kind, [])]
+
+    patroni = type(system("patroni"))
+    monkeypatch.setattr(patroni, "failures", failures)
+    monkeypatch.setattr(patroni, "remedies", remedies)
+    monkeypatch.setattr(patroni, "untested_failures", lambda _self, _spec: ())
+
+    async def run(
+        labs: ScriptedLabs, *, rto_s: float | None = None, rpo: str | None = None, **changes: Any
+    ) -> Assessment:
+        monkeypatch.setattr(assessor, "now_ns", lambda: labs.now_ns)
+        request = assessor.AssessmentRequest(
+            spec=load_cluster("patroni", ["profile=fast", "sync=off"]),
+            seed=5,
+            replay="outlast assess",
+            objectives=read_objectives(rto_s, rpo),
+            budget_s=3600,
+            simulate=False,
+            started_ns=0,
+        )
+        (store := tmp_path / "store").mkdir()
+        return await assessor.Assessor(replace(request, **changes), lambda _line: None).run(store, labs, labs)
+
+    return run

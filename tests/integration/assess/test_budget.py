@@ -1,0 +1,147 @@
+"""An assessment spends its time on what matters most, ends within its budget, and never passes what it did not test."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from program import outlast_in_process
+from scripted_labs import Happening, ScriptedLabs
+
+from outlast.config import ClusterSpec, DrillSpec, load_cluster
+from outlast.experiments.assess import suspects
+from outlast.experiments.assess.cases import Suspicion
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.history.assessment import Assessment, FindingKind, SimulationEffort
+from outlast.history.assessment_store import load_assessment
+from outlast.hosts.state import runs_folder
+from outlast.systems.assessment import Failure
+
+Assess = Callable[..., Awaitable[Assessment]]
+
+
+def lossy(drill: DrillSpec, spec: ClusterSpec) -> Happening:
+    return Happening(lost=5 * (drill.name == "partition" and spec.sync == "off"))
+
+
+@pytest.mark.parametrize(
+    ("budget_s", "order"),
+    [
+        (100, ["partition", "partition on"]),
+        (150, ["partition", "partition on", "manager"]),
+        (200, ["partition", "manager", "partition on", "blip"]),
+    ],
+)
+async def test_a_severe_finding_gets_its_remedy_before_time_runs_out(
+    assess: Assess, budget_s: int, order: list[str]
+) -> None:
+    labs = ScriptedLabs(lossy)
+    result = await assess(labs, budget_s=budget_s)
+    assert [f"{drill.name} {spec.sync}".removesuffix(" off") for drill, spec in labs.runs] == order
+    assert result.duration_s <= budget_s
+    assert result.findings[0].remedy and result.findings[0].remedy.verified
+
+
+@pytest.mark.parametrize(
+    ("budget_s", "verdict", "untested"), [(60, "unknown", ["manager", "blip"]), (100, "pass", ["blip"])]
+)
+async def test_an_exhausted_budget_passes_only_if_every_dangerous_failure_was_tested(
+    assess: Assess, budget_s: int, verdict: str, untested: list[str]
+) -> None:
+    result = await assess(ScriptedLabs(lambda *_: Happening()), budget_s=budget_s)
+    assert (result.verdict, result.ended) == (verdict, "budget")
+    assert [item.what for item in result.not_tested if "budget" in item.reason] == untested
+
+
+async def test_a_run_that_outlasts_the_budget_is_stopped(assess: Assess) -> None:
+    def script(drill: DrillSpec, _spec: ClusterSpec) -> Happening | None:
+        return Happening() if drill.name == "manager" else None
+
+    labs = ScriptedLabs(script, places=2, run_s=2 * 94.99)
+    result = await assess(labs, budget_s=100)
+    assert (labs.stopped, result.ended, result.verdict) == (1, "budget", "unknown")
+
+
+async def test_labs_do_not_share_the_ports_that_a_cluster_pins(assess: Assess) -> None:
+    labs = ScriptedLabs(lambda *_: Happening())
+    await assess(labs, spec=load_cluster("patroni", ["profile=fast", "ports={pg-node-1: 15432}"]))
+    assert [spec.ports for _, spec in labs.runs] == [{}, {}, {}]
+
+
+async def test_an_assessment_in_which_no_lab_starts_is_unknown(assess: Assess) -> None:
+    result = await assess(ScriptedLabs(lambda *_: RunEnd(64, {"error": {"message": "no namespaces"}})))
+    assert (result.verdict, result.tested) == ("unknown", ())
+    assert sum("no namespaces" in item.reason for item in result.not_tested) == 3
+
+
+@pytest.mark.parametrize(("lost", "verdict"), [(0, "unknown"), (5, "fail")])
+async def test_an_interrupted_assessment_stops_its_runs_and_keeps_its_findings(
+    assess: Assess, tmp_path: Path, lost: int, verdict: str
+) -> None:
+    labs = ScriptedLabs(lambda *_: Happening(lost=lost) if len(labs.runs) <= 2 else None)
+    task = asyncio.ensure_future(assess(labs))
+    await labs.hanging.wait()
+    assert load_assessment(tmp_path / "store").verdict == verdict, "a killed assessment has a report too"
+    task.cancel()
+    result = await task
+    assert (result.verdict, result.ended, len(result.tested), labs.stopped) == (verdict, "interrupted", 2, 1)
+
+
+@pytest.mark.parametrize(
+    ("lost", "verdict", "finding"), [(0, "pass", ("suspected", 3, 0)), (4, "fail", ("confirmed", 3, 3))]
+)
+async def test_only_a_real_run_turns_a_suspect_into_a_failure(
+    assess: Assess, monkeypatch: pytest.MonkeyPatch, lost: int, verdict: str, finding: tuple[str, int, int]
+) -> None:
+    async def propose(_spec: ClusterSpec, standard: list[Failure], *_: object) -> suspects.Proposals:
+        lifted = {"acked_lost": 1000, "outage_s": 99}
+        drill = replace(standard[0].drill, name="suspect", title="suspect", checks=lifted)
+        suspect = (Failure(drill=drill, origin="simulation"), Suspicion(FindingKind.LOST_WRITES))
+        return suspects.Proposals([suspect], SimulationEffort(900, 30.0))
+
+    monkeypatch.setattr(suspects, "obstacle", lambda *_: None)
+    monkeypatch.setattr(suspects, "propose", propose)
+    labs = ScriptedLabs(lambda drill, _spec: Happening(lost=lost * (drill.name == "suspect")))
+    result = await assess(labs, simulate=True)
+    assert (result.verdict, result.simulated) == (verdict, SimulationEffort(900, 30.0))
+    assert [(one.status, one.runs, one.failed) for one in result.findings] == [finding]
+    assert [drill.name for drill, _ in labs.runs][:3] == ["partition", "manager", "suspect"]
+
+
+async def test_a_simulation_that_fails_does_not_stop_the_assessment(assess: Assess) -> None:
+    class BrokenSimulation(ScriptedLabs):
+        async def run(self, words: list[str]) -> RunEnd:
+            if words[0] == "search":
+                return RunEnd(70, {"error": {"message": "its process exited with 1"}})
+            return await super().run(words)
+
+    result = await assess(BrokenSimulation(lambda *_: Happening()), simulate=True)
+    assert (result.verdict, result.simulated) == ("pass", None)
+    [item] = result.not_tested
+    assert "the simulation failed" in item.reason and "exited with 1" in item.reason
+
+
+@pytest.mark.parametrize(
+    ("words", "message"),
+    [
+        ("", "name the cluster to assess"),
+        ("patroni --budget 10s", "--budget: 10 s is too short"),
+        ("patroni --rto 0", "must be greater than zero"),
+        ("patroni --rpo soon", "neither a number of writes nor a duration"),
+        ("patroni --html missing/report.html", "does not exist"),
+        ("patroni --html report --junit report", "would be overwritten"),
+        ("patroni --set duration=5s", "duration"),
+        ("patroni --executor nowhere", "is not an executor"),
+        ("etcd", "has no failures to assess"),
+    ],
+)
+def test_what_cannot_be_honoured_is_refused_before_anything_starts(
+    words: str, message: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    done = outlast_in_process("assess", *words.split())
+    assert (done.code, message in done.err) == (64, True), done.err
+    assert [*runs_folder().iterdir()] == []

@@ -1,0 +1,189 @@
+"""An assessment reports what real runs showed, and calls a remedy verified only when a run proves it."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+import pytest
+from scripted_labs import Happening, ScriptedLabs
+
+from outlast.config import ClusterSpec, DrillSpec
+from outlast.errors import ConfigError
+from outlast.experiments.assess.objectives import read_objectives
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.history.assessment import Assessment, RecoveryObjectives
+from outlast.history.assessment_store import load_assessment
+
+Assess = Callable[..., Awaitable[Assessment]]
+
+
+def only(name: str, before: Happening, after: Happening | RunEnd | None = None) -> ScriptedLabs:
+    """Return labs on which one drill goes as before, and as after with any remedy."""
+
+    def script(drill: DrillSpec, spec: ClusterSpec) -> Happening | RunEnd:
+        if drill.name != name:
+            return Happening()
+        is_remedied = spec.sync != "off" or spec.watchdog or spec.patroni
+        return (after or Happening()) if is_remedied else before
+
+    return ScriptedLabs(script)
+
+
+def unfenced(drill: DrillSpec, spec: ClusterSpec) -> Happening:
+    if drill.name == "manager" and not spec.watchdog:
+        return Happening(lost=30 * (spec.sync == "off"), two_writers_s=9.0, outage_s=40.0)
+    return Happening(lost=50 * (drill.name == "partition" and spec.sync == "off"))
+
+
+async def test_a_cluster_that_survives_every_failure_passes(assess: Assess) -> None:
+    labs = ScriptedLabs(lambda *_: Happening())
+    result = await assess(labs, rto_s=30)
+    assert (result.verdict, result.ended, result.findings) == ("pass", "complete", ())
+    assert [(row.name, row.meets_rpo, row.meets_rto) for row in result.tested] == [
+        (name, True, True) for name in ("partition", "manager", "blip")
+    ]
+    assert len(labs.runs) == 3 and not any(drill.fast_forward for drill, _ in labs.runs)
+    assert load_assessment(Path(result.store)) == result
+
+
+async def test_findings_with_one_remedy_are_merged_and_the_remedies_are_verified_together(
+    assess: Assess,
+) -> None:
+    labs = ScriptedLabs(unfenced)
+    result = await assess(labs)
+    lost, writers = result.findings
+    assert (result.verdict, lost.kind, writers.kind) == ("fail", "lost_writes", "two_writers")
+    assert (lost.failure, lost.other_failures, lost.acked_lost, lost.by_design) == (
+        "partition",
+        ("manager",),
+        50,
+        True,
+    )
+    assert (lost.runs, lost.failed, lost.replay) == (3, 3, f"outlast drill {lost.drill_file} --seed 5")
+    assert [(one.remedy.settings, one.remedy.verified) for one in result.findings if one.remedy] == [
+        ({"sync": "on"}, True),
+        ({"watchdog": True}, True),
+    ]
+    assert result.recommendation and result.recommendation.verified
+    assert result.recommendation.settings == {"sync": "on", "watchdog": True}
+    assert {drill.name for drill, spec in labs.runs if spec.sync == "on" and spec.watchdog} == {
+        "partition",
+        "manager",
+    }
+
+
+async def test_the_next_remedy_is_tried_when_the_smallest_does_not_help(assess: Assess) -> None:
+    result = await assess(
+        ScriptedLabs(lambda drill, spec: Happening(lost=drill.name == "partition" and spec.sync != "strict"))
+    )
+    [finding] = result.findings
+    assert finding.remedy and (finding.remedy.settings, finding.remedy.verified) == ({"sync": "strict"}, True)
+
+
+@pytest.mark.parametrize(
+    ("after", "reason"),
+    [
+        (Happening(lost=1), "1 of 100 committed writes was lost"),
+        (Happening(two_writers_s=3.0), "Two nodes committed writes"),
+        (Happening(took_effect=False), "did not take effect"),
+        (Happening(acked=0), "no write was acknowledged"),
+        (Happening(outage_s=99.0, busy=True), "too busy"),
+        (RunEnd(70, {"error": {"message": "the lab did not start"}}), "the lab did not start"),
+    ],
+)
+async def test_a_remedy_is_not_verified_by_a_run_that_is_worse_or_proves_nothing(
+    assess: Assess, after: Happening | RunEnd, reason: str
+) -> None:
+    result = await assess(only("partition", Happening(lost=5), after))
+    [finding] = result.findings
+    assert (finding.remedy, result.recommendation) == (None, None)
+    assert reason in finding.no_remedy and "sync=strict" in finding.no_remedy
+
+
+@pytest.mark.parametrize(
+    ("name", "happening", "kind"),
+    [
+        ("partition", Happening(failover=False, outage_s=33.0), "no_failover"),
+        ("partition", Happening(rejoins=False), "no_rejoin"),
+        ("partition", Happening(outage_s=27.0), "slow_recovery"),
+        ("blip", Happening(failover=True, outage_s=28.0), "needless_failover"),
+        ("partition", Happening(lost=1, took_effect=False), "lost_writes"),
+        ("partition", Happening(two_writers_s=0.1, outage_s=99.0, busy=True), "two_writers"),
+    ],
+)
+async def test_each_kind_of_finding_fails_the_assessment(
+    assess: Assess, name: str, happening: Happening, kind: str
+) -> None:
+    result = await assess(only(name, happening))
+    assert (result.verdict, [(one.kind, one.status) for one in result.findings]) == (
+        "fail",
+        [(kind, "confirmed")],
+    )
+
+
+@pytest.mark.parametrize(
+    "happening", [Happening(took_effect=False, failover=False), Happening(outage_s=99.0, busy=True)]
+)
+async def test_an_invalid_run_is_repeated_and_is_neither_a_finding_nor_a_pass(
+    assess: Assess, happening: Happening
+) -> None:
+    labs = only("manager", happening)
+    result = await assess(labs)
+    assert (result.verdict, result.findings) == ("unknown", ())
+    assert [drill.name for drill, _ in labs.runs].count("manager") == 2
+    assert "manager" not in [row.name for row in result.tested]
+    assert result.not_tested[0].what == "manager" and "proves nothing" in result.not_tested[0].reason
+
+
+@pytest.mark.parametrize(("outage_s", "verified"), [(9.0, True), (11.0, False)])
+async def test_a_remedy_for_slow_recovery_must_meet_the_rto(
+    assess: Assess, outage_s: float, verified: bool
+) -> None:
+    result = await assess(only("partition", Happening(outage_s=22.0), Happening(outage_s=outage_s)), rto_s=10)
+    [finding] = result.findings
+    assert (finding.kind, result.tested[0].meets_rto) == ("slow_recovery", False)
+    assert bool(finding.remedy and finding.remedy.verified) is verified
+
+
+@pytest.mark.parametrize(
+    ("rpo", "happening", "verdict"),
+    [
+        (None, Happening(lost=1, lost_window_s=0), "fail"),
+        ("0s", Happening(lost=1, lost_window_s=0), "fail"),
+        ("5", Happening(lost=5), "pass"),
+        ("5 writes", Happening(lost=6), "fail"),
+        ("2s", Happening(lost=500, lost_window_s=2), "pass"),
+        ("2s", Happening(lost=2, lost_window_s=2.1), "fail"),
+        ("1h", Happening(lost=1, two_writers_s=0.5), "fail"),
+    ],
+)
+async def test_an_rpo_accepts_a_loss_within_it_but_never_two_writers(
+    assess: Assess, rpo: str | None, happening: Happening, verdict: str
+) -> None:
+    result = await assess(only("partition", happening), rpo=rpo)
+    lost, is_accepted = result.findings[0], verdict == "pass"
+    assert (result.verdict, lost.kind, lost.status) == (verdict, "lost_writes", "confirmed")
+    assert (lost.accepted, result.tested[0].meets_rpo, bool(result.warnings)) == (is_accepted,) * 3
+
+
+@pytest.mark.parametrize("text", ["", "-1", "1.5", "5 apples", "1e3", "infs"])
+def test_an_rpo_that_is_neither_writes_nor_a_time_is_refused(text: str) -> None:
+    assert read_objectives(None, "1m") == RecoveryObjectives(rpo_s=60)
+    with pytest.raises(ConfigError, match="--rpo"):
+        read_objectives(None, text)
+
+
+@pytest.mark.parametrize(
+    ("name", "happening", "grows"),
+    [("partition", Happening(rejoins=False), True), ("blip", Happening(failover=True), False)],
+)
+async def test_longer_timeouts_lengthen_a_fault_that_must_outlast_them_but_not_one_to_tolerate(
+    assess: Assess, name: str, happening: Happening, grows: bool
+) -> None:
+    labs = only(name, happening)
+    await assess(labs)
+    [before_s, after_s] = dict.fromkeys(
+        (spec.patroni.get("ttl"), drill.timeline[0].heal) for drill, spec in labs.runs if drill.name == name
+    )
+    assert after_s[1] > after_s[0] if grows else after_s[1] == before_s[1]

@@ -1,0 +1,115 @@
+"""An executor for assessments that starts no lab: a script decides what each drill shows, in virtual time."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from reports import run_of
+
+from outlast.checkers.base import Evidence, Verdict, worst
+from outlast.config import ClusterSpec, DrillSpec, load_cluster
+from outlast.config.loader import load_drill_to_run
+from outlast.experiments.campaigns.outcome import RunEnd
+from outlast.report.findings import CheckResult
+from outlast.report.run_report import OpCounts
+from outlast.units import NS_PER_S
+
+
+@dataclass(frozen=True)
+class Happening:
+    """What a run measures. failover: None for whatever the drill expects. busy: the machine was overloaded."""
+
+    lost: int = 0
+    lost_window_s: float = 2.0
+    loss_cause: str = "async"
+    two_writers_s: float = 0.0
+    outage_s: float = 1.0
+    failover: bool | None = None
+    rejoins: bool = True
+    took_effect: bool = True
+    busy: bool = False
+    acked: int = 100
+
+
+def _check(name: str, holds: bool, value: Any, limit: Any, **more: Any) -> CheckResult:
+    return CheckResult(
+        name, Verdict.PASS if holds else Verdict.FAIL, f"{name}: {value}", value, limit, **more
+    )
+
+
+def report_of(drill: DrillSpec, run: Happening) -> RunEnd:
+    """Return the report of a drill, judged by the drill's own limits."""
+    wanted = drill.checks.get("leader_changes")
+    failover = wanted != 0 if run.failover is None else run.failover
+    window = {
+        "node": "a",
+        "cause": run.loss_cause,
+        "lost_from_s": 2.0,
+        "lost_until_s": 2.0 + run.lost_window_s,
+    }
+    loss = {"anomalies": {"lost": run.lost}, "evidence": (Evidence("gone", (), window),)} if run.lost else {}
+    gap = Evidence("out", (), {"from_s": 2.0, "until_s": 2.0 + run.outage_s, "ended": True})
+    limit_s = drill.checks["outage_s"]
+    outage = _check("outage", run.outage_s <= limit_s, run.outage_s, limit_s, evidence=(gap,))
+    if run.busy and outage.verdict is Verdict.FAIL:
+        outage = CheckResult(
+            "outage", Verdict.INVALID, "this machine was too busy", run.outage_s, evidence=(gap,)
+        )
+    checks = [
+        CheckResult(
+            "fault_effects", Verdict.PASS if run.took_effect else Verdict.INVALID, "did not take effect"
+        ),
+        _check("lost_writes", run.lost <= drill.checks["acked_lost"], run.lost, 0, **loss),
+        _check("split_brain", not run.two_writers_s, run.two_writers_s, 0),
+        outage,
+        _check("replicas_equal", run.rejoins, run.rejoins, True),
+        *([] if wanted is None else [_check("leader_changes", failover == wanted, int(failover), wanted)]),
+    ]
+    primaries = [(0.0, "a"), *([(20.0, "b")] if failover else [])]
+    report = run_of(
+        drill.name,
+        worst(check.verdict for check in checks),
+        *checks,
+        ops=OpCounts(100, run.acked, 0, 0, 0, ok_writes=run.acked),
+        acked_lost=run.lost,
+        two_writers_s=run.two_writers_s,
+        outage_s=run.outage_s,
+        replicas_equal=run.rejoins,
+        transitions=tuple(
+            {"at_s": at_s, "node": node, "source": "node", "role": "primary", "state": ""}
+            for at_s, node in primaries
+        ),
+    )
+    return RunEnd(0, report.to_document())
+
+
+@dataclass
+class ScriptedLabs:
+    """Runs each drill file as the script says. runs: the drills and clusters so far, as their files had them."""
+
+    script: Callable[[DrillSpec, ClusterSpec], Happening | RunEnd | None]
+    run_s: float = 45.0
+    places: int = 1
+    now_ns: int = 0
+    runs: list[tuple[DrillSpec, ClusterSpec]] = field(default_factory=list)
+    hanging: asyncio.Event = field(default_factory=asyncio.Event)
+    stopped: int = 0
+
+    async def run(self, words: Sequence[str]) -> RunEnd:
+        """Return the scripted end. A script that returns None makes the run last until it is cancelled."""
+        drill = load_drill_to_run(words[1])
+        spec = load_cluster(str(drill.cluster.preset), needs=drill.cluster)
+        self.runs.append((drill, spec))
+        happening = self.script(drill, spec)
+        if happening is None:
+            self.hanging.set()
+            try:
+                await asyncio.Event().wait()
+            finally:
+                self.stopped += 1
+        assert happening is not None
+        self.now_ns += int(self.run_s * NS_PER_S / self.places)
+        return happening if isinstance(happening, RunEnd) else report_of(drill, happening)
