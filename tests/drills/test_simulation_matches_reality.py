@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import statistics
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
@@ -111,14 +111,34 @@ def simulate(file: Path) -> list[SimulatedRun]:
 
 def broken_limits(case: Case, run: SimulatedRun) -> set[str]:
     """Return what would fail a real run with these figures."""
-    figures = asdict(run)
-    broken = {name for name, limit in case.limits.items() if figures[name] > limit}
+    broken = {name for name, limit in case.limits.items() if getattr(run, name) > limit}
     return broken if run.has_primary and not run.not_rejoined else {*broken, "recovery"}
+
+
+def median(runs: list[SimulatedRun], key: str) -> float:
+    return float(statistics.median(getattr(run, key) for run in runs))
 
 
 def leader_changes(real: Mapping[str, Any]) -> int:
     leaders = [one["node"] for one in real["transitions"] if (one["source"], one["state"]) == ("dcs", "held")]
     return sum(old != new for old, new in pairwise(leaders))
+
+
+def differences(case: Case, real: Mapping[str, Any], runs: list[SimulatedRun]) -> list[str]:
+    """Return where the report of a real run and the simulated runs disagree."""
+    found = []
+    not_passed = {check["name"]: check["verdict"] for check in real["checks"] if check["verdict"] != "pass"}
+    for seed, run in zip(SEEDS, runs, strict=True):
+        failed = {CHECKS.get(key, key): "fail" for key in broken_limits(case, run)}
+        if (real["verdict"], not_passed) != ("fail" if failed else "pass", failed):
+            found.append(f"{real['verdict']} with {not_passed}, and seed {seed} has {failed}")
+    if leader_changes(real) not in {run.leader_changes for run in runs}:
+        found.append(f"no seed has {leader_changes(real)} changes of leader")
+    tolerance_s = TIMINGS[case.profile].loop_wait + SLACK_S
+    for key in ("outage_s", "two_writers_s"):
+        if abs(real[key] - median(runs, key)) > tolerance_s:
+            found.append(f"{key} differs by more than {tolerance_s:g} s")
+    return found
 
 
 @pytest.mark.parametrize("name", CASES)
@@ -139,20 +159,13 @@ def test_a_real_cluster_has_the_verdict_and_the_outage_of_the_simulation(name: s
     done = outlast("drill", str(file), "--json", timeout_s=240)
     real = done.json
     assert "checks" in real, done.out + done.err
-    median = {key: statistics.median(asdict(run)[key] for run in runs) for key in CHECKS}
-    figures = ", ".join(f"{key} {real[key]:.1f} (simulated {median[key]:.1f})" for key in CHECKS)
+    figures = ", ".join(f"{key} {real[key]:.1f} (simulated {median(runs, key):.1f})" for key in CHECKS)
     print(f"\n{name}: {real['verdict']}, {figures}")
 
     # Overload explains no lost write and no second writer, so these are compared on any machine.
     for key in ("acked_lost", "two_writers_s"):
         assert {getattr(run, key) > 0 for run in runs} == {real[key] > 0}, figures
-    cannot(real["lateness"]["too_busy"])
-
-    not_passed = {check["name"]: check["verdict"] for check in real["checks"] if check["verdict"] != "pass"}
-    for run in runs:
-        assert not_passed == {CHECKS.get(key, key): "fail" for key in broken_limits(case, run)}, figures
-    assert real["verdict"] == ("fail" if case.breaks else "pass")
-    assert leader_changes(real) in {run.leader_changes for run in runs}
-    tolerance_s = TIMINGS[case.profile].loop_wait + SLACK_S
-    assert real["outage_s"] == pytest.approx(median["outage_s"], abs=tolerance_s)
-    assert real["two_writers_s"] == pytest.approx(median["two_writers_s"], abs=tolerance_s)
+    found = differences(case, real, runs)
+    if found:
+        cannot(real["lateness"]["too_busy"])
+    assert not found, figures
