@@ -57,7 +57,7 @@ def outcomes(assessment: Assessment) -> dict[str, str]:
         (failing_assessment(findings=(LOSS, replace(TWO_WRITERS, remedy=None))), "verified for 1 of the 2 findings"),
         (failing_assessment(findings=(replace(LOSS, remedy=replace(SYNC, verified=False)),)), "no fix was verified"),
         (failing_assessment(findings=(ACCEPTED, TWO_WRITERS)), "This configuration let two primaries"),
-        (PASSING, "survived 1 tested failure."),
+        (PASSING, "survived 1 tested failure; the longest downtime was 1.6 s."),
         (replace(PASSING, findings=(ACCEPTED,)), "with data loss that your RPO accepts"),
         (replace(PASSING, findings=(SUSPECT,)), "1 suspected finding is unconfirmed"),
         (replace(PASSING, verdict="unknown"), "There is no verdict"),

@@ -10,7 +10,7 @@ from outlast.report.assessment.wording import count, seconds
 
 
 @dataclass(frozen=True, slots=True)
-class Measurement:
+class RecoveryCell:
     """One cell of the table. ``met`` is None if it was not judged against an objective."""
 
     text: str
@@ -30,8 +30,8 @@ class RecoveryRow:
 
     failure: TestedFailure
     title: str
-    rpo: Measurement
-    rto: Measurement
+    rpo: RecoveryCell
+    rto: RecoveryCell
     footnote: str
     two_writers: str
     findings: tuple[int, ...]
@@ -55,8 +55,8 @@ def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[Recov
             RecoveryRow(
                 failure=failure,
                 title=failure.title or failure.name,
-                rpo=Measurement(_loss(failure, windows), failure.meets_rpo),
-                rto=Measurement(outage, failure.meets_rto),
+                rpo=RecoveryCell(_loss(failure, windows), failure.meets_rpo),
+                rto=RecoveryCell(outage, failure.meets_rto),
                 footnote=letters.get(failure.note, ""),
                 two_writers=seconds(failure.two_writers_s) if failure.two_writers_s else "",
                 findings=tuple(own),

@@ -7,7 +7,7 @@ from typing import Final
 
 from outlast.history.assessment import Assessment, FindingKind
 from outlast.report.assessment.findings import by_severity, fails
-from outlast.report.assessment.wording import count, elapsed, listed
+from outlast.report.assessment.wording import count, elapsed, listed, seconds
 
 _WHAT_HAPPENED: Final = {
     FindingKind.LOST_WRITES: "lost committed writes",
@@ -38,6 +38,8 @@ def answer(assessment: Assessment) -> str:
     text = f"This configuration survived {tested}"
     if any(finding.accepted and finding.status == "confirmed" for finding in findings):
         text += ", with data loss that your RPO accepts"
+    if outages_s := [failure.outage_s for failure in assessment.tested if failure.outage_s is not None]:
+        text += f"; the longest downtime was {seconds(max(outages_s))}"
     if suspected := sum(finding.status == "suspected" for finding in findings):
         text += f"; {count(suspected, 'suspected finding')} {'is' if suspected == 1 else 'are'} unconfirmed"
     return f"{text}."

@@ -17,7 +17,7 @@ from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
 from outlast.report.assessment.changes import diff_lines, same_edits, steps_of
 from outlast.report.assessment.findings import FindingEntry, finding_entries, rerun_result
 from outlast.report.assessment.recovery import (
-    Measurement,
+    RecoveryCell,
     footnotes,
     recovery_rows,
     rpo_objective,
@@ -129,7 +129,7 @@ def _recovery_table(out: _Lines, assessment: Assessment, verbose: bool) -> None:
         out.prose(sentence(note), "dim", (f"[{letter}] ", "dim"))
 
 
-def _cell(measured: Measurement, footnote: str = "") -> Span:
+def _cell(measured: RecoveryCell, footnote: str = "") -> Span:
     text = measured.text + (f" [{footnote}]" if footnote else "")
     if measured.met is False:
         return f"{text} [FAIL]", "red"
