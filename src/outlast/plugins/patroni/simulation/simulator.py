@@ -13,6 +13,7 @@ from outlast.config.drill import DrillSpec
 from outlast.errors import UnavailableError
 from outlast.faults.network.net_partition import NetPartition
 from outlast.faults.targets import aimed_params
+from outlast.gc_pause import pause_gc
 from outlast.history.assessment import TimelineEvent
 from outlast.plugins.patroni import settings
 from outlast.plugins.patroni.features import features_used, require
@@ -103,7 +104,8 @@ class PatroniSimulator:
             world.refresh()
             results.append(_measure(cluster, nemesis, start, end))
 
-        clock.run(script)
+        with pause_gc():
+            clock.run(script)
         return results[0]
 
     def _start(self, seed: int, *, log: bool) -> VirtualCluster:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from outlast.plugins.patroni.simulation.adapter import dcs, programs, rest, sql, threads
+from outlast.plugins.patroni.simulation.adapter import dcs, programs, rest, shortcuts, sql, threads
 from outlast.plugins.patroni.simulation.adapter.configuration import PatroniConfig, ServerConfigHandler
 from outlast.plugins.patroni.simulation.adapter.context import Context, PatroniLog, nothing
 from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
@@ -33,6 +33,7 @@ def load_patroni(
     """Load the Patroni in a package directory, and return what creates its daemon on the current node."""
     tools = programs.ServerPrograms(context, can_rewind=can_rewind)
     sandbox = Sandbox(package, context.checked(tools.open))
+    shortcuts.install(sandbox)
     threads.install(sandbox, context.clock)
     dcs.install(sandbox, context)
     sql.install(sandbox, context)
@@ -51,8 +52,7 @@ def load_patroni(
     dcs.connect(sandbox, context)
     rest.connect(sandbox, context)
     _install_watchdog(sandbox, context, errors.WatchdogError, is_there=has_watchdog)
-    _leave_out_slots(sandbox)
-    _parse_configuration_once(sandbox, dynamic)
+    shortcuts.connect(sandbox, dynamic)
     sandbox.load("patroni.postgresql").data_directory_is_empty = lambda _path: not context.server.has_data
     sandbox.load("patroni.ha")
     daemon = sandbox.load("patroni.__main__").Patroni
@@ -103,27 +103,6 @@ def _install_postgresql(sandbox: Sandbox, context: Context) -> None:
             CallbackAction=CallbackName, CallbackExecutor=nothing
         ),
     }
-
-
-def _leave_out_slots(sandbox: Sandbox) -> None:
-    """Skip the bookkeeping of replication slots, which has no effect on the model."""
-    store = sandbox.load("patroni.dcs")
-    store.Cluster.should_enforce_hot_standby_feedback = lambda *_arguments: False
-    store.Cluster.has_permanent_slots = lambda *_arguments: False
-    sandbox.load("patroni.postgresql").Postgresql.slots = lambda _self: {}
-
-
-def _parse_configuration_once(sandbox: Sandbox, dynamic: Mapping[str, Any]) -> None:
-    """Remember what Patroni derives from the dynamic configuration, which is the same on all nodes and at all times."""
-    stored = sandbox.load("patroni.dcs").ClusterConfig
-    stored.from_node = staticmethod(functools.lru_cache(maxsize=1)(stored.from_node))
-    sandbox.load("patroni.global_config").update(None, dynamic)
-    modes = type(sandbox.load("patroni.global_config"))
-    for name, derived in list(vars(modes).items()):
-        if isinstance(derived, property) and derived.fget is not None:
-            remembered = functools.cached_property(derived.fget)
-            remembered.__set_name__(modes, name)
-            setattr(modes, name, remembered)
 
 
 def _install_watchdog(sandbox: Sandbox, context: Context, error: type[Exception], *, is_there: bool) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable
 from typing import Any, Final
 
@@ -14,37 +15,56 @@ _IDLE_ROUND_MAX_S: Final = 0.09
 
 
 class HaRounds:
-    """Runs each round, unless the last one was idle and nothing but WAL positions has changed since.
+    """Runs each round, unless the last one was idle and nothing that it depends on has changed since.
 
     Such a round would decide the same again, so only its effects are applied: the lease is renewed, and the leader
     feeds its watchdog and publishes its position.
 
     Attributes:
-        idle_at: When the last round that ran began, if it found nothing to do. Otherwise 0.
+        idle_at: When the last round began, if it found nothing to do. Otherwise 0.
     """
 
     def __init__(self, context: Context, ha: Any) -> None:
         self._context = context
         self._ha = ha
         self._run_cycle: Callable[[], str] = ha.run_cycle
+        # These are taken most often, and never held while a task blocks.
+        ha._leader_expiry_lock = ha._async_executor._scheduled_action_lock = threading.RLock()
         self._outcome = ""
         self._is_repeatable = False
         self._is_leader = False
         self._published_lsn = 0
+        self._server_state: object = None
         self.idle_at = 0.0
 
     def run(self) -> str:
         """Stand in for ``Ha.run_cycle``."""
         context, ha = self._context, self._ha
-        if self._is_repeatable and self.idle_at > context.world.changed_at and self._repeat():
+        if self._is_repeatable and self._is_unchanged() and self._repeat():
+            self.idle_at = context.clock.now
             return self._outcome
         began, self.idle_at = context.clock.now, 0.0
+        self._server_state = self._own_server()
         context.spend(_ROUND_S)
         self._outcome = self._run_cycle()
         if self._outcome.startswith("no action"):
             self.idle_at, self._is_leader = began, ha.is_leader()
             self._is_repeatable = context.skips_idle_rounds and self._is_timeless(began)
         return self._outcome
+
+    def _is_unchanged(self) -> bool:
+        """Whether all is as in the last round. A standby that needs no rewind depends on less than the leader does."""
+        world = self._context.world
+        if self.idle_at > world.changed_at:
+            return True
+        if self._is_leader or self._ha._rewind.is_needed or self.idle_at <= world.membership_changed_at:
+            return False
+        return self._server_state == self._own_server()
+
+    def _own_server(self) -> object:
+        server = self._context.server
+        stream = self._context.world.replication.receiver(server)
+        return server.process, server.accepts, server.in_recovery, server.branch, server.settings, stream
 
     def _is_timeless(self, began: float) -> bool:
         """Whether the idle round that just ran did not depend on the time."""

@@ -20,13 +20,15 @@ class World(Surroundings):
 
     Attributes:
         changed_at: The time of the last refresh, or of the last change of a key that is not only a WAL position.
+        membership_changed_at: That of the last change of a key that a standby acts on. /sync and the details of other
+            standbys are not among them.
         faults: How many faults are in effect.
         leaders: The holders of the leader key, in order.
     """
 
     def __init__(self, clock: Scheduler, cluster: ClusterModel) -> None:
         super().__init__(clock, cluster)
-        self.changed_at = clock.now
+        self.changed_at = self.membership_changed_at = clock.now
         self.etcd = Etcd(clock, self.network, cluster.dcs, cluster.election_s, self.refresh)
         for key, value in cluster.keys.items():
             self.etcd.put(key, value)
@@ -44,7 +46,7 @@ class World(Surroundings):
         self._leader_key, self._sync_key = cluster.prefix + "leader", cluster.prefix + "sync"
         self._leader: str | None = cluster.primary
         self._leaderless_at: float | None = None
-        self._states: dict[str, object] = {}
+        self._states: dict[str, tuple[str | None, str]] = {}
         self._alive = dict.fromkeys(self.servers, True)
         for server in self.servers.values():
             self.replication.connect(server)
@@ -103,5 +105,11 @@ class World(Surroundings):
         elif key.endswith("/status"):
             return
         state = (event["kv"].get("lease"), _POSITIONS.sub("", value or ""))
-        if self._states.get(key) != state:
-            self._states[key], self.changed_at = state, self.clock.now
+        before, self._states[key] = self._states.get(key), state
+        if state == before:
+            return
+        self.changed_at = self.clock.now
+        member = key.partition("/members/")[2]
+        is_detail_of_standby = member and member != self._leader and before and before[0] == state[0]
+        if not (is_detail_of_standby or key == self._sync_key):
+            self.membership_changed_at = self.clock.now

@@ -1,0 +1,58 @@
+"""Work of Patroni's that is remembered or left out for speed. None of it changes a decision."""
+
+from __future__ import annotations
+
+import functools
+import json
+import typing
+from collections.abc import Mapping
+from typing import Any
+
+from outlast.plugins.patroni.simulation.adapter.sandbox import Sandbox, stand_in
+
+
+def install(sandbox: Sandbox) -> None:
+    """Give Patroni faster versions of two modules."""
+    parse = functools.lru_cache(maxsize=64)(json.loads)
+
+    def loads(text: str) -> object:
+        value = parse(text)  # every node parses every key in every round, and changes only the outer dict
+        return value.copy() if isinstance(value, dict) else value
+
+    sandbox.overrides["patroni.dcs"] = {"json": stand_in(loads=loads, dumps=json.dumps)}
+    sandbox.modules["typing"] = stand_in(
+        **vars(typing) | {"Dict": dict, "List": list}
+    )  # cast() evaluates them
+
+
+def connect(sandbox: Sandbox, dynamic: Mapping[str, Any]) -> None:
+    """Change the loaded Patroni. The dynamic configuration is the same on all nodes and at all times."""
+    store, postgresql = sandbox.load("patroni.dcs"), sandbox.load("patroni.postgresql").Postgresql
+    modes = sandbox.load("patroni.global_config")
+    modes.update(None, dynamic)
+    _remember(type(modes), "")
+    _remember(store.AbstractDCS, "_path")
+
+    store.Cluster.should_enforce_hot_standby_feedback = lambda *_arguments: False
+    store.Cluster.has_permanent_slots = lambda *_arguments: False
+    store.Cluster.min_version = None  # it matters only beside Patroni 2.0
+    postgresql.slots = lambda _self: {}
+
+    build_query = postgresql.cluster_info_query.fget
+    queries: dict[str, str] = {}
+
+    def query_of_role(handler: Any) -> str:
+        if handler._role not in queries:
+            queries[handler._role] = build_query(handler)
+        return queries[handler._role]
+
+    postgresql.cluster_info_query = property(query_of_role)
+
+
+def _remember(owner: type, suffix: str) -> None:
+    """Compute each property whose name ends so only once for an object."""
+    for name, member in list(vars(owner).items()):
+        if name.endswith(suffix) and isinstance(member, property) and member.fget is not None:
+            remembered = functools.cached_property(member.fget)
+            remembered.__set_name__(owner, name)
+            setattr(owner, name, remembered)
