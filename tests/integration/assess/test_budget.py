@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from program import outlast_in_process
 from scripted_labs import Happening, ScriptedLabs
+from waiting import until
 
 from outlast.config import ClusterSpec, DrillSpec, load_cluster
 from outlast.experiments.assess import suspects
@@ -84,7 +85,11 @@ async def test_an_interrupted_assessment_stops_its_runs_and_keeps_its_findings(
     labs = ScriptedLabs(lambda *_: Happening(lost=lost) if len(labs.runs) <= 2 else None)
     task = asyncio.ensure_future(assess(labs))
     await labs.hanging.wait()
-    assert load_assessment(tmp_path / "store").verdict == verdict, "a killed assessment has a report too"
+    await asyncio.to_thread(
+        until,
+        lambda: len(load_assessment(tmp_path / "store").tested) == 2,
+        "the report of a killed assessment",
+    )
     task.cancel()
     result = await task
     assert (result.verdict, result.ended, len(result.tested), labs.stopped) == (verdict, "interrupted", 2, 1)

@@ -88,6 +88,7 @@ class Assessor:
         self._proposals = suspects.Proposals()
         self._store = Path()
         self._files = 0
+        self._changes: dict[tuple[str, ...], tuple[ConfigChange, ...]] = {}
         check_spec(spec)
         for failure in system(spec.system).failures(spec):
             self._add(failure)
@@ -116,9 +117,9 @@ class Assessor:
         self._store = store
         (store / "drills").mkdir()
         (store / "cluster.yaml").write_text(written(self._spec))
-        self._checkpoint()
         ended: result.Ended
         try:
+            await self._checkpoint()
             await self._simulate(simulations)
             for case in self._cases:
                 self._write(case.first)
@@ -187,6 +188,7 @@ class Assessor:
                     running[asyncio.create_task(self._run_trial(trial, labs))] = trial
                 if not running:
                     return
+                await self._checkpoint()
                 done, _ = await asyncio.wait(
                     running, timeout=self._left_s, return_when=asyncio.FIRST_COMPLETED
                 )
@@ -195,7 +197,6 @@ class Assessor:
                 for task in done:
                     running.pop(task).is_running = False
                     task.result()
-                self._checkpoint()
         finally:
             for task, trial in running.items():
                 trial.is_running = False
@@ -242,9 +243,10 @@ class Assessor:
         file.write_text(written_drill(experiment.drill, experiment.spec))
         trial.file = str(file)
 
-    def _checkpoint(self) -> None:
-        """Store the findings so far, in case the process is killed."""
-        save_assessment(self._store, self._assessment("interrupted"))
+    async def _checkpoint(self) -> None:
+        """Store the findings so far, in case the process is killed. This also leaves no diff to make at the end."""
+        assessment = self._assessment("interrupted")
+        save_assessment(self._store, await asyncio.to_thread(self._with_changes, assessment))
 
     def _assessment(self, ended: result.Ended) -> Assessment:
         request, cases, spec = self._request, self._cases, self._spec
@@ -273,7 +275,7 @@ class Assessor:
 
     def _with_changes(self, assessment: Assessment) -> Assessment:
         """Return the assessment with each remedy as a change to the user's own files."""
-        known: dict[tuple[str, ...], tuple[ConfigChange, ...]] = {}
+        known = self._changes
 
         def with_changes(remedy: TriedRemedy | None) -> TriedRemedy | None:
             if remedy is None:

@@ -82,9 +82,7 @@ def _retimed(first: Experiment, spec: ClusterSpec, model_s: float) -> Failure:
     """
     failure = first.failure
     if failure.tolerated:
-        drill = failure.drill
-        longer_s = max(0.0, model_s - first.model_s)
-        return replace(failure, drill=replace(drill, duration_s=drill.duration_s + longer_s))
+        return failure
     for twin in system(spec.system).failures(spec):
         if twin.drill.name == failure.drill.name and steps(twin.drill) == steps(failure.drill):
             return twin
