@@ -75,9 +75,9 @@ from outlast.pace import scaled as scaled
 from outlast.registry import MachineProgram as MachineProgram
 from outlast.registry import Plugin as Plugin
 from outlast.routes.base import Route as Route
-from outlast.systems.assessment import Failure as Failure
+from outlast.systems.assessment import FailureMode as FailureMode
+from outlast.systems.assessment import ObservedSymptom as ObservedSymptom
 from outlast.systems.assessment import Remedy as Remedy
-from outlast.systems.assessment import Symptom as Symptom
 from outlast.systems.base import Cluster as Cluster
 from outlast.systems.base import ClusterView as ClusterView
 from outlast.systems.base import Configurable as Configurable

@@ -11,7 +11,7 @@ from outlast.history.assessment import FindingKind
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Failure:
+class FailureMode:
     """One experiment of an assessment. Its drill changes no setting of the user's cluster.
 
     Attributes:
@@ -29,7 +29,7 @@ class Failure:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Symptom:
+class ObservedSymptom:
     """A confirmed finding, for which a system is asked for remedies.
 
     Attributes:

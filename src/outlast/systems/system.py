@@ -18,7 +18,7 @@ from outlast.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast.errors import ClusterError, ConfigError, UnavailableError
 from outlast.history.assessment import UntestedItem
 from outlast.hosts.base import Lab
-from outlast.systems.assessment import Failure, Remedy, Symptom
+from outlast.systems.assessment import FailureMode, ObservedSymptom, Remedy
 from outlast.systems.base import Cluster, Progress
 from outlast.systems.defaults import RenderedSettings
 from outlast.systems.simulation import Simulator
@@ -155,7 +155,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
 
     # Assessment
 
-    def failures(self, spec: ClusterSpec) -> Sequence[Failure]:
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
         """Return the failures that ``assess`` tries on this cluster, the most dangerous first."""
         return ()
 
@@ -163,11 +163,11 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return the failures that a user would expect and that ``failures`` leaves out, each with the reason."""
         return ()
 
-    def remedies(self, spec: ClusterSpec, symptom: Symptom) -> Sequence[Remedy]:
+    def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         """Return the changes of settings that may remove a finding, the smallest first."""
         return ()
 
-    def advice(self, spec: ClusterSpec, symptom: Symptom) -> str:
+    def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
         """Return what helps against a finding that no setting removes, or ""."""
         return ""
 

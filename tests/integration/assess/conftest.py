@@ -15,7 +15,7 @@ from outlast.config.loader import stored_drill
 from outlast.experiments.assess import assessor
 from outlast.experiments.assess.objectives import read_objectives
 from outlast.history.assessment import Assessment, FindingKind
-from outlast.systems.assessment import Failure, Remedy, Symptom
+from outlast.systems.assessment import FailureMode, ObservedSymptom, Remedy
 from outlast.systems.registry import system
 
 REMEDIES: dict[FindingKind, list[dict[str, object]]] = {
@@ -27,7 +27,7 @@ REMEDIES: dict[FindingKind, list[dict[str, object]]] = {
 }
 
 
-def _failure(name: str, fault: str, heal_s: int, changes: int, **params: str) -> Failure:
+def _failure(name: str, fault: str, heal_s: int, changes: int, **params: str) -> FailureMode:
     document: Any = {
         "name": name,
         "title": name,
@@ -36,12 +36,14 @@ def _failure(name: str, fault: str, heal_s: int, changes: int, **params: str) ->
         "duration": heal_s + 3,
         "checks": {"replicas_equal": True, "leader_changes": changes},
     }
-    return Failure(drill=stored_drill(document, name), needs_failover=bool(changes), tolerated=not changes)
+    return FailureMode(
+        drill=stored_drill(document, name), needs_failover=bool(changes), tolerated=not changes
+    )
 
 
 @pytest.fixture
 def assess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Awaitable[Assessment]]:
-    def failures(_self: object, spec: ClusterSpec) -> Sequence[Failure]:
+    def failures(_self: object, spec: ClusterSpec) -> Sequence[FailureMode]:
         is_original = "ttl" not in spec.patroni  # a system may offer nothing comparable for other settings
         return [
             _failure("partition", "net_partition", 30, 1),
@@ -49,7 +51,7 @@ def assess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Awa
             _failure("blip", "net_partition", 3, 0),
         ] * is_original
 
-    def remedies(_self: object, _spec: ClusterSpec, symptom: Symptom) -> Sequence[Remedy]:
+    def remedies(_self: object, _spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         return [Remedy(settings, f"Cost of {settings}.") for settings in REMEDIES.get(symptom.kind, [])]
 
     patroni = type(system("patroni"))

@@ -19,7 +19,7 @@ from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history.assessment import Assessment, FindingKind, SimulationEffort
 from outlast.history.assessment_store import load_assessment
 from outlast.hosts.state import runs_folder
-from outlast.systems.assessment import Failure
+from outlast.systems.assessment import FailureMode
 
 Assess = Callable[..., Awaitable[Assessment]]
 
@@ -101,10 +101,10 @@ async def test_an_interrupted_assessment_stops_its_runs_and_keeps_its_findings(
 async def test_only_a_real_run_turns_a_suspect_into_a_failure(
     assess: Assess, monkeypatch: pytest.MonkeyPatch, lost: int, verdict: str, finding: tuple[str, int, int]
 ) -> None:
-    async def propose(_spec: ClusterSpec, standard: list[Failure], *_: object) -> suspects.Proposals:
+    async def propose(_spec: ClusterSpec, standard: list[FailureMode], *_: object) -> suspects.Proposals:
         lifted = {"acked_lost": 1000, "outage_s": 99}
         drill = replace(standard[0].drill, name="suspect", title="suspect", checks=lifted)
-        suspect = (Failure(drill=drill, origin="simulation"), Suspicion(FindingKind.LOST_WRITES))
+        suspect = (FailureMode(drill=drill, origin="simulation"), Suspicion(FindingKind.LOST_WRITES))
         return suspects.Proposals([suspect], SimulationEffort(900, 30.0))
 
     monkeypatch.setattr(suspects, "obstacle", lambda *_: None)

@@ -10,7 +10,7 @@ from outlast.config.loader import preset_names
 from outlast.run.load import CLIENT_HOST
 from outlast.run.prepare import plan_drill
 from outlast.run.timeline_fit import check_timeline_fits
-from outlast.systems.assessment import Failure
+from outlast.systems.assessment import FailureMode
 from outlast.systems.programs import missing
 from outlast.systems.registry import system
 
@@ -34,7 +34,7 @@ CLUSTERS = [
 ]
 
 
-def failures(preset: str, *settings: str) -> dict[str, Failure]:
+def failures(preset: str, *settings: str) -> dict[str, FailureMode]:
     spec = load_cluster(preset, settings)
     return {failure.drill.name: failure for failure in system(spec.system).failures(spec)}
 

@@ -11,15 +11,15 @@ from outlast.clusters.spec_refusal import spec_refusal
 from outlast.config import ClusterSpec, load_cluster
 from outlast.history.assessment import FindingKind
 from outlast.plugins.postgres.remedies import with_settings
-from outlast.systems.assessment import Symptom
+from outlast.systems.assessment import ObservedSymptom
 from outlast.systems.registry import system
 
 LOST, TWO, SLOW = FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS, FindingKind.SLOW_RECOVERY
 
 
-def symptom(spec: ClusterSpec, failure: str, kind: FindingKind, **found: Any) -> Symptom:
+def symptom(spec: ClusterSpec, failure: str, kind: FindingKind, **found: Any) -> ObservedSymptom:
     drills = {one.drill.name: one.drill for one in system(spec.system).failures(spec)}
-    return Symptom(kind=kind, drill=drills[failure], **found)
+    return ObservedSymptom(kind=kind, drill=drills[failure], **found)
 
 
 def first(spec: ClusterSpec, failure: str, kind: FindingKind, **found: Any) -> Mapping[str, object]:

@@ -37,7 +37,7 @@ from outlast.history.assessment import (
 )
 from outlast.history.assessment_store import save_assessment
 from outlast.history.store import is_stored
-from outlast.systems.assessment import Failure
+from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 
 BUDGET_S: Final = 600.0
@@ -134,7 +134,7 @@ class Assessor:
         save_assessment(store, assessment)
         return assessment
 
-    def _add(self, failure: Failure, suspicion: Suspicion | None = None) -> None:
+    def _add(self, failure: FailureMode, suspicion: Suspicion | None = None) -> None:
         objectives = self._request.objectives
         try:
             experiment = experiment_of(failure, self._spec, objectives.rto_s)

@@ -13,7 +13,7 @@ from outlast.experiments.assess.experiment import Experiment
 from outlast.experiments.assess.objectives import is_within_rpo
 from outlast.experiments.assess.outcome import DATA_KINDS, RunOutcome
 from outlast.history.assessment import FindingKind, RecoveryObjectives, TimelineEvent
-from outlast.systems.assessment import Remedy, Symptom
+from outlast.systems.assessment import ObservedSymptom, Remedy
 from outlast.systems.registry import system
 
 Settings = Mapping[str, object]
@@ -170,10 +170,10 @@ class Confirmed:
         return self.kind is FindingKind.LOST_WRITES and self.case.accepts(self.worst)
 
     @property
-    def symptom(self) -> Symptom:
+    def symptom(self) -> ObservedSymptom:
         """The finding as its system is told of it. It comes from the first run, so that the remedies stay the same."""
         outcome = self.case.first.showing(self.kind)[0]
-        return Symptom(
+        return ObservedSymptom(
             kind=self.kind,
             drill=self.case.experiment.drill,
             outage_s=outcome.outage_s,

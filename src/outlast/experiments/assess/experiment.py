@@ -11,7 +11,7 @@ from outlast.routes.registry import outage_model, own_route, with_route
 from outlast.run.load import CLIENT_HOST
 from outlast.run.preflight import preflight
 from outlast.run.prepare import plan_drill
-from outlast.systems.assessment import Failure
+from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 
 REJOIN_S: Final = 6.0
@@ -28,7 +28,7 @@ class Experiment:
         outage_limit_s: The drill's limit.
     """
 
-    failure: Failure
+    failure: FailureMode
     spec: ClusterSpec
     drill: DrillSpec
     model_s: float
@@ -55,7 +55,7 @@ class Experiment:
         return min(drill.duration_s, max(_last_heal_s(drill, self.model_s) + REJOIN_S, watched_s))
 
 
-def experiment_of(failure: Failure, spec: ClusterSpec, rto_s: float | None) -> Experiment:
+def experiment_of(failure: FailureMode, spec: ClusterSpec, rto_s: float | None) -> Experiment:
     """Return a failure's experiment. Raises ConfigError or UnavailableError if it cannot be run."""
     model_s = _model_s(failure.drill, spec)
     # A stated RTO also holds where the cluster waits for a repair by design.
@@ -74,7 +74,7 @@ def under_remedy(first: Experiment, spec: ClusterSpec, rto_s: float | None) -> E
     return _limited(failure, spec, model_s, max(rto_s or 0.0, model_s), is_held=_measures_rto(failure))
 
 
-def _retimed(first: Experiment, spec: ClusterSpec, model_s: float) -> Failure:
+def _retimed(first: Experiment, spec: ClusterSpec, model_s: float) -> FailureMode:
     """Return the failure with times that suit the new timeouts.
 
     A fault that outlasted the old timeout may end before a longer one, and the drill would pass without having tested
@@ -110,7 +110,7 @@ def _stretched(drill: DrillSpec, factor: float) -> DrillSpec:
 
 
 def _limited(
-    failure: Failure, spec: ClusterSpec, model_s: float, allowed_s: float, *, is_held: bool
+    failure: FailureMode, spec: ClusterSpec, model_s: float, allowed_s: float, *, is_held: bool
 ) -> Experiment:
     """Return the experiment. is_held: allowed_s limits the whole outage, and not just the part after the last heal."""
     drill = failure.drill
@@ -127,7 +127,7 @@ def _limited(
     return Experiment(failure, spec, drill, model_s, limit_s)
 
 
-def _measures_rto(failure: Failure) -> bool:
+def _measures_rto(failure: FailureMode) -> bool:
     return not failure.needs_manual_recovery and failure.origin != "simulation"
 
 

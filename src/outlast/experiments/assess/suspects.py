@@ -16,7 +16,7 @@ from outlast.experiments.campaigns.executor import Executor
 from outlast.experiments.simulated.findings import HEADINGS
 from outlast.experiments.simulated.search import SearchLimits, SimulatedSearch
 from outlast.history.assessment import FindingKind, SimulationEffort, UntestedItem
-from outlast.systems.assessment import Failure
+from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 
 WHAT: Final = "Overlapping faults in a simulation"
@@ -32,7 +32,7 @@ PER_KIND_MAX: Final = 3
 class Proposals:
     """What a simulation adds to an assessment."""
 
-    suspects: list[tuple[Failure, Suspicion]] = field(default_factory=list)
+    suspects: list[tuple[FailureMode, Suspicion]] = field(default_factory=list)
     effort: SimulationEffort | None = None
     warnings: list[str] = field(default_factory=list)
     not_tested: list[UntestedItem] = field(default_factory=list)
@@ -46,7 +46,7 @@ def obstacle(spec: ClusterSpec, seconds: float) -> str | None:
 
 async def propose(
     spec: ClusterSpec,
-    standard: Sequence[Failure],
+    standard: Sequence[FailureMode],
     executor: Executor,
     seconds: float,
     seed: int,
@@ -91,5 +91,5 @@ async def propose(
         title = suspect.drill.title.removeprefix(f"{HEADINGS[suspect.kind]}: ")
         drill = replace(suspect.drill, title=title, description="Proposed by a simulation.")
         suspicion = Suspicion(suspect.kind, suspect.run.events[:EVENTS_MAX])
-        proposals.suspects.append((Failure(drill=drill, origin="simulation"), suspicion))
+        proposals.suspects.append((FailureMode(drill=drill, origin="simulation"), suspicion))
     return proposals

@@ -15,7 +15,7 @@ from outlast.plugins.patroni.sites import sites
 from outlast.plugins.postgres.failures import BRIEF_S, START_S, FailureCatalog, Step, step
 from outlast.plugins.postgres.replication_mode import ReplicationMode
 from outlast.plugins.postgres.servers.settings import server_parameters
-from outlast.systems.assessment import Failure
+from outlast.systems.assessment import FailureMode
 
 BURST_MB: Final = 64
 """What the fault ``wal_burst`` writes."""
@@ -74,7 +74,7 @@ class PatroniFailures(FailureCatalog):
         """A primary that still took writes at the failover would go on until Patroni's next round."""
         return "after_failover"
 
-    def partition(self) -> Failure:
+    def partition(self) -> FailureMode:
         """The old primary diverges. If Patroni may neither rewind nor erase it, a long wait would be in vain."""
         failure = super().partition()
         repairs = ("use_pg_rewind", "remove_data_directory_on_diverged_timelines")
@@ -82,13 +82,13 @@ class PatroniFailures(FailureCatalog):
             return failure
         return replace(failure, drill=replace(failure.drill, recovery_s=self.timing.loop_wait + 5))
 
-    def dangerous(self) -> Iterator[Failure]:
+    def dangerous(self) -> Iterator[FailureMode]:
         """Yield the death of Patroni, alone and with the partition that defeats quorum commit."""
         yield self._manager_lost("process_kill", "manager-kill", "dies")
         if self.mode.is_quorum and not self.spec.watchdog and self.mode.standbys > 1:
             yield self._quorum_orphan()
 
-    def _manager_lost(self, fault: str, name: str, verb: str) -> Failure:
+    def _manager_lost(self, fault: str, name: str, verb: str) -> FailureMode:
         # The key expires within ttl. The election and the promotion leave a few seconds to write to both nodes.
         away_s = self.timing.ttl + 10
         if self.mode.waits and not self.spec.watchdog and self.route is None:
@@ -101,7 +101,7 @@ class PatroniFailures(FailureCatalog):
             pinned=True,
         )
 
-    def _quorum_orphan(self) -> Failure:
+    def _quorum_orphan(self) -> FailureMode:
         """The standby loses etcd before the leader key expires, and its own member key outlives the election."""
         ttl, loop_wait = self.timing.ttl, self.timing.loop_wait
         cut_s, away_s = max(ttl // 2, ttl - loop_wait - 6), ttl + 14
@@ -121,7 +121,7 @@ class PatroniFailures(FailureCatalog):
         )
         return self.weakness(failure)
 
-    def of_manager(self) -> Iterator[Failure]:
+    def of_manager(self) -> Iterator[FailureMode]:
         """Yield the loss of the DCS, for long enough that a primary without failsafe_mode demotes itself."""
         members = sites(self.spec)[0].dcs
         majority = ",".join(member.name for member in members[: len(members) // 2 + 1])
@@ -132,7 +132,7 @@ class PatroniFailures(FailureCatalog):
             outage_s=4,
         )
 
-    def pitfalls(self) -> Iterator[Failure]:
+    def pitfalls(self) -> Iterator[FailureMode]:
         """Yield the pitfalls of docs/pitfalls.md whose setting this cluster has, and a Patroni that hangs."""
         yield from super().pitfalls()
         is_only_candidate = self.mode.waits and not self.mode.is_quorum and self.mode.count == 1
@@ -144,7 +144,7 @@ class PatroniFailures(FailureCatalog):
             yield self._standby_needs_old_wal()
         yield self._manager_lost("process_pause", "manager-hang", "hangs")
 
-    def _unconfirmed_wal(self) -> Failure:
+    def _unconfirmed_wal(self) -> FailureMode:
         published_s = self.timing.loop_wait + 5  # until Patroni has published the primary's position
         return self.weakness(
             self.replaced(
@@ -155,7 +155,7 @@ class PatroniFailures(FailureCatalog):
             )
         )
 
-    def _standby_needs_old_wal(self) -> Failure:
+    def _standby_needs_old_wal(self) -> FailureMode:
         burst: Step = {"at": START_S + 3, "fault": "wal_burst", "on": "primary"}
         failure = self.failure(
             "standby-needs-old-wal",

@@ -15,7 +15,7 @@ from outlast.plugins.pg_auto_failover import settings
 from outlast.plugins.postgres.failures import FailureCatalog, step
 from outlast.plugins.postgres.remedies import RemedyCatalog
 from outlast.plugins.postgres.replication_mode import ReplicationMode, stated_mode
-from outlast.systems.assessment import Failure, Remedy
+from outlast.systems.assessment import FailureMode, Remedy
 
 
 def replication_mode(spec: ClusterSpec) -> ReplicationMode:
@@ -28,14 +28,14 @@ class KeeperFailures(FailureCatalog):
 
     restarts_postgres = True
 
-    def of_manager(self) -> Iterator[Failure]:
+    def of_manager(self) -> Iterator[FailureMode]:
         """Yield the loss of the monitor, for longer than a keeper waits before it assumes a partition."""
         away_s = settings.pace(self.spec)["network_partition_timeout"] + 5
         yield self.survived(
             "monitor-down", "The monitor loses power", step("host_power_off", "monitor", away_s), outage_s=4
         )
 
-    def pitfalls(self) -> Iterator[Failure]:
+    def pitfalls(self) -> Iterator[FailureMode]:
         """Yield the death of pg_autoctl last: the monitor keeps a primary whose server answers."""
         yield from super().pitfalls()
         away_s = math.ceil(settings.detection_s(self.spec)) + 5

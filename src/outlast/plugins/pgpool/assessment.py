@@ -15,7 +15,7 @@ from outlast.plugins.pgpool import settings
 from outlast.plugins.pgpool.section import PGPOOL
 from outlast.plugins.postgres.failures import START_S, FailureCatalog, step
 from outlast.plugins.postgres.remedies import RemedyCatalog
-from outlast.systems.assessment import Failure, Remedy
+from outlast.systems.assessment import FailureMode, Remedy
 
 LEASE_S: Final = 5
 
@@ -34,7 +34,7 @@ class PgpoolFailures(FailureCatalog):
         """Leave time for the lease that a remedy adds."""
         return self.failover_s + LEASE_S
 
-    def dangerous(self) -> Iterator[Failure]:
+    def dangerous(self) -> Iterator[FailureMode]:
         """Yield the cut after which Pgpool-II promotes a standby and cannot stop the primary."""
         balancers = ",".join(balancer.name for balancer in settings.balancers(self.spec))
         yield self.weakness(
@@ -46,7 +46,7 @@ class PgpoolFailures(FailureCatalog):
             )
         )
 
-    def of_manager(self) -> Iterator[Failure]:
+    def of_manager(self) -> Iterator[FailureMode]:
         """Yield the loss of the Pgpool-II that holds the virtual address."""
         if settings.uses_watchdog(self.spec):
             heartbeats = {**settings.HEARTBEATS[self.spec.profile], **settings.own_parameters(self.spec)}
@@ -57,7 +57,7 @@ class PgpoolFailures(FailureCatalog):
                 step("host_power_off", WATCHDOG_LEADER, moved_s),
             )
 
-    def pitfalls(self) -> Iterator[Failure]:
+    def pitfalls(self) -> Iterator[FailureMode]:
         """Yield the stalled failover, if a replication check begins before the health check gives up."""
         yield from super().pitfalls()
         stated = {**settings.parameters(self.spec), **settings.own_parameters(self.spec)}["sr_check_period"]

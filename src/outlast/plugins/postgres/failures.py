@@ -20,7 +20,7 @@ from outlast.history.assessment import UntestedItem
 from outlast.plugins.postgres.replication_mode import ReplicationMode
 from outlast.routes.base import DelaysClients, services_of
 from outlast.routes.registry import ROUTES
-from outlast.systems.assessment import Failure
+from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
 from outlast.units import parse_duration_s
 
@@ -103,15 +103,15 @@ class FailureCatalog:
         """Return how long a primary is cut off: past the failover, so that clients can write to both sides."""
         return self.failover_s + 3
 
-    def dangerous(self) -> Iterator[Failure]:
+    def dangerous(self) -> Iterator[FailureMode]:
         """Yield the manager's own failures that can lose writes."""
         yield from ()
 
-    def of_manager(self) -> Iterator[Failure]:
+    def of_manager(self) -> Iterator[FailureMode]:
         """Yield the failures of the manager's own parts that should only affect availability."""
         yield from ()
 
-    def pitfalls(self) -> Iterator[Failure]:
+    def pitfalls(self) -> Iterator[FailureMode]:
         """Yield the known weaknesses that this cluster's settings have."""
         delay_s = self.standby_delay_s()
         if self.mode.waits and not self.mode.is_quorum and self.mode.commit == "remote_apply":
@@ -155,7 +155,7 @@ class FailureCatalog:
 
     # The list
 
-    def failures(self) -> Iterator[Failure]:
+    def failures(self) -> Iterator[FailureMode]:
         """Yield the failures, the most dangerous first."""
         if not self.can_fail_over():
             # Nothing can happen while the primary is away, so there is no need to wait for a timeout.
@@ -181,7 +181,7 @@ class FailureCatalog:
         )
         yield from self.pitfalls()
 
-    def partition(self) -> Failure:
+    def partition(self) -> FailureMode:
         """Return the primary cut off from the other members, while clients reach both sides."""
         return self.replaced(
             "primary-partition",
@@ -190,7 +190,7 @@ class FailureCatalog:
             pinned=True,
         )
 
-    def power_off(self) -> Failure:
+    def power_off(self) -> FailureMode:
         """Return the loss of the primary's host. No client is pinned, so its outage is that of the user's route."""
         lost = step("host_power_off", "primary", "after_failover")
         return self.replaced("primary-power-off", "The primary loses power", lost)
@@ -199,14 +199,14 @@ class FailureCatalog:
         """Return whether writes wait for a timeout when a standby is lost."""
         return self.mode.waits and (not self.mode.is_quorum or self.mode.standbys <= self.mode.count)
 
-    def _crash(self) -> Failure:
+    def _crash(self) -> FailureMode:
         name, title = "postgres-kill", "PostgreSQL crashes on the primary"
         if not self.restarts_postgres:
             return self.replaced(name, title, step("process_kill", "primary", "after_failover"))
         # A restart and a failover are both right. The load goes on by itself until writes succeed again.
         return self.failure(name, title, [step("process_kill", "primary", "end")], START_S + BRIEF_S, {})
 
-    def _standby_lost(self) -> Failure:
+    def _standby_lost(self) -> FailureMode:
         is_awaited = self.mode.waits and not self.mode.is_quorum
         stalls = self.standby_loss_stalls() and not self.mode.blocks_without(1)
         failure = self.survived(
@@ -224,7 +224,7 @@ class FailureCatalog:
         """Return the name of a standby that may be promoted and may confirm commits."""
         return next((node for node in self.standbys if node.role != "read-only"), self.standbys[0]).name
 
-    def _zone_lost(self) -> Iterator[Failure]:
+    def _zone_lost(self) -> Iterator[FailureMode]:
         primary = self.spec.primary().name
         for zone, members in self.spec.zones.items():
             is_redundant = any(node.name not in members for node in self.standbys)
@@ -233,14 +233,14 @@ class FailureCatalog:
                 power_off = step("host_power_off", f"zone:{zone}", self.failover_s + 15)
                 yield self.replaced("zone-lost", f"The primary's zone ({zone}) loses power", power_off)
 
-    def _switchover(self) -> Failure:
+    def _switchover(self) -> FailureMode:
         move: Step = {"at": START_S, "action": "switchover", "on": "primary"}
         checks: Step = {"leader_changes": 1}
         return self.failure(
             "switchover", "A planned switchover", [move], START_S + 15, checks, until="recovered"
         )
 
-    def _blip(self) -> Failure:
+    def _blip(self) -> FailureMode:
         shortest_s, longest_s = BLIP_S
         blip_s = max(shortest_s, min(longest_s, int(self.tolerated_s() / 2)))
         return self.survived(
@@ -249,7 +249,7 @@ class FailureCatalog:
             step("net_partition", "primary", blip_s),
         )
 
-    def reader_blocks_promotion(self, candidate: str) -> Failure:
+    def reader_blocks_promotion(self, candidate: str) -> FailureMode:
         """Return the loss of the primary while a query on the only candidate holds up its replay."""
         held_s = self.failover_s + 3
         return self.weakness(
@@ -279,7 +279,7 @@ class FailureCatalog:
 
     # Kinds of failure
 
-    def replaced(self, name: str, title: str, *steps: Step, pinned: bool = False) -> Failure:
+    def replaced(self, name: str, title: str, *steps: Step, pinned: bool = False) -> FailureMode:
         """Return a failure after which another node should be the primary."""
         checks: Step = {"leader_changes": 1}
         failure = self.failure(
@@ -289,13 +289,13 @@ class FailureCatalog:
 
     def survived(
         self, name: str, title: str, *steps: Step, pinned: bool = False, outage_s: float | None = None
-    ) -> Failure:
+    ) -> FailureMode:
         """Return a failure that the primary should survive. An outage above outage_s means that it stepped down."""
         checks: Step = {"leader_changes": 0} | ({} if outage_s is None else {"outage_s": outage_s})
         failure = self.failure(name, title, list(steps), self._end_s(steps) + WATCH_S, checks, pinned=pinned)
         return replace(failure, tolerated=True)
 
-    def weakness(self, failure: Failure) -> Failure:
+    def weakness(self, failure: FailureMode) -> FailureMode:
         """Return a failure marked as a known weakness."""
         return replace(failure, origin="weakness")
 
@@ -307,7 +307,7 @@ class FailureCatalog:
         duration_s: float,
         checks: Mapping[str, JsonValue],
         **options: JsonValue,
-    ) -> Failure:
+    ) -> FailureMode:
         """Return a failure that must lose no write. options: ``pinned``, ``rate``, and other keys of a drill file."""
         clients: Step = {"follow": CLIENTS, "pinned": options.pop("pinned", False)}
         document: Step = {
@@ -321,7 +321,7 @@ class FailureCatalog:
             "checks": {"acked_lost": 0, "two_writers_s": 0, "replicas_equal": True, **checks},
             **options,
         }
-        return Failure(drill=stored_drill(document, f"failure {name}"))
+        return FailureMode(drill=stored_drill(document, f"failure {name}"))
 
     def _end_s(self, steps: tuple[Step, ...]) -> float:
         """Return when the last fault is healed at the latest."""

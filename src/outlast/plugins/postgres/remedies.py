@@ -18,7 +18,7 @@ from outlast.history.assessment import FindingKind
 from outlast.plugins.postgres.failures import PROXIES
 from outlast.plugins.postgres.replication_mode import ReplicationMode
 from outlast.plugins.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
-from outlast.systems.assessment import Remedy, Symptom
+from outlast.systems.assessment import ObservedSymptom, Remedy
 
 STANDBY_TARGETS: Final = ("sync-standby", "one-standby")
 UNFENCED: Final = ("not-fenced", "fenced-too-late", "manager-down-without-watchdog")
@@ -49,7 +49,7 @@ class RemedyCatalog:
         symptom: What was found.
     """
 
-    def __init__(self, spec: ClusterSpec, mode: ReplicationMode, symptom: Symptom) -> None:
+    def __init__(self, spec: ClusterSpec, mode: ReplicationMode, symptom: ObservedSymptom) -> None:
         self.spec = spec
         self.mode = mode
         self.symptom = symptom

@@ -21,7 +21,7 @@ from outlast.plugins.postgres.servers.server_group import POSTGRES, POSTMASTER
 from outlast.plugins.postgres.servers.wal_disk import volume_name
 from outlast.plugins.postgres.weaknesses import SERVER_WEAKNESSES
 from outlast.report.postgresql_version import RAN
-from outlast.systems.assessment import Failure, Remedy, Symptom
+from outlast.systems.assessment import FailureMode, ObservedSymptom, Remedy
 from outlast.systems.base import Progress
 from outlast.systems.defaults import RenderedSettings
 from outlast.systems.on_demand import on_demand
@@ -120,7 +120,7 @@ class PostgresSystem(System[ClusterT]):
 
         return await take_baseline(cluster)
 
-    def failures(self, spec: ClusterSpec) -> Sequence[Failure]:
+    def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
         """Return the failures of PostgreSQL and its hosts, and those of the manager."""
         return tuple(self.failure_catalog(spec, self.replication_mode(spec)).failures())
 
@@ -128,11 +128,11 @@ class PostgresSystem(System[ClusterT]):
         """Return what this cluster's shape rules out, and what no assessment covers."""
         return tuple(self.failure_catalog(spec, self.replication_mode(spec)).untested())
 
-    def remedies(self, spec: ClusterSpec, symptom: Symptom) -> Sequence[Remedy]:
+    def remedies(self, spec: ClusterSpec, symptom: ObservedSymptom) -> Sequence[Remedy]:
         """Return the changes that the cluster accepts, the most likely first."""
         return self.remedy_catalog(spec, self.replication_mode(spec), symptom).remedies()
 
-    def advice(self, spec: ClusterSpec, symptom: Symptom) -> str:
+    def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
         """Return what helps outside the cluster's settings."""
         return self.remedy_catalog(spec, self.replication_mode(spec), symptom).advice()
 

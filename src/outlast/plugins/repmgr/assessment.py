@@ -20,7 +20,7 @@ from outlast.plugins.postgres.replication_mode import ReplicationMode, stated_mo
 from outlast.plugins.postgres.servers.settings import text
 from outlast.plugins.repmgr import settings
 from outlast.plugins.repmgr.section import REPMGR
-from outlast.systems.assessment import Failure, Remedy
+from outlast.systems.assessment import FailureMode, Remedy
 
 
 def replication_mode(spec: ClusterSpec) -> ReplicationMode:
@@ -37,7 +37,7 @@ def replication_mode(spec: ClusterSpec) -> ReplicationMode:
 class RepmgrFailures(FailureCatalog):
     """Adds the partitions in which a standby promotes itself beside a healthy primary."""
 
-    def dangerous(self) -> Iterator[Failure]:
+    def dangerous(self) -> Iterator[FailureMode]:
         """Yield the cut that a standby cannot tell from the loss of its primary."""
         if settings.witnesses(self.spec):
             failure = self.survived(
@@ -70,7 +70,7 @@ class RepmgrFailures(FailureCatalog):
         )
         yield from super().untested()
 
-    def power_off(self) -> Failure:
+    def power_off(self) -> FailureMode:
         """With ``rejoin_delay`` the old primary boots as a primary, so clients are pinned to it."""
         if not (delay_s := settings.rejoin_delay_s(self.spec)):
             return super().power_off()
