@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import shlex
 import signal
@@ -99,11 +98,11 @@ def test_the_leaderless_switchover_is_found_on_patroni_4_0_4_and_gone_on_4_0_5(t
             suspect
             for suspect in found["suspects"]
             if suspect["kind"] == "no_failover"
-            and suspect["shape"][1:] == ["switchover on primary"]
-            and suspect["shape"][0].startswith(("host_", "net_partition (isolate)"))
+            and [step.rpartition(" on ")[2] for step in suspect["shape"]] == ["standby", "primary"]
+            and suspect["shape"][1].startswith("switchover")
         ]
 
     suspect, *_ = switchovers("4.0.4")
     assert switchovers("4.0.5") == []
     again = (*shlex.split(suspect["replay"])[1:], "--json", "--bin", f"patroni={tmp_path / '4.0.5'}")
-    assert json.loads(outlast(*again).out)["run"]["outage_s"] < 5
+    assert outlast(*again).json["run"]["outage_s"] < 5
