@@ -9,7 +9,7 @@ from assessments import failing_assessment
 from program import outlast_in_process
 
 from outlast.clusters import lookup
-from outlast.history.assessment_store import FILE, load_assessment, save_assessment
+from outlast.history.assessment_store import FILE, in_use, load_assessment, save_assessment
 from outlast.hosts.state import new_run_folder
 from outlast.report.assessment import document, html, junit
 
@@ -67,6 +67,15 @@ def test_junit_is_refused_for_a_store_that_has_none(store: Path, tmp_path: Path)
 def test_ls_runs_gives_the_verdict(store: Path) -> None:
     listed = outlast_in_process("ls", "runs", "--json").json
     assert listed == {"runs": [{"name": store.name, "system": None, "verdict": "fail"}]}
+
+
+def test_clean_keeps_a_running_assessment_while_it_has_no_lab() -> None:
+    running = new_run_folder("assess-simulating")
+    with in_use(running):
+        assert outlast_in_process("clean", "--runs").code == 0
+        assert running.exists()
+    assert outlast_in_process("clean", "--runs").code == 0
+    assert not running.exists()
 
 
 def test_clean_keeps_an_assessment_that_may_still_run(store: Path, monkeypatch: pytest.MonkeyPatch) -> None:

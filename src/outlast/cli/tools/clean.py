@@ -15,7 +15,7 @@ from outlast.cli.options import Duration, json_option
 from outlast.cli.output import print_json, say
 from outlast.clusters import lookup
 from outlast.errors import HistoryError
-from outlast.history.assessment_store import load_assessment
+from outlast.history.assessment_store import is_in_use, load_assessment
 from outlast.history.store import is_stored
 from outlast.hosts.state import cache_folder, runs_folder
 from outlast.plugins.postgres.builds.install import fetched_folder
@@ -102,6 +102,8 @@ def _entries(folder: Path, older_than_s: float | None) -> tuple[Path, ...]:
 
 def _finished(run: Path) -> bool:
     """Return whether nothing writes to a run any more: it has its document, or its lab is gone."""
+    if is_in_use(run):  # an assessment has no lab while it simulates
+        return False
     return is_stored(run) or _is_ended_assessment(run) or not lookup.labs()
 
 
