@@ -74,7 +74,8 @@ class AssessedFinding:
         status: ``confirmed`` if it happened on a real cluster, ``suspected`` if only in the simulation.
         failure: The title of the failure that leads to it.
         runs: The real runs of its drill that reached a verdict. ``failed`` counts those that showed it.
-        accepted: Whether it is within what the user accepts (``--rpo``), so that it does not fail the assessment.
+        accepted: Whether it is within what the user accepts (``--rpo``), or is a wait by design that no ``--rto``
+            forbids, so that it does not fail the assessment.
         by_design: Whether the configuration allows it on purpose, as asynchronous replication allows lost writes.
         lost_window_s: The time in which the lost writes were acknowledged.
         no_remedy: Why ``remedy`` is None.

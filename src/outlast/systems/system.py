@@ -171,6 +171,10 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return what helps against a finding that no setting removes, or ""."""
         return ""
 
+    def intended_wait(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
+        """Return why the settings stop writes on purpose for as long as this drill's faults last, or ""."""
+        return ""
+
     def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
         """Return why the cluster cannot be simulated, or None if ``simulator`` works."""
         return f"{spec.system} has no simulation"

@@ -9,16 +9,18 @@ from pathlib import Path
 
 import pytest
 from program import outlast_in_process
-from scripted_labs import Happening, ScriptedLabs
+from scripted_labs import Happening, ScriptedLabs, report_of
 from waiting import until
 
 from outlast.config import ClusterSpec, DrillSpec, load_cluster
+from outlast.config.loader import stored_drill
 from outlast.experiments.assess import suspects
 from outlast.experiments.assess.cases import Suspicion
 from outlast.experiments.campaigns.outcome import RunEnd
 from outlast.history.assessment import Assessment, FindingKind, SimulationEffort
 from outlast.history.assessment_store import load_assessment
 from outlast.hosts.state import runs_folder
+from outlast.report.assessment.summary import answer
 from outlast.systems.assessment import FailureMode
 
 Assess = Callable[..., Awaitable[Assessment]]
@@ -55,6 +57,26 @@ async def test_an_exhausted_budget_passes_only_if_every_dangerous_failure_was_te
     result = await assess(ScriptedLabs(lambda *_: Happening()), budget_s=budget_s)
     assert (result.verdict, result.ended) == (verdict, "budget")
     assert [item.what for item in result.not_tested if "budget" in item.reason] == untested
+
+
+async def test_retries_and_the_combined_remedy_come_before_minor_failures(assess: Assess) -> None:
+    def script(drill: DrillSpec, spec: ClusterSpec) -> Happening:
+        if drill.name == "manager" and not spec.watchdog:
+            return Happening(two_writers_s=9.0) if len(labs.runs) > 2 else Happening(acked=0)
+        return lossy(drill, spec)
+
+    labs = ScriptedLabs(script)
+    await assess(labs)
+    assert [(drill.name, spec.sync, spec.watchdog) for drill, spec in labs.runs][:8] == [
+        ("partition", "off", False),
+        ("manager", "off", False),
+        ("manager", "off", False),
+        ("partition", "on", False),
+        ("manager", "off", True),
+        ("partition", "on", True),
+        ("manager", "on", True),
+        ("blip", "off", False),
+    ]
 
 
 async def test_a_run_that_outlasts_the_budget_is_stopped(assess: Assess) -> None:
@@ -114,6 +136,65 @@ async def test_only_a_real_run_turns_a_suspect_into_a_failure(
     assert (result.verdict, result.simulated) == (verdict, SimulationEffort(900, 30.0))
     assert [(one.status, one.runs, one.failed) for one in result.findings] == [finding]
     assert [drill.name for drill, _ in labs.runs][:3] == ["partition", "manager", "suspect"]
+
+
+def suggest(monkeypatch: pytest.MonkeyPatch, **params: str) -> None:
+    """Let the simulation propose one partition of the primary, which lasts 50 s."""
+
+    async def propose(*_: object) -> suspects.Proposals:
+        cut = {"at": 2, "fault": "net_partition", "on": "primary", "heal": 50, "params": params}
+        document = {"name": "suspect", "timeline": [cut], "duration": 60, "checks": {"outage_s": 30}}
+        document["workload"] = {"append": {"clients": 2, "rate": 20}}
+        failure = FailureMode(drill=stored_drill(document, "suspect"), origin="simulation")
+        return suspects.Proposals([(failure, Suspicion(FindingKind.NO_FAILOVER))])
+
+    monkeypatch.setattr(suspects, "obstacle", lambda *_: None)
+    monkeypatch.setattr(suspects, "propose", propose)
+
+
+async def test_an_assessment_is_complete_if_only_suspects_did_not_fit(
+    assess: Assess, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    suggest(monkeypatch)
+    result = await assess(ScriptedLabs(lambda *_: Happening(), run_s=15), simulate=True, budget_s=65)
+    assert (result.verdict, result.ended) == ("pass", "complete")
+    assert [item.what for item in result.not_tested] == ["1 drill that the simulation proposed"]
+
+
+@pytest.mark.parametrize(
+    ("sync", "rto_s", "outage_s", "verdict", "by_design", "headline"),
+    [
+        ("strict", None, 55.0, "pass", True, "by design, writes stop"),
+        ("strict", 30, 55.0, "fail", True, "waited for a standby for longer than your RTO"),
+        ("strict", None, 200.0, "fail", False, "did not fail over"),
+        ("on", None, 55.0, "fail", False, "did not fail over"),
+    ],
+)
+async def test_strict_mode_waits_by_design_while_the_primary_reaches_no_standby(
+    assess: Assess,
+    monkeypatch: pytest.MonkeyPatch,
+    sync: str,
+    rto_s: float | None,
+    outage_s: float,
+    verdict: str,
+    by_design: bool,
+    headline: str,
+) -> None:
+    def script(drill: DrillSpec, _spec: ClusterSpec) -> Happening | RunEnd:
+        if drill.name != "suspect":
+            return Happening()
+        end = report_of(drill, Happening(outage_s=outage_s, failover=False))
+        [outage] = (check for check in end.document["checks"] if check["name"] == "outage")
+        outage["cause"] = {"rule": "synchronous-standby-wait", "sentence": "Commits waited."}
+        return end
+
+    suggest(monkeypatch, kind="replication-only")
+    spec = load_cluster("patroni", ["profile=fast", f"sync={sync}"])
+    result = await assess(ScriptedLabs(script), simulate=True, spec=spec, rto_s=rto_s)
+    [finding] = result.findings
+    assert (result.verdict, finding.by_design, result.warnings) == (verdict, by_design, ())
+    assert ("redundant network path" in finding.no_remedy) is (sync == "strict")
+    assert headline in answer(result) and "data loss" not in answer(result)
 
 
 async def test_a_simulation_that_fails_does_not_stop_the_assessment(assess: Assess) -> None:

@@ -47,21 +47,23 @@ async def test_a_cluster_that_survives_every_failure_passes(assess: Assess) -> N
     assert load_assessment(Path(result.store)) == result
 
 
-async def test_findings_with_one_remedy_are_merged_and_the_remedies_are_verified_together(
+async def test_a_loss_by_design_stays_apart_from_others_and_the_remedies_are_verified_together(
     assess: Assess,
 ) -> None:
     labs = ScriptedLabs(unfenced)
     result = await assess(labs)
-    lost, writers = result.findings
+    lost, unfenced_loss, writers = result.findings
     assert (result.verdict, lost.kind, writers.kind) == ("fail", "lost_writes", "two_writers")
     assert (lost.failure, lost.other_failures, lost.acked_lost, lost.by_design) == (
         "partition",
-        ("manager",),
+        (),
         50,
         True,
     )
+    assert (unfenced_loss.failure, unfenced_loss.by_design) == ("manager", False)
     assert (lost.runs, lost.failed, lost.replay) == (3, 3, f"outlast drill {lost.drill_file} --seed 5")
     assert [(one.remedy.settings, one.remedy.verified) for one in result.findings if one.remedy] == [
+        ({"sync": "on"}, True),
         ({"sync": "on"}, True),
         ({"watchdog": True}, True),
     ]
@@ -71,6 +73,17 @@ async def test_findings_with_one_remedy_are_merged_and_the_remedies_are_verified
         "partition",
         "manager",
     }
+
+
+@pytest.mark.parametrize(("cause", "others"), [("async", [("manager",)]), ("unflushed", [(), ()])])
+async def test_losses_with_one_remedy_are_merged_only_if_they_have_one_cause(
+    assess: Assess, cause: str, others: list[tuple[str, ...]]
+) -> None:
+    before = {"partition": Happening(lost=9), "manager": Happening(lost=3, loss_cause=cause)}
+    labs = ScriptedLabs(
+        lambda drill, spec: before.get(drill.name, Happening()) if spec.sync == "off" else Happening()
+    )
+    assert [finding.other_failures for finding in (await assess(labs)).findings] == others
 
 
 async def test_the_next_remedy_is_tried_when_the_smallest_does_not_help(assess: Assess) -> None:

@@ -35,7 +35,7 @@ from outlast.history.assessment import (
     TriedRemedy,
     UntestedItem,
 )
-from outlast.history.assessment_store import save_assessment
+from outlast.history.assessment_store import in_use, save_assessment
 from outlast.history.store import is_stored
 from outlast.systems.assessment import FailureMode
 from outlast.systems.registry import system
@@ -43,7 +43,9 @@ from outlast.systems.registry import system
 BUDGET_S: Final = 600.0
 SIMULATED_SHARE: Final = 0.1
 WIND_DOWN_S: Final = 5.0
-"""The end of the budget, which is kept for removing labs and writing the report."""
+"""The least time at the end of the budget that is kept for removing labs and writing the report."""
+WIND_DOWN_SHARE: Final = 0.025
+WIND_DOWN_MAX_S: Final = 15.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,6 +91,7 @@ class Assessor:
         self._store = Path()
         self._files = 0
         self._changes: dict[tuple[str, ...], tuple[ConfigChange, ...]] = {}
+        self._remedied_specs: dict[tuple[str, ...], ClusterSpec] = {}
         check_spec(spec)
         for failure in system(spec.system).failures(spec):
             self._add(failure)
@@ -114,6 +117,10 @@ class Assessor:
             labs: Runs drills, and stores them below ``store / "runs"``.
             simulations: Runs the batches of the simulation.
         """
+        with in_use(store):
+            return await self._run(store, labs, simulations)
+
+    async def _run(self, store: Path, labs: Executor, simulations: Executor) -> Assessment:
         self._store = store
         (store / "drills").mkdir()
         (store / "cluster.yaml").write_text(written(self._spec))
@@ -121,8 +128,6 @@ class Assessor:
         try:
             await self._checkpoint()
             await self._simulate(simulations)
-            for case in self._cases:
-                self._write(case.first)
             await self._run_trials(labs)
             ended = "complete" if all(wish.is_extra for wish in wishes(self._cases)) else "budget"
         except asyncio.CancelledError:
@@ -145,8 +150,9 @@ class Assessor:
             self._cases.append(FailureCase(experiment, objectives, self._remedied, suspicion))
 
     def _remedied(self, experiment: Experiment, settings: Settings) -> Experiment:
-        spec = load_cluster(self._store / "cluster.yaml", setting_texts(settings))
-        return under_remedy(experiment, spec, self._request.objectives.rto_s)
+        if (texts := setting_texts(settings)) not in self._remedied_specs:
+            self._remedied_specs[texts] = load_cluster(self._store / "cluster.yaml", texts)
+        return under_remedy(experiment, self._remedied_specs[texts], self._request.objectives.rto_s)
 
     @property
     def _elapsed_s(self) -> float:
@@ -154,7 +160,9 @@ class Assessor:
 
     @property
     def _left_s(self) -> float:
-        return self._request.budget_s - WIND_DOWN_S - self._elapsed_s
+        budget_s = self._request.budget_s
+        wind_down_s = min(max(WIND_DOWN_S, budget_s * WIND_DOWN_SHARE), WIND_DOWN_MAX_S)
+        return budget_s - wind_down_s - self._elapsed_s
 
     def _report(self, message: str) -> None:
         minutes, seconds = divmod(int(self._elapsed_s), 60)
@@ -189,6 +197,7 @@ class Assessor:
                 if not running:
                     return
                 await self._checkpoint()
+                await self._write_drills()
                 done, _ = await asyncio.wait(
                     running, timeout=self._left_s, return_when=asyncio.FIRST_COMPLETED
                 )
@@ -231,6 +240,13 @@ class Assessor:
             self._report(f"found: {label}: {summaries}")
         else:
             self._report(f"no verdict: {label}: {outcome.gap}" if outcome.gap else f"passed: {label}")
+
+    async def _write_drills(self) -> None:
+        """Store the drills that have not run yet. That takes seconds, so the first labs are started before."""
+        for case in self._cases:
+            if not case.first.file:
+                self._write(case.first)
+                await asyncio.sleep(0)
 
     def _write(self, trial: Trial) -> None:
         """Store a trial's drill with its cluster, so that the file alone reproduces the run."""

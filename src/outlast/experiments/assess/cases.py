@@ -113,6 +113,7 @@ class FailureCase:
         self.first = Trial(experiment, suspected=suspicion.kind if suspicion else None)
         self._remedied = remedied
         self._trials: dict[tuple[str, ...], Trial | str] = {}
+        self._remedies: dict[FindingKind, Sequence[Remedy]] = {}
 
     @property
     def is_essential(self) -> bool:
@@ -130,6 +131,13 @@ class FailureCase:
             except (ConfigError, UnavailableError) as error:
                 self._trials[key] = error.message
         return self._trials[key]
+
+    def remedies_for(self, symptom: ObservedSymptom) -> Sequence[Remedy]:
+        """Return the system's remedies. It is asked once for each kind, because it validates a cluster for each."""
+        if symptom.kind not in self._remedies:
+            spec = self.experiment.spec
+            self._remedies[symptom.kind] = system(spec.system).remedies(spec, symptom)
+        return self._remedies[symptom.kind]
 
     def accepts(self, outcome: RunOutcome) -> bool:
         """Return whether a run's lost writes are within the RPO."""
@@ -166,8 +174,26 @@ class Confirmed:
 
     @property
     def is_accepted(self) -> bool:
-        """Whether it is a loss within the RPO, in every run."""
+        """Whether it is a loss within the RPO in every run, or an intended wait that no stated RTO forbids."""
+        if self.intended_wait:
+            rto_s = self.case.objectives.rto_s
+            return rto_s is None or self.size(self.worst) <= rto_s
         return self.kind is FindingKind.LOST_WRITES and self.case.accepts(self.worst)
+
+    @property
+    def by_design(self) -> bool:
+        """Whether the configuration allows it on purpose."""
+        return self.worst.by_design if self.kind is FindingKind.LOST_WRITES else bool(self.intended_wait)
+
+    @property
+    def intended_wait(self) -> str:
+        """Why the configuration stops writes on purpose here, or "". They must resume soon after the heal."""
+        if self.kind not in (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY):
+            return ""
+        experiment, outage_s = self.case.experiment, self.worst.outage_s
+        if outage_s is None or outage_s > experiment.faulty_s + experiment.model_s:
+            return ""
+        return system(experiment.spec.system).intended_wait(experiment.spec, self.symptom)
 
     @property
     def symptom(self) -> ObservedSymptom:
@@ -184,8 +210,7 @@ class Confirmed:
 
     def candidates(self) -> Sequence[Remedy]:
         """Return the system's remedies, the smallest first."""
-        spec = self.case.experiment.spec
-        return system(spec.system).remedies(spec, self.symptom)
+        return () if self.intended_wait else self.case.remedies_for(self.symptom)
 
     def remedy(self) -> tuple[Remedy, Attempt] | None:
         """Return the smallest remedy that has not failed, or None."""
@@ -253,7 +278,8 @@ class Confirmed:
 def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
     """Return the findings that have the same kind and remedy together, the most severe first.
 
-    The first of a group stands for it: one whose remedy is verified or being run, else the largest.
+    Data loss with different causes stays apart, and so does what is accepted or by design from what is not. The first
+    of a group stands for it: one whose remedy is verified or being run, else the largest.
     """
     groups: dict[object, list[tuple[tuple[bool, bool, float], Confirmed]]] = {}
     for finding in (finding for case in cases for finding in case.findings()):
@@ -266,7 +292,10 @@ def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
             is_verified = chosen[1].proof is Proof.VERIFIED
             is_started = trial is not None and trial.is_running
         rank = (not is_verified, not is_started, -finding.size(finding.worst))
-        groups.setdefault((finding.kind, finding.is_accepted, cure), []).append((rank, finding))
+        is_loss = finding.kind is FindingKind.LOST_WRITES
+        causes = frozenset(finding.worst.found[finding.kind].rules if is_loss else ())
+        key = (finding.kind, finding.is_accepted, finding.by_design, causes, cure)
+        groups.setdefault(key, []).append((rank, finding))
     members = [[finding for _, finding in sorted(group, key=lambda one: one[0])] for group in groups.values()]
     return sorted(members, key=lambda group: (group[0].is_accepted, SEVERITY[group[0].kind]))
 

@@ -45,6 +45,11 @@ class Experiment:
         return _measures_rto(self.failure)
 
     @property
+    def faulty_s(self) -> float:
+        """The time from its first fault until its last heal."""
+        return _faulty_s(self.drill, self.model_s)
+
+    @property
     def load_s(self) -> float:
         """How long its load is expected to run."""
         drill = self.drill
@@ -118,8 +123,7 @@ def _limited(
     if is_held:
         limit_s = min(stated_s, allowed_s) if failure.tolerated and stated_s else allowed_s
     else:
-        faulty_s = _last_heal_s(drill, model_s) - min((entry.at_s for entry in drill.timeline), default=0.0)
-        limit_s = stated_s or round(faulty_s + max(allowed_s, model_s), 1)
+        limit_s = stated_s or round(_faulty_s(drill, model_s) + max(allowed_s, model_s), 1)
     checks = {**drill.checks, "acked_lost": 0, "two_writers_s": 0, "outage_s": limit_s}
     drill = replace(drill, checks=checks, fast_forward=False)
     routed = with_route(spec, drill.route)
@@ -134,6 +138,10 @@ def _measures_rto(failure: FailureMode) -> bool:
 def _model_s(drill: DrillSpec, spec: ClusterSpec) -> float:
     cluster = unstarted(with_route(spec, drill.route), CLIENT_HOST)
     return outage_model(cluster, drill.route or own_route(cluster)).outage_s
+
+
+def _faulty_s(drill: DrillSpec, model_s: float) -> float:
+    return _last_heal_s(drill, model_s) - min((entry.at_s for entry in drill.timeline), default=0.0)
 
 
 def _last_heal_s(drill: DrillSpec, model_s: float) -> float:

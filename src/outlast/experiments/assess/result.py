@@ -29,7 +29,7 @@ _SUSPECTED: Final = {
     FindingKind.NO_FAILOVER: "The cluster was left without a primary in the simulation",
     FindingKind.NO_REJOIN: "A node did not rejoin in the simulation",
     FindingKind.SLOW_RECOVERY: "Writes stopped for too long in the simulation",
-    FindingKind.NEEDLESS_FAILOVER: "The cluster failed over needlessly in the simulation",
+    FindingKind.NEEDLESS_FAILOVER: "The primary gave up its role needlessly in the simulation",
 }
 
 
@@ -65,6 +65,11 @@ def _confirmed(group: Sequence[Confirmed]) -> AssessedFinding:
     lead = group[0]
     trial, worst = lead.case.first, lead.worst
     sighting, remedy = worst.found[lead.kind], _remedy(group)
+    if reason := lead.intended_wait:
+        rto_s = lead.case.objectives.rto_s
+        objective = "" if rto_s is None else f"; your RTO is {rto_s:g} s"
+        summary = f"Writes stopped for {lead.size(worst):.1f} s, until the fault was healed{objective}"
+        sighting = replace(sighting, summary=summary, cause=reason)
     return AssessedFinding(
         kind=lead.kind,
         status="confirmed",
@@ -79,7 +84,7 @@ def _confirmed(group: Sequence[Confirmed]) -> AssessedFinding:
         two_writers_s=worst.two_writers_s,
         outage_s=worst.outage_s,
         accepted=lead.is_accepted,
-        by_design=lead.kind is FindingKind.LOST_WRITES and worst.by_design,
+        by_design=lead.by_design,
         cause=sighting.cause,
         timeline=sighting.timeline,
         replay=_replay(trial, worst.seed),
@@ -230,7 +235,8 @@ def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[Untested
 
 def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
     """Yield a warning if an RPO has accepted a loss, because a drill's load is far lighter than production's."""
-    accepted = [finding for case in cases for finding in case.findings() if finding.is_accepted]
+    losses = [one for case in cases for one in case.findings() if one.kind is FindingKind.LOST_WRITES]
+    accepted = [loss for loss in losses if loss.is_accepted]
     rates = [load.rate_per_s for one in accepted for load in one.case.experiment.drill.workloads()]
     if rate := max(filter(None, rates), default=None):
         yield (

@@ -80,18 +80,19 @@ def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
     novel = [case for case in suspects if case.first.suspected not in confirmed]
 
     yield from _untried(essential)
-    yield from _remedies(_severe(groups))
-    yield from _untried(case for case in novel if case.first.suspected in SEVERE)
     yield from _retries(case for case in essential if not case.findings())
-    yield from _remedies(group for group in groups if not group[0].is_accepted)
+    yield from (remedies := list(_remedies(group for group in groups if not group[0].is_accepted)))
+    if not remedies:  # each that is still open would change the combination
+        yield from _combined(groups)
+    yield from _extra(_untried(case for case in novel if case.first.suspected in SEVERE))
     yield from _untried(minor)
-    yield from _untried(novel)
-    yield from _retries([*essential, *minor, *novel])
+    yield from _retries([*essential, *minor])
+    yield from _extra(_untried(novel))
+    yield from _extra(_retries(novel))
     yield from _remedies(groups)
-    if combined := combination(groups):
-        yield from _open_attempts((finding, combined[0].settings) for finding in combined[1])
+    yield from _combined(groups)
     yield from _repeats(case.first for case in novel if case.first.suspected in SEVERE)
-    yield from (Wish(wish.trial, is_extra=True) for wish in _untried(suspects))
+    yield from _extra(_untried(suspects))
     chosen = ((finding, finding.remedy()) for group in groups for finding in group)
     yield from _open_attempts((finding, one[0].settings) for finding, one in chosen if one)
     yield from _repeats(group[0].case.first for group in groups if group[0].kind in SEVERE)
@@ -104,6 +105,15 @@ def wishes(cases: Sequence[FailureCase]) -> Iterator[Wish]:
 
 def _severe(groups: Iterable[Sequence[Confirmed]]) -> Iterator[Sequence[Confirmed]]:
     return (group for group in groups if group[0].kind in SEVERE and not group[0].is_accepted)
+
+
+def _extra(wanted: Iterable[Wish]) -> Iterator[Wish]:
+    return (Wish(wish.trial, is_extra=True) for wish in wanted)
+
+
+def _combined(groups: Sequence[Sequence[Confirmed]]) -> Iterator[Wish]:
+    if combined := combination(groups):
+        yield from _open_attempts((finding, combined[0].settings) for finding in combined[1])
 
 
 def _untried(cases: Iterable[FailureCase]) -> Iterator[Wish]:

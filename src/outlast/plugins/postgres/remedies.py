@@ -82,6 +82,11 @@ class RemedyCatalog:
         kind = self.symptom.kind
         if len(self.spec.nodes) == 1:
             return "Add a standby: a cluster of one node has nothing to fail over to."
+        if self.intended_wait():
+            return (
+                "Give replication a redundant network path, and alert on commits that wait for a standby. Without "
+                "strict mode the primary would go on alone, but a failover could then lose those commits."
+            )
         if self.is_caused_by("sync-wait-cancelled"):
             return (
                 "Treat PostgreSQL's warning about a cancelled wait as an unknown outcome in the application."
@@ -100,6 +105,27 @@ class RemedyCatalog:
         if kind is FindingKind.NO_FAILOVER and self.hits("host_power_off", "zone:"):
             return "Put the members that decide on a failover in three zones, so that any two can decide."
         return ""
+
+    def intended_wait(self) -> str:
+        """Return why commits were meant to wait: the mode is strict, and the primary reached no standby. Else ""."""
+        timeline = self.symptom.drill.timeline
+        is_cut_off = bool(timeline) and all(map(self._cuts_off_standbys, timeline))
+        is_blocked = is_cut_off and self.mode.blocks_without(self.mode.standbys)
+        if not is_blocked or not self.is_caused_by("synchronous-standby-wait"):
+            return ""
+        return (
+            "The primary kept its role but could reach no standby, and strict synchronous replication stops "
+            "writes rather than commit them on one node."
+        )
+
+    def _cuts_off_standbys(self, entry: TimelineEntry) -> bool:
+        """Return whether a fault separates the primary from all standbys, and from nothing else."""
+        kind, peers = entry.params.get("kind"), entry.params.get("peers", "all")
+        return (
+            entry.fault == "net_partition"
+            and entry.on in ("primary", self.spec.primary().name)
+            and (peers == "nodes" or (kind, peers) == ("replication-only", "all"))
+        )
 
     # What a manager overrides
 

@@ -136,6 +136,10 @@ class PostgresSystem(System[ClusterT]):
         """Return what helps outside the cluster's settings."""
         return self.remedy_catalog(spec, self.replication_mode(spec), symptom).advice()
 
+    def intended_wait(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
+        """Return why strict synchronous replication blocks commits in this drill, or ""."""
+        return self.remedy_catalog(spec, self.replication_mode(spec), symptom).intended_wait()
+
     def postgres(self, spec: ClusterSpec) -> PostgresInstall:
         """Return the PostgreSQL that the cluster runs. Raises UnavailableError."""
         return postgres_of(spec)

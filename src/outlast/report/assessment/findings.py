@@ -15,7 +15,7 @@ _TITLES: Final = {
     FindingKind.NO_FAILOVER: "No failover",
     FindingKind.NO_REJOIN: "A node does not rejoin",
     FindingKind.SLOW_RECOVERY: "Slow recovery",
-    FindingKind.NEEDLESS_FAILOVER: "Needless failover",
+    FindingKind.NEEDLESS_FAILOVER: "Needless demotion or failover",
 }
 
 
@@ -47,6 +47,11 @@ def fails(finding: AssessedFinding) -> bool:
     return finding.status == "confirmed" and not finding.accepted
 
 
+def is_intended_wait(finding: AssessedFinding) -> bool:
+    """Return whether a finding is an outage that the configuration causes on purpose."""
+    return finding.by_design and finding.kind in (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
+
+
 def by_severity(findings: Iterable[AssessedFinding]) -> tuple[AssessedFinding, ...]:
     """Return failing findings, then accepted ones, then suspected ones; in each group the most severe first."""
     kinds = list(FindingKind)
@@ -66,7 +71,7 @@ def finding_entries(assessment: Assessment) -> list[FindingEntry]:
             FindingEntry(
                 number=number,
                 finding=finding,
-                title=_TITLES[finding.kind],
+                title="Writes wait for a standby" if is_intended_wait(finding) else _TITLES[finding.kind],
                 status=_status(finding),
                 marks=tuple(mark for mark, applies in marks.items() if applies),
                 fails=fails(finding),

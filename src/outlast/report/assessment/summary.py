@@ -5,8 +5,8 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Final
 
-from outlast.history.assessment import Assessment, FindingKind
-from outlast.report.assessment.findings import by_severity, fails
+from outlast.history.assessment import AssessedFinding, Assessment, FindingKind
+from outlast.report.assessment.findings import by_severity, fails, is_intended_wait
 from outlast.report.assessment.wording import count, elapsed, listed, seconds
 
 _WHAT_HAPPENED: Final = {
@@ -15,7 +15,7 @@ _WHAT_HAPPENED: Final = {
     FindingKind.NO_FAILOVER: "did not fail over",
     FindingKind.NO_REJOIN: "left a node unable to rejoin",
     FindingKind.SLOW_RECOVERY: "recovered too slowly",
-    FindingKind.NEEDLESS_FAILOVER: "failed over needlessly",
+    FindingKind.NEEDLESS_FAILOVER: "demoted its primary needlessly",
 }
 _ENDED_EARLY: Final = {
     "interrupted": "The assessment was interrupted; these are the results so far.",
@@ -27,7 +27,7 @@ def answer(assessment: Assessment) -> str:
     """Return the result in one sentence."""
     findings = by_severity(assessment.findings)
     if failing := [finding for finding in findings if fails(finding)]:
-        happened = listed(list(dict.fromkeys(_WHAT_HAPPENED[finding.kind] for finding in failing)))
+        happened = listed(list(dict.fromkeys(map(_what_happened, failing))))
         fixed = sum(finding.remedy is not None and finding.remedy.verified for finding in failing)
         return f"This configuration {happened}; {_fixes(fixed, len(failing))}."
     if not assessment.tested:
@@ -36,13 +36,22 @@ def answer(assessment: Assessment) -> str:
     if assessment.verdict != "pass":
         return f"There is no verdict: the results of {tested} are not enough to judge this configuration."
     text = f"This configuration survived {tested}"
-    if any(finding.accepted and finding.status == "confirmed" for finding in findings):
+    accepted = [finding for finding in findings if finding.accepted and finding.status == "confirmed"]
+    if not all(map(is_intended_wait, accepted)):
         text += ", with data loss that your RPO accepts"
+    if any(map(is_intended_wait, accepted)):
+        text += "; by design, writes stop while the primary reaches no standby"
     if outages_s := [failure.outage_s for failure in assessment.tested if failure.outage_s is not None]:
         text += f"; the longest downtime was {seconds(max(outages_s))}"
     if suspected := sum(finding.status == "suspected" for finding in findings):
         text += f"; {count(suspected, 'suspected finding')} {'is' if suspected == 1 else 'are'} unconfirmed"
     return f"{text}."
+
+
+def _what_happened(finding: AssessedFinding) -> str:
+    if is_intended_wait(finding):
+        return "waited for a standby for longer than your RTO"
+    return _WHAT_HAPPENED[finding.kind]
 
 
 def _fixes(fixed: int, total: int) -> str:

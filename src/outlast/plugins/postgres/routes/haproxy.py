@@ -191,8 +191,14 @@ def refusal(spec: ClusterSpec) -> str | None:
         return None
     plain = replace(spec, tls=False)  # there are no certificates yet
     text = config_text(plain, services[0], dict.fromkeys(_SECTIONS), metrics=has_metrics())
+    return _objection(program("haproxy"), text)
+
+
+@functools.lru_cache(maxsize=32)
+def _objection(haproxy: str, text: str) -> str | None:
+    """Return why a HAProxy refuses a configuration. Every drill on a cluster asks about the same one."""
     done = subprocess.run(
-        [program("haproxy"), "-c", "-f", "/dev/stdin"],
+        [haproxy, "-c", "-f", "/dev/stdin"],
         input=text,
         capture_output=True,
         text=True,
