@@ -10,6 +10,7 @@ import asyncio
 import shlex
 import signal
 import tempfile
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
@@ -26,7 +27,7 @@ from outlast.config.document import read_text
 from outlast.config.writing import written_drill
 from outlast.errors import ConfigError, OutlastError
 from outlast.experiments.simulated.batch import BATCH_JSON, RESULT_JSON, run_batch, simulation
-from outlast.experiments.simulated.findings import scenario_drill
+from outlast.experiments.simulated.findings import HEADINGS, scenario_drill
 from outlast.experiments.simulated.search import (
     BatchExecutor,
     SearchLimits,
@@ -41,6 +42,7 @@ from outlast.systems.simulation import SimulatedRun, SimulationError
 SUSPECTED: Final = EXIT_CODES["unknown"]
 DEFAULT_S: Final = 120.0
 ERRORS_SHOWN: Final = 5
+SHOWN_PER_KIND: Final = 3
 
 
 async def search_simulation(options: SearchOptions, runs: int | None) -> int:
@@ -197,7 +199,11 @@ def _print_search(document: dict[str, Any], suspects: Sequence[Suspect]) -> None
         f"SIMULATED  {document['scenarios']:,} scenarios{of} in {document['seconds']:.0f} s "
         f"(seed {document['seed']}{ended}): {len(suspects) or 'nothing'} suspected"
     )
+    counts: Counter[str] = Counter()
     for suspect, shown in zip(suspects, document["suspects"], strict=True):
+        counts[HEADINGS[suspect.kind]] += 1
+        if counts[HEADINGS[suspect.kind]] > SHOWN_PER_KIND:
+            continue
         share = (
             f"{suspect.shown} of {suspect.tried} other seeds show it" if suspect.tried else "not shrunk fully"
         )
@@ -205,6 +211,14 @@ def _print_search(document: dict[str, Any], suspects: Sequence[Suspect]) -> None
         say(f"  seen {suspect.times:,} ×; {share}; {_figures(suspect.run)}")
         say(f"  confirm  {shown['confirm']}")
         say(f"  trace    {shown['replay']}")
+    if more := {
+        heading: count - SHOWN_PER_KIND for heading, count in counts.items() if count > SHOWN_PER_KIND
+    }:
+        kinds = ", ".join(f"{heading.lower()}: {count}" for heading, count in more.items())
+        folder = Path(document["suspects"][0]["drill_file"]).parent
+        say(
+            f"\n{sum(more.values())} more not shown ({kinds}). All drills are in {folder}; --json lists them."
+        )
     errors = document["errors"]
     if errors:
         say(f"\nThe simulation itself failed {len(errors):,} ×, so this search is incomplete:")

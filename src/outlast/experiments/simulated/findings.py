@@ -10,14 +10,8 @@ from typing import Final
 
 from outlast.checkers.definition import Limit
 from outlast.config import ClientsSpec, DrillSpec, WorkloadSpec
-from outlast.experiments.simulated.scenarios import (
-    PRIMARY,
-    RESTART_S,
-    STANDBY,
-    RandomScenario,
-    ScenarioSpace,
-    ScenarioStep,
-)
+from outlast.experiments.simulated.effects import scenario_sentence
+from outlast.experiments.simulated.scenarios import PRIMARY, RESTART_S, STANDBY, RandomScenario, ScenarioSpace
 from outlast.history.assessment import FindingKind
 from outlast.run.stated_limits import judgeable
 from outlast.systems.simulation import SimulatedRun
@@ -42,7 +36,7 @@ Window = tuple[float, float]
 
 @dataclass(frozen=True, slots=True, order=True)
 class ScenarioShape:
-    """What makes two suspects the same: the kind of finding, and each step's fault and role, in order."""
+    """The kind of finding, and each step's fault and role, in order."""
 
     kind: FindingKind
     steps: tuple[str, ...]
@@ -56,11 +50,6 @@ class ScenarioShape:
     def rank(self) -> tuple[int, int]:
         """Sorts the most severe first, and then those that take the fewest faults."""
         return list(FindingKind).index(self.kind), len(self.steps)
-
-    def contains(self, other: ScenarioShape) -> bool:
-        """Whether it is the other shape, perhaps with more steps."""
-        remaining = iter(self.steps)
-        return self.kind is other.kind and all(step in remaining for step in other.steps)
 
 
 def findings(space: ScenarioSpace, scenario: RandomScenario, run: SimulatedRun) -> tuple[FindingKind, ...]:
@@ -112,18 +101,13 @@ def suspect_drill(space: ScenarioSpace, kind: FindingKind, scenario: RandomScena
         "outage_s": drill.checks["outage_s"] if is_outage else any_time_s,
         "replicas_equal": kind is FindingKind.NO_REJOIN,
     }
+    heading = f"{HEADINGS[kind]}: "
     return replace(
         drill,
-        title=f"{HEADINGS[kind]}: {', then '.join(map(_phrase, scenario.steps))}"[:_TITLE_CHARS],
+        title=heading + scenario_sentence(space, scenario.steps, _TITLE_CHARS - len(heading)),
         description="Proposed by a simulation. The limits on other kinds of finding are lifted.",
         checks=judgeable(limits, space.workload),
     )
-
-
-def _phrase(step: ScenarioStep) -> str:
-    if step.lasts_s is None and step.on == PRIMARY:
-        return f"{step.label} to {step.params['to']}" if step.params.get("to") else step.label
-    return f"{step.label} on {step.on}" + (f" for {step.lasts_s:g} s" if step.lasts_s else "")
 
 
 def _excused_windows(space: ScenarioSpace, scenario: RandomScenario) -> list[Window]:

@@ -10,7 +10,7 @@ import math
 import random
 import tempfile
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
@@ -29,7 +29,9 @@ from outlast.experiments.simulated.batch import (
     check_simulation,
 )
 from outlast.experiments.simulated.findings import ScenarioShape, suspect_drill
+from outlast.experiments.simulated.grouping import CANDIDATES_MAX, FindingGroup, grouped
 from outlast.experiments.simulated.scenarios import ScenarioSpace
+from outlast.experiments.simulated.shrinking import SimulatedFinding
 from outlast.history.assessment import FindingKind
 from outlast.systems.simulation import SimulatedRun, SimulationError
 
@@ -40,7 +42,7 @@ EXPLORING_SHARE: Final = 0.8
 START_S: Final = 2.0
 """What is left of a budget must cover the start of a worker."""
 POLISH_RUNS: Final = (16, 120)
-"""The least and the most for one suspect. Between them, all suspects share a quarter as many runs as scenarios."""
+"""The least and the most for one shape. Between them, all shapes share a quarter as many runs as scenarios."""
 POLISH_BATCH_RUNS: Final = 500
 
 
@@ -65,9 +67,9 @@ class Suspect:
     """One way in which the simulated cluster breaks. Only a real run of its drill can confirm it.
 
     Attributes:
-        shape: Its steps, each with the role that its target has at the start.
+        shape: The steps of ``drill``, each with the role that its target has at the start.
         seed: With which the simulation of ``drill`` gives ``run``.
-        times: How many scenarios showed it.
+        times: How many scenarios showed it, with these faults or others that do the same.
         tried: With how many other seeds the drill was simulated; 0 if no time was left. ``shown`` of them showed it.
     """
 
@@ -109,13 +111,13 @@ class SimulatedSearch:
         self._executor, self._say = executor, say
         self._first_seed = random.Random(seed).getrandbits(32)  # searches with adjacent seeds share nothing
         self._explored: dict[int, BatchResult] = {}
-        self._polished: dict[ScenarioShape, ShapeTally] = {}
+        self._polished: dict[ScenarioShape, SimulatedFinding] = {}
         self._polish_errors: list[ScenarioError] = []
         self._keep_going = True
         self._seconds = 0.0
 
     async def run(self, limits: SearchLimits) -> None:
-        """Explore, then polish one scenario of each shape. Raises UnavailableError and SimulationError."""
+        """Explore, then polish a few scenarios of each suspect. Raises UnavailableError and SimulationError."""
         started_s, budget_s = time.monotonic(), math.inf if limits.seconds is None else limits.seconds
         self._keep_going = limits.keep_going
         try:
@@ -127,14 +129,13 @@ class SimulatedSearch:
     def result(self) -> SimulatedSearchResult:
         """Return what has been found."""
         batches = list(self._counted())
-        tallies = _distinct(self._polished.get(tally.shape, tally) for tally in self._tallies())
         return SimulatedSearchResult(
             scenarios=sum(batch.scenarios for batch in batches),
             seconds=self._seconds,
             version=batches[0].version if batches else "",
             warnings=tuple(dict.fromkeys(warning for batch in batches for warning in batch.warnings)),
             not_modelled=batches[0].not_modelled if batches else (),
-            suspects=tuple(self._suspect(tally, number) for number, tally in enumerate(tallies, 1)),
+            suspects=tuple(self._suspect(group, number) for number, group in enumerate(self._groups(), 1)),
             errors=(*(error for batch in batches for error in batch.errors), *sorted(self._polish_errors)),
         )
 
@@ -154,20 +155,24 @@ class SimulatedSearch:
                 is_broken = 2 * len(result.errors) > result.scenarios
                 is_over |= is_broken or (bool(result.errors) and not self._keep_going)
                 done = sum(batch.scenarios for batch in self._counted())
-                self._say(f"{done:,} scenarios simulated; suspects so far: {len(self._tallies())}")
+                self._say(f"{done:,} scenarios simulated; suspects so far: {len(self._groups())}")
                 size = min(2 * size, BATCH_SIZES[1])
 
         await together(work() for _ in range(self._executor.places))
 
     async def _polish(self, until_s: float) -> None:
-        tallies, places = self._tallies(), self._executor.places
+        groups, places = self._groups(), self._executor.places
+        # If time runs out, it should be the second choices that go without.
+        tallies = [
+            tally for n in range(CANDIDATES_MAX) for group in groups for tally in group.shapes[n : n + 1]
+        ]
         if not tallies:
             return
         scenarios = sum(batch.scenarios for batch in self._counted())
         runs = max(POLISH_RUNS[0], min(POLISH_RUNS[1], scenarios // (4 * len(tallies))))
         count = min(len(tallies), max(places, math.ceil(len(tallies) * runs / POLISH_BATCH_RUNS)))
         parts = (tallies[start::count] for start in range(count))  # each begins with its most severe
-        self._say(f"shrinking {len(tallies)} suspects")
+        self._say(f"shrinking {len(groups)} suspects")
 
         async def work() -> None:
             while _left_s(until_s) != 0 and (part := next(parts, None)):
@@ -175,8 +180,7 @@ class SimulatedSearch:
                 result = await self._run_batch(batch, until_s)
                 self._polish_errors += result.errors
                 for tally, finding in zip(part, result.polished, strict=False):
-                    shape = ScenarioShape.of(self._space, finding.kind, finding.scenario)
-                    self._polished[tally.shape] = ShapeTally(shape, finding, tally.times)
+                    self._polished[tally.shape] = finding
 
         await together(work() for _ in range(places))
 
@@ -207,10 +211,18 @@ class SimulatedSearch:
             if batch.errors and not self._keep_going:
                 return
 
-    def _tallies(self) -> list[ShapeTally]:
-        return _distinct(tally for batch in self._counted() for tally in batch.tallies)
+    def _groups(self) -> list[FindingGroup]:
+        tallies = (tally for batch in self._counted() for tally in batch.tallies)
+        return grouped(self._space, map(self._best, tallies))
 
-    def _suspect(self, tally: ShapeTally, number: int) -> Suspect:
+    def _best(self, tally: ShapeTally) -> ShapeTally:
+        """Return a tally with its polished finding, if it has one. That may have fewer steps."""
+        if (finding := self._polished.get(tally.shape)) is None:
+            return tally
+        return ShapeTally(ScenarioShape.of(self._space, finding.kind, finding.scenario), finding, tally.times)
+
+    def _suspect(self, group: FindingGroup, number: int) -> Suspect:
+        tally = group.shapes[0]
         finding = tally.first
         drill = suspect_drill(self._space, finding.kind, finding.scenario)
         return Suspect(
@@ -218,23 +230,11 @@ class SimulatedSearch:
             drill=replace(drill, name=f"suspect-{number}-{finding.kind.replace('_', '-')}"),
             shape=tally.shape.steps,
             seed=finding.seed,
-            times=tally.times,
+            times=group.times,
             run=finding.run,
             shown=finding.shown,
             tried=finding.tried,
         )
-
-
-def _distinct(tallies: Iterable[ShapeTally]) -> list[ShapeTally]:
-    """Return one tally for each shape, the most severe first. One that only adds steps to another counts as that."""
-    kept: list[ShapeTally] = []
-    for tally in sorted(tallies, key=lambda one: (one.shape.rank, -one.first.shown, one.first.seed)):
-        known = next((other for other in kept if tally.shape.contains(other.shape)), None)
-        if known is None:
-            kept.append(replace(tally))
-        else:
-            known.times += tally.times
-    return sorted(kept, key=lambda one: (one.shape.rank, -one.times, one.shape))
 
 
 def _left_s(until_s: float) -> float | None:

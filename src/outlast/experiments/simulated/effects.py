@@ -1,0 +1,110 @@
+"""What the steps of a scenario do to a cluster: as a sentence for its title, and as a class for grouping."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+from outlast.experiments.simulated.scenarios import PRIMARY, STANDBY, ScenarioSpace, ScenarioStep
+
+_ISOLATE: Final = "net_partition (isolate)"
+
+
+@dataclass(frozen=True, slots=True)
+class _StepMeaning:
+    """Steps with the same ``effect`` can stand for each other. ``clause`` has the fields on, time and to."""
+
+    effect: str
+    clause: str
+
+
+_MEANINGS: Final = {
+    label: _StepMeaning(effect, clause)
+    for effect, clauses in {
+        "node unreachable": {
+            "host_power_off": "{on} loses power{time}",
+            "host_frozen": "{on} freezes{time}",
+            _ISOLATE: "{on} is cut off from the network{time}",
+        },
+        "manager gone": {
+            "process_kill (manager)": "the HA manager on {on} is dead{time}",
+            "process_stop (manager)": "the HA manager on {on} is stopped{time}",
+            "process_pause (manager)": "the HA manager on {on} hangs{time}",
+        },
+        "server down": {
+            # No time for these two: the manager may start the server again before the heal.
+            "process_kill (server)": "the database on {on} crashes",
+            "process_stop (server)": "the database on {on} is shut down",
+            "process_pause (server)": "the database on {on} hangs{time}",
+        },
+        "replication cut": {
+            "net_partition (replication-only)": "{on} loses its replication connections{time}",
+            "net_partition (two-way, nodes)": "{on} is cut off from the other nodes{time}",
+        },
+        "DCS cut": {"net_partition (dcs-only)": "{on} is cut off from the DCS{time}"},
+        "DCS down": {"dcs_kill": "{on} is down{time}", "dcs_pause": "{on} hangs{time}"},
+        # A manager has separate code for each action, and so separate defects.
+        "restart": {"restart": "an operator restarts {on}"},
+        "switchover": {"switchover": "an operator requests a switchover{to}"},
+        "failover": {"failover": "an operator forces a failover{to}"},
+    }.items()
+    for label, clause in clauses.items()
+}
+_BROAD_EFFECTS: Final = {
+    **dict.fromkeys(("node unreachable", "isolated", "server down", "replication cut"), "no replication"),
+    **dict.fromkeys(("manager gone", "DCS cut"), "no coordination"),
+    **dict.fromkeys(("switchover", "failover"), "handover"),
+}
+_TARGETS: Final = {
+    PRIMARY: "the primary",
+    "one-standby": "a standby",
+    "sync-standby": "the synchronous standby",
+    "dcs-leader": "the DCS leader",
+    "dcs-majority": "a majority of the DCS",
+    "dcs-all": "the whole DCS",
+}
+
+
+def step_effect(space: ScenarioSpace, step: ScenarioStep, *, broad: bool) -> tuple[str, str]:
+    """Return the role that a step hits, and what it does there. An unknown fault is like no other.
+
+    ``broad`` tells only whether a node stops replicating, or stops taking part in the cluster's decisions.
+    """
+    role = space.role(step)
+    effect = _MEANINGS[step.label].effect if step.label in _MEANINGS else step.label
+    if role == PRIMARY and step.label == _ISOLATE:
+        effect = "isolated"  # unlike a dead primary, it still takes writes from its clients
+    return role if role in (PRIMARY, STANDBY) else "dcs", _BROAD_EFFECTS.get(
+        effect, effect
+    ) if broad else effect
+
+
+def scenario_sentence(space: ScenarioSpace, steps: tuple[ScenarioStep, ...], chars_max: int) -> str:
+    """Return the steps as a sentence. If that is too long, it loses the times, and then its last steps."""
+
+    def sentence(count: int, *, timed: bool) -> str:
+        clauses = [_clause(space, steps, place, timed=timed) for place in range(count)]
+        if left := len(steps) - count:
+            clauses.append(f"{left} more step follows" if left == 1 else f"{left} more steps follow")
+        text = ", then ".join(clauses)
+        return text[0].upper() + text[1:]
+
+    shorter = [sentence(count, timed=False) for count in range(len(steps), 0, -1)]
+    fitting = (text for text in (sentence(len(steps), timed=True), *shorter) if len(text) <= chars_max)
+    return next(fitting, shorter[-1][:chars_max])
+
+
+def _clause(space: ScenarioSpace, steps: tuple[ScenarioStep, ...], place: int, *, timed: bool) -> str:
+    step = steps[place]
+    roles_hold = all(space.role(earlier) == STANDBY for earlier in steps[:place])
+    if step.on in _TARGETS:
+        on = _TARGETS[step.on]
+    elif space.role(step) == PRIMARY:
+        on = _TARGETS[PRIMARY] if roles_hold else "the original primary"
+    else:
+        on = f"standby {step.on}" if roles_hold and space.role(step) == STANDBY else f"node {step.on}"
+    time = f" for {max(1, round(step.lasts_s))} s" if timed and step.lasts_s else ""
+    to = f" to {step.params['to']}" if step.params.get("to") else ""
+    if step.label in _MEANINGS:
+        return _MEANINGS[step.label].clause.format(on=on, time=time, to=to)
+    return f"{on} gets {step.label}{to}{time}"
