@@ -901,3 +901,19 @@ quorum-switchover:
     - [5.29, 5.29, "pg-node-1", "patroni", "INFO: switchover: demoting myself"]
     - [8.5, 31.8, "pg-node-2", "patroni", "WARNING: Request failed to pg-node-3: GET http://172.28.0.13:8008/patroni"]
     - [8.6, 31.9, "pg-node-2", "patroni", "INFO: following a different leader because i am not the healthiest node"]
+
+frozen-primary-wakes:
+  system: patroni
+  settings: {"sync": "off", "watchdog": "off", "route": "haproxy"}
+  kinds: {}
+  end_s: 40.0
+  finding: ["split_brain", "two writers for 0.989 s; 11 writes acknowledged on a timeline already left", {"node": "db1"}]
+  write: [32.19, "db1", 1]
+  cause: woke-as-primary
+  faults:
+    - [2.07, 32.08, "host_frozen", "db1", {}]
+  probes:
+    db1: [[0.0, "primary", 1], [2.5, "", 0], [32.2, "primary", 1], [33.2, "", 0], [38.0, "standby", 2]]
+    db2: [[0.0, "standby", 1], [28.4, "primary", 2], [40.0, "primary", 2]]
+  lines:
+    - [28.23, 28.23, "db2", "patroni", "INFO: promoted self to leader by acquiring session lock"]

@@ -159,6 +159,16 @@ rules:
     remedy: &watchdog Turn the watchdog on (watchdog=on; in patroni.yml, watchdog.mode is required).
     permanent: true
 
+  - id: woke-as-primary
+    explains: [two-writers]
+    facts: [new-primary]
+    cause: The host of {node} was frozen while {outcome}. When it woke up, it took writes until its Patroni demoted it.
+    when:
+      - {log: fault, node: subject, at: start, match: '^host_frozen'}
+    quote: [*promotion]
+    remedy: Turn on synchronous replication (sync=on), so that a replaced primary cannot confirm a commit.
+    permanent: true
+
   - id: manager-down-without-watchdog
     explains: [outage]
     facts: [slow-route]
