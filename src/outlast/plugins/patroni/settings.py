@@ -17,6 +17,7 @@ from outlast.plugins.patroni.rest import REST_PORT as REST_PORT
 from outlast.plugins.patroni.section import PATRONI
 from outlast.plugins.patroni.sites import site_of, sites
 from outlast.plugins.patroni.timing_rule import effective_timing
+from outlast.plugins.patroni.umask import kept_umask
 from outlast.plugins.postgres.builds.install import PostgresInstall
 from outlast.plugins.postgres.section import POSTGRESQL
 from outlast.plugins.postgres.servers.seed import SUPERUSER
@@ -140,7 +141,8 @@ def refused_settings(spec: ClusterSpec) -> str:
     """
     if not PATRONI.of(spec):
         return ""
-    from patroni.validator import schema  # 0.15 s, for those who set something
+    with kept_umask():  # 0.15 s, for those who set something
+        from patroni.validator import schema
 
     dynamic = {key: value for key, value in PATRONI.of(spec).items() if key in DYNAMIC_KEYS}
     own = {key: value for key, value in PATRONI.of(spec).items() if key not in DYNAMIC_KEYS}
@@ -299,7 +301,8 @@ def file_parameters(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
     given = section.get("parameters") if isinstance(section, Mapping) else None
     if not isinstance(given, Mapping):
         return _standby_slots(spec, node)
-    from patroni.postgresql.config import ConfigHandler  # here: most commands need nothing of Patroni's code
+    with kept_umask():  # here: most commands need nothing of Patroni's code
+        from patroni.postgresql.config import ConfigHandler
 
     own = {name: text(value) for name, value in given.items() if name not in ConfigHandler.CMDLINE_OPTIONS}
     return _standby_slots(spec, node) | own

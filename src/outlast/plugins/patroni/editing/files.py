@@ -15,6 +15,7 @@ from outlast.config.document import dotted
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import Source
 from outlast.plugins.patroni.settings import DYNAMIC_KEYS
+from outlast.plugins.patroni.umask import kept_umask
 from outlast.plugins.postgres.editing.editor import (
     PARAMETERS,
     ConfigEditor,
@@ -108,7 +109,8 @@ def _device(change: SettingsChange) -> list[str]:
 
 def _overridden(document: object, settings: Mapping[Path, JsonValue]) -> dict[Path, JsonValue]:
     """Return the dynamic settings that a node's own file overrides."""
-    from patroni.postgresql.config import ConfigHandler  # here: only a remedy needs it
+    with kept_umask():  # here: only a remedy needs it
+        from patroni.postgresql.config import ConfigHandler
 
     return {
         path: value

@@ -14,6 +14,7 @@ from pydantic import JsonValue
 
 from outlast.config.formats.base import Path
 from outlast.config.importers.base import At, shown
+from outlast.plugins.patroni.umask import kept_umask
 from outlast.plugins.postgres.importers.draft import Draft
 from outlast.plugins.postgres.importers.evidence import Fact, Precedence
 from outlast.plugins.postgres.importers.postgres import take_hba, take_parameters
@@ -99,7 +100,8 @@ def _is_dcs_only(name: str) -> bool:
 
 def _dcs_only_rule(name: str) -> _Rule | None:
     """Return Patroni's default, its validator and the first version, for a parameter that only the DCS may set."""
-    from patroni.postgresql.config import ConfigHandler  # here: recognising a file's format does not need it
+    with kept_umask():  # here: recognising a file's format does not need it
+        from patroni.postgresql.config import ConfigHandler
 
     rule: _Rule | None = ConfigHandler.CMDLINE_OPTIONS.get(name)
     return rule

@@ -1,0 +1,27 @@
+"""Using Patroni's code does not make the files that Outlast writes afterwards private."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+PATRONI_YML = Path(__file__).parents[3] / "examples/imports/compose/patroni.yml"
+SCRIPT = """
+import asyncio, os, sys
+from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
+from outlast.plugins.postgres.assessed import read_subject
+
+os.umask(0o022)
+subject = asyncio.run(read_subject([sys.argv[1]], settings=["patroni.failsafe_mode=true"]))
+Assessor(AssessmentRequest(spec=subject.spec, seed=1, replay=""), print)
+print("patroni.file_perm" in sys.modules, oct(os.umask(0)))
+"""
+
+
+@pytest.mark.parametrize("source", [str(PATRONI_YML), "patroni"], ids=["file", "preset"])
+def test_reading_a_cluster_keeps_the_umask(source: str) -> None:
+    done = subprocess.run([sys.executable, "-c", SCRIPT, source], capture_output=True, text=True, check=False)
+    assert done.stdout == "True 0o22\n", done.stderr
