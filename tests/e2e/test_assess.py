@@ -17,7 +17,7 @@ from skips import needs
 from waiting import until
 
 import outlast as api
-from outlast.hosts.state import labs_folder
+from outlast.hosts.state import labs_folder, runs_folder
 from outlast.pace import scaled
 
 pytestmark = pytest.mark.lab
@@ -38,6 +38,19 @@ postgresql: {listen: "0.0.0.0:5432", data_dir: /var/lib/postgresql/data}
 
 def confirmed(result: dict[str, Any], kind: str) -> list[dict[str, Any]]:
     return [one for one in result["findings"] if (one["kind"], one["status"]) == (kind, "confirmed")]
+
+
+@pytest.mark.parametrize(
+    ("option", "message"),
+    [("--set=version=14", "outlast install postgresql 14"), ("--bin=patroni=missing", "bin.patroni")],
+)
+def test_a_missing_program_is_refused_before_anything_is_stored(
+    option: str, message: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("OUTLAST_CACHE", str(tmp_path / "cache"))
+    done = outlast("assess", "patroni", option, "--no-fetch")
+    assert done.code == 64 and message in done.err, done.err
+    assert not [*runs_folder().glob("*")]
 
 
 def test_ctrl_c_reports_the_loss_found_so_far_and_leaves_no_lab(tmp_path: Path) -> None:

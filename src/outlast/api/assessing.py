@@ -12,7 +12,7 @@ from pathlib import Path
 from outlast.api.loop_thread import LoopThread
 from outlast.clock import now_ns
 from outlast.errors import ConfigError
-from outlast.experiments.assess.assessor import AssessmentRequest, Assessor
+from outlast.experiments.assess.assessor import AssessmentRequest, Assessor, with_programs
 from outlast.experiments.assess.objectives import read_objectives
 from outlast.experiments.campaigns.executor import LocalExecutor
 from outlast.experiments.simulated.search import BatchExecutor
@@ -77,7 +77,8 @@ def assess(
             changes=subject.changes,
             started_ns=started_ns,
         )
-        assessor = Assessor(request, logging.getLogger("outlast.assess").info)
+        progress = logging.getLogger("outlast.assess").info
+        assessor = Assessor(await with_programs(request, progress), progress)
         store = new_run_folder("assess")
         return await assessor.run(
             store, LocalExecutor(None, store / "runs"), BatchExecutor(None, store / "runs")

@@ -11,6 +11,7 @@ import contextlib
 import secrets
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass
+from pathlib import Path
 
 from outlast import pace
 from outlast.clock import now_ns, seconds_between
@@ -71,6 +72,18 @@ def check_spec(spec: ClusterSpec) -> None:
     _runtime_for(spec)
     if illegal := spec_refusal(spec):
         raise UnsuitableError(illegal, key="cluster")
+
+
+async def provide_programs(spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
+    """Fetch what the cluster needs, if allowed, and return the cluster to bring up in folder.
+
+    Raises UnavailableError if a program is still missing.
+    """
+    kind = system(spec.system)
+    spec = await kind.prepare(spec, folder, progress)
+    if (reason := kind.unavailable_reason(spec)) is not None:
+        raise UnavailableError(f"{spec.system} cannot run here: {reason}", hint="outlast doctor says more")
+    return spec
 
 
 def _runtime_for(spec: ClusterSpec) -> runtimes.Runtime:
@@ -175,10 +188,7 @@ async def bring_up(
     folder = lab_folder(name)
     if (error := missing_extra(spec)) is not None:
         raise error
-    spec = await kind.prepare(spec, folder, progress)
-    reason = kind.unavailable_reason(spec)
-    if reason is not None:
-        raise UnavailableError(f"{spec.system} cannot run here: {reason}", hint="outlast doctor says more")
+    spec = await provide_programs(spec, folder, progress)
     await sweep()
     if folder.exists():
         raise _taken(name)

@@ -29,7 +29,7 @@ from outlast.cli.results.assessments import show_assessment
 from outlast.clock import now_ns
 from outlast.config.importers.registry import IMPORTERS
 from outlast.errors import ConfigError
-from outlast.experiments.assess.assessor import BUDGET_S, AssessmentRequest, Assessor
+from outlast.experiments.assess.assessor import BUDGET_S, AssessmentRequest, Assessor, with_programs
 from outlast.experiments.assess.objectives import read_objectives
 from outlast.experiments.simulated.search import BatchExecutor
 from outlast.hosts.state import new_run_folder
@@ -128,7 +128,9 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         changes=subject.changes,
         started_ns=started_ns,
     )
-    assessor = Assessor(request, lambda message: ERR.print(literal_text(f"assess: {message}")))
+    if options.executor == LOCAL:
+        request = await with_programs(request, _progress)
+    assessor = Assessor(request, _progress)
     for warning in subject.warnings:
         warn(warning)  # now, while stopping to correct the input still saves ten minutes
     async with executors(options.executor, options.jobs) as executor_for:
@@ -140,6 +142,10 @@ async def assess(sources: tuple[str, ...], options: AssessOptions) -> int:
         assessment, html_file=options.html_file, junit_file=options.junit_file, as_json=options.as_json
     )
     return INTERRUPTED if assessment.ended == "interrupted" else code
+
+
+def _progress(message: str) -> None:
+    ERR.print(literal_text(f"assess: {message}"))
 
 
 def _check_outputs(sources: tuple[str, ...], options: AssessOptions) -> None:

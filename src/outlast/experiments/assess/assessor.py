@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import Final
 
 from outlast.clock import now_ns, seconds_between, timestamp
-from outlast.clusters.lifecycle import check_spec
+from outlast.clusters.lifecycle import check_spec, provide_programs
+from outlast.clusters.lookup import lab_folder
 from outlast.config import ClusterSpec, load_cluster
 from outlast.config.writing import written, written_drill
 from outlast.errors import ConfigError, UnavailableError
@@ -38,6 +39,7 @@ from outlast.history.assessment import (
 from outlast.history.assessment_store import in_use, save_assessment
 from outlast.history.store import is_stored
 from outlast.systems.assessment import FailureMode
+from outlast.systems.builds import build_folders
 from outlast.systems.registry import system
 
 BUDGET_S: Final = 600.0
@@ -69,6 +71,21 @@ class AssessmentRequest:
     warnings: tuple[str, ...] = ()
     changes: Callable[[Mapping[str, object]], tuple[ConfigChange, ...]] = lambda _settings: ()
     started_ns: int = field(default_factory=now_ns)
+
+
+async def with_programs(request: AssessmentRequest, progress: Callable[[str], None]) -> AssessmentRequest:
+    """Make sure that this machine has the cluster's programs, and return the request to run here.
+
+    A download, and the wait for the user's consent to it, do not count towards the budget.
+
+    Raises:
+        UnavailableError: A program is missing and may not be fetched.
+    """
+    before_ns = now_ns()
+    check_spec(spec := _on_free_ports(request.spec))
+    build_folders(spec)  # raises for a --bin that does not exist
+    await provide_programs(spec, lab_folder("assess"), progress)
+    return replace(request, started_ns=request.started_ns + now_ns() - before_ns)
 
 
 class Assessor:
