@@ -35,4 +35,63 @@ WEAKNESSES: Final = (
         ),
         lambda spec: spec.sync == "quorum",
     ),
+    Weakness(
+        "quorum-stale-standby",
+        Expected(("lost_writes",), "the quorum shrinks to a standby that has not caught up", must=True),
+        lambda spec: spec.sync == "quorum",
+    ),
+    Weakness(
+        "quorum-second-failover",
+        Expected(
+            ("lost_writes", "split_brain", "replicas_equal", "recovery"),
+            "a new primary commits before the synchronous state in etcd names it",
+        ),
+        lambda spec: spec.sync == "quorum",
+    ),
+    Weakness(
+        "stale-primary-returns",
+        Expected(("lost_writes", "split_brain"), "a former primary that still runs takes a free leader key"),
+        lambda spec: not spec.watchdog,
+    ),
+    Weakness(
+        "primary-wakes-without-etcd",
+        Expected(
+            ("split_brain", "lost_writes"),
+            "a former primary takes writes until its Patroni gives up on etcd",
+            must=True,
+        ),
+        lambda spec: not spec.watchdog,
+    ),
+    Weakness(
+        "failover-to-stale-standby",
+        Expected(("lost_writes",), "a manual failover may promote a standby that lacks commits"),
+    ),
+    Weakness(
+        "duplicate-timeline",
+        Expected(
+            ("replicas_equal", "recovery", "split_brain"),
+            "two promotions take the same timeline number, so Patroni does not rewind",
+        ),
+    ),
+    Weakness(
+        "sync-standby-stalls",
+        Expected(("outage",), "a synchronous standby is replaced only after wal_sender_timeout"),
+        lambda spec: spec.sync != "off",
+    ),
+    Weakness(
+        "restart-waits-for-standby",
+        Expected(("outage",), "the primary's shutdown waits for a standby that it cannot reach"),
+    ),
+    Weakness(
+        "primary-hangs-in-shutdown",
+        Expected(
+            ("outage", "fault_effects", "leader_changes"),
+            "Patroni keeps the leader key while a restart hangs",
+        ),
+    ),
+    Weakness(
+        "no-sync-standby-left",
+        Expected(("outage",), "without a synchronous standby no other node may be promoted"),
+        lambda spec: spec.sync != "off",
+    ),
 )

@@ -1,0 +1,14 @@
+# Goal: quorum commit loses no acknowledged write when the standbys fail one after the other, and then the primary.
+# Method: replication to one standby is cut. It stays in pg_stat_replication until wal_sender_timeout, while the other
+# standby confirms the commits. When that one is stopped, Patroni shrinks the quorum to the stale standby without waiting
+# for it to catch up. The primary then loses power, and the stale standby is promoted without any other vote.
+# With sync=quorum this drill fails, even with a watchdog. With --set sync=on it passes.
+title: Quorum commit, one standby falls behind, the other is stopped, then the primary loses power
+cluster: {sync: quorum, profile: fast, watchdog: on}
+workload: {append: {clients: 2, rate: 20/s}}
+timeline:
+  - {at: 2s, fault: net_partition, on: pg-node-2, heal: 14s, params: {kind: replication-only}}
+  - {at: 7s, fault: process_stop, on: pg-node-3, heal: 33s, params: {process: manager}}
+  - {at: 14s, fault: host_power_off, on: primary, heal: 26s}
+duration: 44s
+checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, outage_s: 60}
