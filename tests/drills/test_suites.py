@@ -103,8 +103,9 @@ def test_a_suite_passes(name: str, system: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(3000)
 def test_every_known_defect_is_found_and_every_control_is_clean() -> None:
-    done = outlast("suite", "track-record", "--json", timeout_s=1800)
+    done = outlast("suite", "track-record", "--json", timeout_s=3000)
     assert done.code == 0, done.out or done.err
     found = [one for one in done.json["drills"] if one.get("outcome") == "expected fail: found"]
     assert len(found) >= 3

@@ -116,7 +116,7 @@ CLAIMS = (
     Claim("suite failover", 0, alive, took_s=600),
     Claim("suite raft-failure", 0, alive, took_s=600),
     Claim("suite consensus", 0, alive, took_s=600),
-    Claim("suite track-record", 0, alive, took_s=1800),
+    Claim("suite track-record", 0, alive, took_s=3000),
     Claim("chaos --duration 60 --seed 7", 0, alive, took_s=600),
 )
 

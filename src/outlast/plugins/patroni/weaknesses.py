@@ -51,7 +51,6 @@ WEAKNESSES: Final = (
     Weakness(
         "stale-primary-returns",
         Expected(("lost_writes", "split_brain"), "a former primary that still runs takes a free leader key"),
-        lambda spec: not spec.watchdog,
     ),
     Weakness(
         "primary-wakes-without-etcd",

@@ -47,11 +47,6 @@ cases:
     drill: quorum-stale-standby
     system: patroni
     settings: [sync=on]
-  - name: stale-primary-returns-control
-    title: "A watchdog resets a frozen primary when it wakes up, so it does not lead again"
-    drill: stale-primary-returns
-    system: patroni
-    settings: [watchdog=on]
   - name: patroni-no-lag-allowed
     title: "Patroni with maximum_lag_on_failover 0: nobody leads after a primary whose last WAL nobody confirmed"
     drill: unconfirmed-wal

@@ -2,7 +2,7 @@
 # Method: the primary's host is frozen until a standby is promoted, whose Patroni is stopped soon afterwards. The old
 # primary wakes up and finds no leader key. Patroni lets a running primary take the key unless the history in etcd shows a
 # later timeline, which the new primary had not written yet. The new primary is rewound and loses its commits.
-# Without a watchdog this drill fails. With --set watchdog=on it passes.
+# This drill fails, even with a watchdog, which is frozen together with its host.
 title: The primary is frozen, its successor is stopped soon after the promotion, then the old primary wakes up
 cluster: {sync: on, profile: fast}
 workload: {append: {clients: {follow: 2, pinned: on}, rate: 50/s}}
