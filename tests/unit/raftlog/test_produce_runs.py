@@ -176,6 +176,7 @@ def test_proposals_wait_for_as_many_as_were_under_way_but_not_for_ever(
                 await asyncio.gather(*map(write, after_turns))
                 return loop.writes - before
 
+            await syncs_of(0)  # the node's own proposals at its start may have counted as several producers
             with monkeypatch.context() as patch:
                 patch.setattr(ready_loop, "COMMIT_DELAY_S", 3_600)
                 assert [await syncs_of(0) for _ in range(3)] == [1, 1, 1], "a lone producer never waits"
