@@ -175,7 +175,11 @@ class PatroniFailures(FailureCatalog):
         return max(kept, _megabytes(self.mode.parameters.get("max_slot_wal_keep_size", "-1")))
 
     def untested(self) -> Iterator[UntestedItem]:
-        """Add the promotion of a standby cluster."""
+        """Add a known loss that the simulation misses, and the promotion of a standby cluster."""
+        yield UntestedItem(
+            "A frozen primary that wakes up just after its successor has stopped",
+            "this can lose writes even in strict mode with a watchdog: outlast drill stale-primary-returns",
+        )
         if self.spec.standby_cluster:
             yield UntestedItem(
                 "The loss of the primary's site",

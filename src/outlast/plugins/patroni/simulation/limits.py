@@ -32,6 +32,7 @@ NOT_MODELLED: Final = (
     "etcd's storage and quota; Raft is reduced to its majority and its election timeout",
     "load: recovery, rewind and checkpoints take the time of a small, idle database",
     "clocks that differ between hosts",
+    "a watchdog that stands still while its host is frozen: the simulated one resets the host when it wakes up",
 )
 
 _FAULTS: Final = (
