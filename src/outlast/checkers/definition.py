@@ -52,6 +52,7 @@ class LimitDefinition:
         includes_detection: Whether the figure includes the time to detect a dead node, which fast-forward skips.
         needs_servers: True if only database servers can be measured, False if only members of a consensus group.
         rank: Its place in listings, lowest first.
+        zero_means_none: Whether a minimum of 0 forbids the event, instead of allowing any number.
     """
 
     name: str
@@ -66,10 +67,28 @@ class LimitDefinition:
     includes_detection: bool = False
     needs_servers: bool | None = None
     rank: int = 1000
+    zero_means_none: bool = False
 
     def __post_init__(self) -> None:
         if self.at_least and self.adds_up:
             raise ValueError(f"{self.name}: only a maximum can add up over workloads")
+
+    @property
+    def direction(self) -> str | None:
+        """``"at least"`` for a minimum, ``"at most"`` for a maximum, and None for a check that is on or off."""
+        if self.kind is LimitKind.FACT:
+            return None
+        return "at least" if self.at_least else "at most"
+
+    def describe(self, limit: Limit) -> str:
+        """Return a limit with its direction and unit: ``at most 30 s``, ``at least 99.9%``, ``required``."""
+        if self.kind is LimitKind.FACT:
+            return "required" if limit else "not checked"
+        if self.zero_means_none and limit == 0:
+            return "none"
+        if self.kind is LimitKind.SHARE:
+            return f"{self.direction} {limit * 100:.10g}%"
+        return f"{self.direction} {limit:,.10g}{' s' if self.kind is LimitKind.SECONDS else ''}"
 
 
 class Per(Enum):

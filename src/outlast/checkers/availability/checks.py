@@ -237,7 +237,12 @@ CHECKS: Final = (
         lambda terms: promotions.LeaderChanges(terms.count("leader_changes"), terms.model_outage_s),
         Per.DRILL,
         LimitDefinition(
-            "leader_changes", _COUNT, "changes of leader, at least; 0 for none at all", at_least=True, rank=8
+            "leader_changes",
+            _COUNT,
+            "changes of leader, at least; 0 for none at all",
+            at_least=True,
+            zero_means_none=True,
+            rank=8,
         ),
         slowed=Slowed.EVENTS,
         symptom="failover",
