@@ -1,0 +1,22 @@
+"""Counts, durations and lists, written for people."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+
+def plural(count: float, noun: str, nouns: str = "") -> str:
+    """Return ``1 write`` or ``2,410 writes``. Pass nouns for an irregular plural, or where a verb must agree."""
+    return f"{count:,} {noun if count == 1 else nouns or noun + 's'}"
+
+
+def rounded_seconds(seconds: float) -> str:
+    """Return ``22.1 s``, or milliseconds for a time that would otherwise be rounded to zero."""
+    if 0 < seconds < 0.095:
+        return f"{max(1, round(seconds * 1000))} ms"
+    return f"{seconds:,.1f} s"
+
+
+def joined(items: Sequence[str]) -> str:
+    """Return ``a``, ``a and b`` or ``a, b and c``."""
+    return " and ".join(filter(None, [", ".join(items[:-1]), *items[-1:]]))

@@ -1,0 +1,319 @@
+"""A run's result in plain statements. The terminal and the HTML page both print these, so they cannot disagree."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import PurePath
+from typing import Final
+
+from outlast.checkers.base import Verdict, worst
+from outlast.checkers.causes.cause import QuotedLine
+from outlast.history.history import JSON
+from outlast.history.wording import joined, plural, rounded_seconds
+from outlast.report.findings import CheckResult
+from outlast.report.run_report import RunReport
+
+NOT_MEASURED: Final = "not measured"
+_LOSS_CHECKS: Final = ("lost_writes", "restorable")
+_WORST_CHECKS_FIRST: Final = (*_LOSS_CHECKS, "split_brain")
+_OUTAGE_PHASES: Final = {"detect_s": "detection", "promote_s": "promotion", "route_s": "reconnection"}
+
+
+@dataclass(frozen=True, slots=True)
+class Statement:
+    """One of the three main figures.
+
+    Attributes:
+        label: For example ``Data loss (RPO)``.
+        value: For example ``2,410 writes``, ``none`` or ``not measured``.
+        detail: What explains the value, or "".
+        limit: For example ``at most 30 s``; "" if the value was not checked against a limit.
+        verdict: That of its check; None if the value was not checked.
+    """
+
+    label: str
+    value: str
+    detail: str = ""
+    limit: str = ""
+    verdict: Verdict | None = None
+
+    @property
+    def is_measured(self) -> bool:
+        """Whether the run has a figure for it."""
+        return self.value != NOT_MEASURED
+
+    @property
+    def text(self) -> str:
+        """The value, its limit and its detail on one line."""
+        limit = f" (limit: {self.limit})" if self.limit else ""
+        return f"{self.value}{limit}" + (f"; {self.detail}" if self.detail else "")
+
+
+@dataclass(frozen=True, slots=True)
+class Suggestion:
+    """A change that may prevent a failure. No run has verified it.
+
+    Attributes:
+        advice: What to change, as an instruction.
+        cost: What the change costs, or "" if that is not known.
+        command: Repeats the run with the change, or "" if the advice is not a setting of the cluster.
+    """
+
+    advice: str
+    cost: str = ""
+    command: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Explanation:
+    """Why some checks did not pass, and what to do about it.
+
+    Attributes:
+        checks: The names of the checks that have this cause.
+        cause: Complete sentences. If the cause was not identified, they say so and say where to look.
+        lines: The log lines that prove the cause or, if it was not identified, the first warnings and errors.
+        suggestions: The most promising first.
+    """
+
+    checks: tuple[str, ...]
+    cause: str
+    is_identified: bool
+    lines: tuple[QuotedLine, ...] = ()
+    suggestions: tuple[Suggestion, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class RunSummary:
+    """What a reader needs first.
+
+    Attributes:
+        headline: The result in one sentence.
+        other_problems: The checks that did not pass and that neither the headline nor a statement covers.
+        explanations: One for each distinct cause, that of the headline first. Empty if every check passed.
+    """
+
+    verdict: Verdict
+    headline: str
+    data_loss: Statement
+    downtime: Statement
+    split_brain: Statement
+    other_problems: tuple[CheckResult, ...] = ()
+    explanations: tuple[Explanation, ...] = ()
+
+    @property
+    def statements(self) -> tuple[Statement, Statement, Statement]:
+        """Data loss, downtime and split brain."""
+        return self.data_loss, self.downtime, self.split_brain
+
+
+def summarize(run: RunReport) -> RunSummary:
+    """Return the summary of a run."""
+    # In a suite, a check of the expectation may replace the run's own checks. The figures are still the run's.
+    own = run.expectation.run[1] if run.expectation and run.expectation.run else run.checks
+    by_name = {check.name: check for check in own}
+    loss = by_name.get("lost_writes") or by_name.get("restorable")
+    outage, split = by_name.get("outage"), by_name.get("split_brain")
+    problems = _problems(run.checks)
+    stated = [check for check in (loss, outage, split) if check is not None]
+    return RunSummary(
+        run.verdict,
+        _headline(run, problems, _problems(own)),
+        _data_loss(run, loss),
+        _downtime(run, outage),
+        _split_brain(run, split),
+        tuple(check for check in problems[1:] if check not in stated),
+        _explanations(run, problems),
+    )
+
+
+def _problems(checks: Sequence[CheckResult]) -> list[CheckResult]:
+    """Return the checks that did not pass, the one that decides the verdict first."""
+    problems = [check for check in checks if check.verdict is not Verdict.PASS]
+    deciding = worst(check.verdict for check in problems)
+    ranks = {name: rank for rank, name in enumerate(_WORST_CHECKS_FIRST)} if deciding is Verdict.FAIL else {}
+    return sorted(problems, key=lambda one: (one.verdict is not deciding, ranks.get(one.name, len(ranks))))
+
+
+def _headline(run: RunReport, problems: Sequence[CheckResult], own: Sequence[CheckResult]) -> str:
+    if run.verdict is Verdict.PASS:
+        failed = [check for check in own if check.verdict is Verdict.FAIL]
+        return f"The expected failure occurred. {_failure(failed[0])}" if failed else _success(run)
+    first = next((check for check in problems if check.verdict is run.verdict), None)
+    if run.verdict is Verdict.FAIL:
+        return _failure(first) if first else "The run failed."
+    result = "The run is invalid" if run.verdict is Verdict.INVALID else "The result is unknown"
+    return _sentence(f"{result}: {first.summary}" if first else result)
+
+
+def _success(run: RunReport) -> str:
+    figures = []
+    if run.acked_lost is not None:
+        lost = plural(run.acked_lost, "committed write")
+        figures.append(f"{lost} lost (within the limit)" if run.acked_lost else "no data loss")
+    if run.two_writers_s:
+        figures.append(f"{rounded_seconds(run.two_writers_s)} of split brain (within the limit)")
+    if run.outage_s is not None and run.faults and not run.fast_forward:
+        several = "at most " if len(run.faults) > 1 else ""
+        at_a_time = " at a time" if several else ""
+        figures.append(f"{several}{rounded_seconds(run.outage_s)} of downtime{at_a_time}")
+    primaries = _primaries(run)
+    what = f"{primaries[1]} took over from {primaries[0]}" if len(primaries) == 2 else "All checks passed"
+    return f"{what}, with {joined(figures)}." if figures else f"{what}."
+
+
+def _primaries(run: RunReport) -> list[JSON]:
+    """Return the nodes that reported being the primary or leader, in the order in which they first did."""
+    promoted = (seen for seen in run.transitions if (seen["source"], seen["role"]) == ("node", "primary"))
+    return list(dict.fromkeys(seen["node"] for seen in promoted))
+
+
+def _failure(check: CheckResult) -> str:
+    """Return the headline for a failed check."""
+    value, limit = _number(check.value), _number(check.limit)
+    if check.name in _LOSS_CHECKS and value and value > (limit or 0):
+        missing = plural(value, "committed write is", "committed writes are")
+        where = " from the restored backup" if check.name == "restorable" else ""
+        return f"Data loss: {missing} missing{where}" + (f" (limit: {limit:,})." if limit else ".")
+    if check.name == "split_brain":
+        lasted = f" for {rounded_seconds(value)}" if value else ""
+        return f"Split brain: two nodes accepted writes{lasted}."
+    if check.name == "outage" and value is not None and limit is not None:
+        if _details(check).get("ended") is False:
+            return f"The cluster did not recover: it was still unavailable after {rounded_seconds(value)}."
+        return f"Downtime was {_beside(value, limit)}, over the limit of {_limit_seconds(limit)}."
+    return _sentence(f"The {check.name} check failed: {check.summary}")
+
+
+def _data_loss(run: RunReport, check: CheckResult | None) -> Statement:
+    label = "Data loss (RPO)"
+    if check is None or (lost := _number(check.value)) is None:
+        return _unmeasured(label, check)
+    limit = _number(check.limit)
+    is_explained_by_count = (check.verdict is Verdict.FAIL) == (lost > (limit or 0))
+    details = _details(check)
+    first_s, last_s = _number(details.get("lost_from_s")), _number(details.get("lost_until_s"))
+    if check.name == "restorable" or not is_explained_by_count or check.verdict not in _DECIDED:
+        detail = check.summary
+    elif not lost:
+        detail = f"{plural(run.acked_writes, 'write')} committed"
+    elif first_s is None or last_s is None:
+        detail = f"out of {run.acked_writes:,} committed"
+    else:
+        detail = f"committed {_period(first_s, last_s)}, out of {run.acked_writes:,} in total"
+    if (local := check.anomalies.get("local_lost")) and detail != check.summary:
+        detail += f"; {plural(local, 'write')} lost after a warning that the commit was only local"
+    value = plural(lost, "write") if lost else "none" if check.verdict in _DECIDED else "none found"
+    stated = f"at most {plural(limit, 'write')}" if limit else ""
+    return Statement(label, value, detail, stated, check.verdict)
+
+
+def _downtime(run: RunReport, check: CheckResult | None) -> Statement:
+    label = "Downtime (RTO)"
+    if check is None or (outage_s := _number(check.value)) is None:
+        return _unmeasured(label, check)
+    limit = _number(check.limit)
+    value = _beside(outage_s, limit)
+    phases = run.outage.to_document()
+    parts = [
+        f"{name} {seconds:.1f} s"
+        for key, name in _OUTAGE_PHASES.items()
+        if (seconds := _number(phases[key])) is not None
+    ]
+    if _details(check).get("ended") is False:
+        value, detail = f"at least {value}", "still unavailable when the workload ended"
+    elif run.fast_forward:
+        detail = "not checked, because fast-forward skipped failure detection"
+    elif check.verdict not in _DECIDED:
+        detail = check.summary
+    else:
+        detail = ", ".join(parts) or ("the longest outage" if len(run.faults) > 1 else "")
+    stated = "" if limit is None else f"at most {_limit_seconds(limit)}"
+    return Statement(label, value, detail, stated, check.verdict if check.judged else None)
+
+
+def _split_brain(run: RunReport, check: CheckResult | None) -> Statement:
+    label = "Split brain"
+    if check is None or (lasted_s := _number(check.value)) is None:
+        return _unmeasured(label, check)
+    limit = _number(check.limit)
+    stated = f"at most {_limit_seconds(limit)}" if limit else ""
+    if lasted_s or check.anomalies or check.verdict is Verdict.FAIL:
+        both = next((period for period in run.two_primaries if len(period.committed or ()) == 2), None)
+        detail = f"{joined(both.nodes) if both else 'two nodes'} accepted writes at the same time"
+        return Statement(
+            label, _beside(lasted_s, limit) if lasted_s else "yes", detail, stated, check.verdict
+        )
+    if check.verdict is not Verdict.PASS:
+        return Statement(label, "none found", check.summary, stated, check.verdict)
+    detail = "two nodes were primary at once, but they did not both commit" if run.two_primaries else ""
+    return Statement(label, "none", detail, stated, check.verdict)
+
+
+_DECIDED: Final = (Verdict.PASS, Verdict.FAIL)
+
+
+def _unmeasured(label: str, check: CheckResult | None) -> Statement:
+    if check is None:
+        return Statement(label, NOT_MEASURED, "this run has no check for it")
+    verdict = None if check.verdict is Verdict.PASS else check.verdict
+    return Statement(label, NOT_MEASURED, check.summary, verdict=verdict)
+
+
+def _explanations(run: RunReport, problems: Sequence[CheckResult]) -> tuple[Explanation, ...]:
+    """Return one explanation for each distinct cause, and at most one for all checks without an identified cause."""
+    groups: dict[str | None, list[CheckResult]] = {}
+    for check in problems:
+        # A check that is unknown or invalid gives the reason in its own summary.
+        if (check.cause and check.cause.rule) or check.verdict is Verdict.FAIL:
+            groups.setdefault(check.cause.rule if check.cause else None, []).append(check)
+    return tuple(_explanation(run, checks) for checks in groups.values())
+
+
+def _explanation(run: RunReport, checks: Sequence[CheckResult]) -> Explanation:
+    names, cause = tuple(check.name for check in checks), checks[0].cause
+    if cause is None or cause.rule is None:
+        lines = next((check.cause.lines for check in checks if check.cause and check.cause.lines), ())
+        return Explanation(names, _where_to_look(run, checks[0]), False, lines)
+    suggestions = (Suggestion(cause.remedy),) if cause.remedy else ()
+    return Explanation(names, cause.sentence, True, cause.lines, suggestions)
+
+
+def _where_to_look(run: RunReport, check: CheckResult) -> str:
+    details = _details(check)
+    moments = (_number(details.get(key)) for key in ("lost_from_s", "from_s", "at_s"))
+    at_s = next((moment for moment in moments if moment is not None), None)
+    when = "" if at_s is None else f", starting about {max(at_s, 0):.0f} s into the workload"
+    name = shlex.quote(PurePath(run.store).name)
+    if check.cause is None:
+        return f"This run has no recorded cause. Run `outlast check {name}` to look for one."
+    return f"The cause of the {check.name} failure was not identified. Read the logs in {run.store}{when}."
+
+
+def _beside(seconds: float, limit: float | None) -> str:
+    """Return a time rounded for people, but never so far that it appears on the wrong side of its limit."""
+    if limit is not None and seconds >= 0.095 and (round(seconds, 1) > limit) != (seconds > limit):
+        return f"{seconds:,.3f} s"
+    return rounded_seconds(seconds)
+
+
+def _limit_seconds(limit: float) -> str:
+    return f"{round(limit, 3):,g} s"
+
+
+def _period(first_s: float, last_s: float) -> str:
+    first, last = f"{first_s:.1f} s", f"{last_s:.1f} s"
+    return f"at {first}" if first == last else f"between {first} and {last}"
+
+
+def _details(check: CheckResult) -> Mapping[str, JSON]:
+    return check.evidence[0].details if check.evidence else {}
+
+
+def _number(value: JSON) -> float | None:
+    return value if isinstance(value, int | float) and not isinstance(value, bool) else None
+
+
+def _sentence(text: str) -> str:
+    return text if text.endswith(".") else f"{text}."
