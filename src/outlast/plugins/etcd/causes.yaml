@@ -1,4 +1,4 @@
-# Causes that etcd's log shows. The format is in checkers/causes/rules.py.
+# Rules that identify the cause of a failure from etcd's log. The format is in checkers/causes/rules.py.
 rules:
   - id: disk-full
     explains: [outage, no-failover, node-behind]
@@ -9,7 +9,7 @@ rules:
 
   - id: quota-exceeded
     explains: [outage]
-    cause: The database reached its quota, so etcd refused writes.
+    cause: The etcd database reached its storage quota, so etcd rejected writes.
     when:
       - {log: client, at: second-half, match: 'database space exceeded'}
     remedy: Compact and defragment the database, or raise quota-backend-bytes; then disarm the alarm.
@@ -17,17 +17,17 @@ rules:
 
   - id: acknowledged-before-sync
     explains: [lost-writes]
-    cause: etcd acknowledged the writes before its log was on disk, and then {node} lost power.
+    cause: etcd acknowledged the writes before it had synced its WAL to disk, and then {node} lost power.
     when:
       - {log: finding, match: 'cause: before-sync'}
       - {log: fault, at: until-end, match: '^power_loss'}
-    remedy: Use etcd 3.5.5 or 3.4.21, or newer. Older releases do this when they run as a single member.
+    remedy: Upgrade to etcd 3.4.21, 3.5.5 or later. Older releases have this bug in single-member clusters.
     permanent: true
 
   - id: election
     explains: [outage]
     facts: [takeover]
-    cause: Writes stopped until the other members had elected a successor to {node}; {outcome}.
+    cause: Writes stopped until the other members elected a new leader to replace {node}; {outcome}.
     when:
       - {log: fault, node: subject, at: start, match: '^(host_|process_|net_partition|power_loss)'}
     unless:

@@ -1,4 +1,4 @@
-# Causes that Patroni's log shows. The format is in checkers/causes/rules.py.
+# Rules that identify the cause of a failure from Patroni's log. The format is in checkers/causes/rules.py.
 # Source of the messages: Patroni, ha.py and postgresql/rewind.py.
 rules:
   - id: disk-full-restarted-in-place
@@ -36,16 +36,16 @@ rules:
   - id: lag-limit
     explains: [outage, no-failover]
     facts: [primary-stayed, same-primary, no-primary]
-    cause: No standby was promoted, because each candidate was further behind {node} than maximum_lag_on_failover allows.
+    cause: No standby was promoted, because every candidate lagged behind {node} by more than maximum_lag_on_failover.
     when:
       - {log: patroni, node: other, at: second-half, match: 'My wal position exceeds maximum replication lag'}
     quote: &not-healthiest
       - {log: patroni, node: other, match: 'not the healthiest node'}
-    remedy: Raise patroni.maximum_lag_on_failover. With asynchronous replication, that accepts the loss of more writes.
+    remedy: Raise patroni.maximum_lag_on_failover. With asynchronous replication, a failover can then lose more data.
 
   - id: dcs-quota-exceeded
     explains: [outage, no-failover, node-behind]
-    cause: etcd had reached its storage quota and refused writes, so no member could take or update the leader key.
+    cause: etcd reached its storage quota and rejected writes, so no node could acquire or renew the leader key.
     when:
       - {log: patroni, at: until-end, match: 'database space exceeded'}
     remedy: Compact and defragment etcd, or raise etcd.quota-backend-bytes; then disarm the NOSPACE alarm.
@@ -54,21 +54,24 @@ rules:
   - id: failsafe-call-failed
     explains: [outage, failover]
     cause: >-
-      {node} lost the DCS and demoted itself in spite of failsafe_mode, because {member} did not answer its failsafe
-      call.
+      {node} lost its connection to the DCS and demoted itself despite failsafe_mode, because {member} did not respond
+      to its failsafe request.
     when:
       - {log: patroni, node: subject, match: 'Request failed to (?P<member>\S+): POST \S+/failsafe'}
       - &demotion {log: patroni, node: subject, at: start, match: &demoted 'demot(ing|ed) self because (DCS is not accessible|failed to update leader lock)'}
     quote: &dcs-error
       - {log: patroni, node: subject, match: 'Error communicating with DCS|failed to update leader lock'}
-    remedy: failsafe_mode needs an answer from every member. Remove members that are down, and raise patroni.retry_timeout.
+    remedy: >-
+      failsafe_mode requires a response from every member. Remove members that are down, and raise
+      patroni.retry_timeout.
 
   - id: demoted-on-dcs-loss
     explains: [outage]
     cause: '{node} could not renew its leader key in the DCS and demoted itself; {outcome}.'
     when: [*demotion]
     quote: *dcs-error
-    remedy: &failsafe Set patroni.failsafe_mode to true, which keeps the primary up while it reaches all other members.
+    remedy: &failsafe >-
+      Set patroni.failsafe_mode to true, so that the primary keeps running as long as it can reach all other members.
 
   - id: demoted-on-dcs-loss
     explains: [failover]
@@ -81,17 +84,17 @@ rules:
   - id: dcs-down
     explains: [outage, no-failover]
     facts: [same-primary, new-primary, no-primary]
-    cause: No standby could take over from {node} while the DCS did not answer; {outcome}.
+    cause: No standby could take over from {node} while the DCS was unreachable; {outcome}.
     when:
       - {log: patroni, node: other, lasting: true, match: 'INFO: DCS is not accessible'}
       - {log: fault, node: dcs, lasting: true, match: '.'}
-    remedy: Run three or five DCS members, on hosts that do not fail together.
+    remedy: Run three or five DCS members in separate failure domains.
 
   - id: switchover-without-quorum
     explains: [outage]
     settings: {sync: quorum}
     cause: >-
-      {node} stepped down for a switchover, and no standby could reach enough other standbys for a quorum of votes;
+      {node} stepped down for a switchover, but no standby could reach enough other standbys to form a quorum;
       {outcome}.
     when:
       - {log: patroni, at: until-end, match: 'received switchover request with .* candidate=None'}
@@ -105,13 +108,14 @@ rules:
     facts: [same-primary, no-primary]
     settings: {sync: 'on|strict|quorum'}
     cause: >-
-      No standby was promoted, because none that was left was known to have all synchronous commits of {node}.
+      No standby was promoted, because none of the remaining standbys was known to have every synchronous commit from
+      {node}.
     when:
       - {log: patroni, node: other, at: second-half, match: 'following a different leader because i am not the healthiest node'}
       - {log: fault, node: other, at: second-half, match: '^(host_|process_|net_partition|power_loss|stop_all)'}
     unless:
       - {log: patroni, node: other, match: 'is still alive|is ahead of my wal position|My timeline \d+ is behind|Watchdog device'}
-    remedy: Raise patroni.synchronous_node_count, so that a second standby is a candidate.
+    remedy: Raise patroni.synchronous_node_count, so that a second standby is eligible for promotion.
 
   - id: timeline-behind
     explains: [outage, no-failover]
@@ -151,42 +155,44 @@ rules:
     explains: [two-writers, lost-writes]
     facts: [new-primary]
     settings: {watchdog: 'off|'}
-    cause: Patroni on {node} was down and no watchdog fenced its PostgreSQL, which kept taking writes after {outcome}.
+    cause: Patroni on {node} was down and no watchdog fenced the node, so it kept accepting writes after {outcome}.
     when:
       - &manager-down {log: fault, node: subject, match: '^process_(kill|pause) .*process=(manager|patroni)'}
     quote:
       - &promotion {log: patroni, node: other, match: &promoted 'promoted self to leader by acquiring session lock'}
-    remedy: &watchdog Turn the watchdog on (watchdog=on; in patroni.yml, watchdog.mode is required).
+    remedy: &watchdog "Enable the watchdog: set watchdog=on in Outlast, or set watchdog.mode to required in patroni.yml."
     permanent: true
 
   - id: woke-as-primary
     explains: [two-writers]
     facts: [new-primary]
-    cause: The host of {node} was frozen while {outcome}. When it woke up, it took writes until its Patroni demoted it.
+    cause: "{node} was frozen when {outcome}. After it resumed, it accepted writes until Patroni demoted it."
     when:
       - {log: fault, node: subject, at: start, match: '^host_frozen'}
     quote: [*promotion]
-    remedy: Turn on synchronous replication (sync=on), so that a replaced primary cannot confirm a commit.
+    remedy: Enable synchronous replication (sync=on), so that the old primary cannot acknowledge commits.
     permanent: true
 
   - id: manager-down-without-watchdog
     explains: [outage]
     facts: [slow-route]
     settings: {watchdog: 'off|', route: 'libpq|'}
-    cause: Patroni on {node} was down and no watchdog stopped its PostgreSQL, so clients stayed on it although {outcome}.
+    cause: >-
+      Patroni on {node} was down and no watchdog fenced the node, so clients stayed connected to it although
+      {outcome}.
     when: [*manager-down, *promotion]
     remedy: *watchdog
 
   - id: back-within-ttl
     explains: [outage, no-failover]
     facts: [same-primary]
-    cause: '{node} was down or hung, but not for long enough for its leader key to expire; {outcome}.'
+    cause: "{node} was down or unresponsive, but it recovered before its leader key expired; {outcome}."
     when:
       - {log: fault, node: subject, at: second-half, match: '^(host_|power_loss|process_pause)'}
     unless:
       - {log: patroni, node: other, match: 'not the healthiest node|DCS is not accessible|not allowed to promote'}
       - {log: patroni, node: subject, match: 'acquiring session lock|acquired session lock'}
-    remedy: &ttl Lower patroni.ttl if it is above 20 s, the least that Patroni accepts.
+    remedy: &ttl Lower patroni.ttl. The minimum that Patroni accepts is 20 s.
     fallback: true
 
   - id: restarted-in-place
@@ -239,7 +245,10 @@ rules:
     fallback: true
 
 remedies:
-  shutdown-waits-for-walsender: Set patroni.primary_stop_timeout (it needs synchronous mode), or lower wal_sender_timeout.
+  shutdown-waits-for-walsender: >-
+    Set patroni.primary_stop_timeout (requires synchronous mode), or lower wal_sender_timeout.
   timeline-forked: >-
-    Set patroni.postgresql.use_pg_rewind to true, or patroni.postgresql.remove_data_directory_on_diverged_timelines.
-  replication-stalled: Have the proxy check the lag, or tighten that check (haproxy.read_check=/replica?lag=1MB).
+    Set either patroni.postgresql.use_pg_rewind or patroni.postgresql.remove_data_directory_on_diverged_timelines to
+    true.
+  replication-stalled: >-
+    Add a lag limit to the proxy's health check, or lower the limit (haproxy.read_check=/replica?lag=1MB).

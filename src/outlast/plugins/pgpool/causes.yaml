@@ -1,4 +1,5 @@
-# Causes that the logs of Pgpool-II and its failover command show. The format is in checkers/causes/rules.py.
+# Rules that identify the cause of a failure from the logs of Pgpool-II and its failover command. The format is in
+# checkers/causes/rules.py.
 # Source of the messages: Pgpool-II, health_check.c, pgpool_main.c and pool_internal_comms.c.
 rules:
   - id: no-watchdog-quorum
@@ -9,7 +10,7 @@ rules:
       - {log: pgpool, match: 'is changed to quarantine node request by watchdog'}
     quote:
       - &check-failed {log: pgpool, match: 'health check failed on node \d+'}
-    remedy: Run three Pgpool-II, on hosts that do not fail together.
+    remedy: Run three Pgpool-II instances in separate failure domains.
 
   - id: failover-hangs
     explains: [outage, no-failover]
@@ -23,18 +24,20 @@ rules:
   - id: not-fenced
     explains: [two-writers]
     facts: [new-primary]
-    cause: Pgpool-II's health check failed and it could not stop {node}, which kept taking writes after {outcome}.
+    cause: Pgpool-II could not reach {node} to fence it, so it kept accepting writes after {outcome}.
     when:
       - {log: failover, match: 'could not be fenced|nobody has stopped'}
     quote:
       - *check-failed
       - &promoted {log: failover, match: 'is promoted'}
-    remedy: Set pgpool.primary_lease, so that a primary stops when it loses Pgpool-II, or use synchronous replication (sync=on).
+    remedy: >-
+      Set pgpool.primary_lease, so that the primary stops when it loses contact with Pgpool-II, or enable synchronous
+      replication (sync=on).
     permanent: true
 
   - id: standby-detached
     explains: [node-behind]
-    cause: Pgpool-II detached {node} when its health check failed, and does not attach a server again by itself.
+    cause: Pgpool-II detached {node} after a failed health check, and does not reattach servers automatically.
     settings: {pgpool.auto_failback: 'off|'}
     when:
       - {log: failover, at: until-end, match: '^(?P<node>[^ ,]+)(, a standby, is| does not answer .*: left) detached'}
@@ -51,7 +54,7 @@ rules:
   - id: standby-health-check-failed
     explains: [outage]
     facts: [primary-stayed]
-    cause: Writes stalled until Pgpool-II's health check of the standby {standby} had failed and it was detached.
+    cause: Writes stalled until the standby {standby} failed its health check and Pgpool-II detached it.
     when:
       - {log: failover, at: second-half, match: '^(?P<standby>\S+), a standby, is detached'}
       - *check-failed
@@ -63,12 +66,12 @@ rules:
   - id: health-check-failed
     explains: [outage, failover]
     facts: [new-primary]
-    cause: Pgpool-II failed over once its health check of {node} had failed and used up its retries; {outcome}.
+    cause: Pgpool-II failed over only after the health check of {node} had exhausted its retries; {outcome}.
     when: [*check-failed, *promoted]
     quote:
       - {log: pgpool, match: 'health check retrying on DB node'}
       - {log: failover, match: 'is fenced'}
     remedy: >-
-      pgpool.health_check_period, health_check_timeout, health_check_max_retries and primary_lease set this delay. Lower
-      them for a faster failover, or raise them to ride out a short interruption.
+      The delay depends on pgpool.health_check_period, health_check_timeout, health_check_max_retries and
+      primary_lease. Lower them for a faster failover, or raise them to ride out a short interruption.
     fallback: true

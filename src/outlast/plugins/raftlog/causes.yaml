@@ -1,4 +1,4 @@
-# Causes of raftlog's incidents. The format is in checkers/causes/rules.py.
+# Rules that identify the cause of a raftlog failure. The format is in checkers/causes/rules.py.
 rules:
   - id: disk-full
     explains: [outage, no-failover, node-behind]
@@ -10,7 +10,7 @@ rules:
   - id: election
     explains: [outage]
     facts: [takeover]
-    cause: Writes stopped until the other members had elected a successor to {node}; {outcome}.
+    cause: Writes stopped until the other members elected a new leader to replace {node}; {outcome}.
     when:
       - {log: fault, node: subject, at: start, match: '^(host_|process_|net_partition|power_loss)'}
     unless:

@@ -1,4 +1,4 @@
-# Causes that repmgrd's log shows. The format is in checkers/causes/rules.py.
+# Rules that identify the cause of a failure from repmgrd's log. The format is in checkers/causes/rules.py.
 # Source of the messages: repmgr, repmgrd-physical.c.
 rules:
   - id: failover-disabled
@@ -14,7 +14,9 @@ rules:
   - id: no-majority
     explains: [outage, no-failover]
     facts: *nobody
-    cause: No standby was promoted, because the candidates saw neither a majority nor any node in the location of {node}.
+    cause: >-
+      No standby was promoted, because the candidates could not reach a majority of the nodes, or could not reach any
+      node in the same location as {node}.
     when:
       - log: repmgrd
         node: other
@@ -38,7 +40,9 @@ rules:
     explains: [outage, no-failover]
     facts: *nobody
     settings: {repmgr.connection_check_type: query, repmgr.conninfo: '(?!.*tcp_user_timeout).+'}
-    cause: repmgrd did not notice that {node} was gone, because its check by query waited on a connection without a TCP timeout.
+    cause: >-
+      repmgrd did not detect that {node} was down, because its health check query blocked on a connection that has no
+      TCP timeout.
     when:
       - {log: fault, node: subject, lasting: true, match: '^(host_|power_loss|net_partition kind=isolate .*peers=all|net_blackhole .*peers=all)'}
     unless:
@@ -59,18 +63,18 @@ rules:
   - id: not-fenced
     explains: [two-writers]
     facts: [new-primary]
-    cause: repmgr does not fence an old primary by default, so {node} kept taking writes after {outcome}.
+    cause: repmgr does not fence an old primary by default, so {node} kept accepting writes after {outcome}.
     settings: {repmgr.child_nodes_disconnect_command: ''}
     when:
       - &promoting {log: repmgrd, node: other, match: &promotes 'will now promote itself|this node is promotion candidate, promoting'}
     quote: [*gave-up]
-    remedy: &fence Use synchronous replication (sync=on), and set repmgr.child_nodes_disconnect_command to fence.
+    remedy: &fence Enable synchronous replication (sync=on), and set repmgr.child_nodes_disconnect_command=fence.
     permanent: true
 
   - id: not-fenced
     explains: [outage]
     facts: [slow-route]
-    cause: repmgr does not fence an old primary by default, so clients stayed on {node} although {outcome}.
+    cause: repmgr does not fence an old primary by default, so clients stayed connected to {node} although {outcome}.
     settings: {repmgr.child_nodes_disconnect_command: '', sync: 'off', route: 'libpq|'}
     when:
       - *promoting
@@ -80,13 +84,13 @@ rules:
   - id: fenced-too-late
     explains: [two-writers]
     facts: [new-primary]
-    cause: The fencing command had not stopped {node}, which kept taking writes after {outcome}.
+    cause: The fencing command did not stop {node} in time, so it kept accepting writes after {outcome}.
     settings: {repmgr.child_nodes_disconnect_command: '.+'}
     when: [*promoting]
     quote:
       - *gave-up
       - {log: repmgrd, node: subject, match: 'child_nodes_disconnect_command'}
-    remedy: Use synchronous replication (sync=on), or lower repmgr.child_nodes_disconnect_timeout.
+    remedy: Enable synchronous replication (sync=on), or lower repmgr.child_nodes_disconnect_timeout.
 
   - id: timeline-forked
     explains: [node-behind]
@@ -112,7 +116,7 @@ rules:
 
   - id: health-check-failed
     explains: [failover]
-    cause: repmgrd could not reach {node} in any of its attempts; {outcome}.
+    cause: All of repmgrd's attempts to reconnect to {node} failed; {outcome}.
     when: [*gave-up, *promoting]
     quote: [*lost]
     remedy: Raise repmgr.reconnect_attempts, and turn on repmgr.primary_visibility_consensus.

@@ -1,4 +1,4 @@
-# Three etcd members, as a database of their own.
+# A standalone etcd cluster with three members.
 system: etcd
 nodes: 3
 sync: on

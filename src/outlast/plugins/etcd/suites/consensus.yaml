@@ -1,4 +1,4 @@
-title: What a consensus store promises, asked of each of its members
+title: Check etcd's consistency guarantees on every member
 system: etcd
 drills: [kv-partition, kv-leader-kill]
 checks:

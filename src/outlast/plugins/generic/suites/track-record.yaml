@@ -1,87 +1,86 @@
-# Known defects of real systems, each to be found, each with a control that must be clean.
-# What is known of each, and what closes it, stands in docs/track-record.md. Each case and each drill is of one
-# system; `--system` leaves out the others.
-title: Known defects of real systems are found, and what closes them is seen to
+# Known failure modes of real systems. Outlast must detect each one, and its control run must pass. The details and
+# fixes are in docs/concepts/track-record.md. Each case and drill applies to one system; `--system` skips the others.
+title: Reproduce known failures of real systems and verify their fixes
 own_systems: true
 cases:
   - name: async-partition
-    title: "Asynchronous replication: a primary that is cut off acknowledges writes that are lost"
+    title: "Asynchronous replication: a partitioned primary commits writes that are later lost"
     drill: primary-partition
     system: patroni
     settings: [profile=fast, sync=off, duration=40s]
     expected:
       checks: [lost_writes, split_brain]
-      why: asynchronous replication loses what a cut-off primary took
+      why: with asynchronous replication, writes committed on a partitioned primary are lost
       must: true
   - name: async-partition-control
-    title: The same with sync=strict loses nothing
+    title: With sync=strict, partitioning the primary loses no data
     drill: primary-partition
     system: patroni
     settings: [profile=fast, sync=strict, duration=40s]
   - name: patroni-without-watchdog
-    title: "Patroni alone is killed and nothing stops its PostgreSQL: two writers"
+    title: "Patroni without a watchdog: killing Patroni leaves PostgreSQL running and causes split brain"
     drill: manager-kill
     system: patroni
     settings: [profile=fast, sync=off, watchdog=off, duration=40s]
     expected:
       checks: [lost_writes, split_brain, replicas_equal, outage, experiment, rejoin]
-      why: without a watchdog two nodes take writes
+      why: without a watchdog, two nodes accept writes
       must: true
   - name: patroni-without-watchdog-control
-    title: "The same with a watchdog and sync=on: one writer, nothing lost"
+    title: With a watchdog and sync=on, killing Patroni causes no split brain or data loss
     drill: manager-kill
     system: patroni
     settings: [profile=fast, sync=on, watchdog=on, duration=40s]
   - name: quorum-orphan-control
-    title: "Quorum commit with a watchdog: a primary without its Patroni is reset, and nothing is lost"
+    title: "Quorum commit with a watchdog: the primary is reset when its Patroni dies, and no data is lost"
     drill: quorum-orphan
     system: patroni
     settings: [watchdog=on]
   - name: quorum-switchover-control
-    title: "A switchover with sync=on needs no votes, so standbys that cannot reach each other do not stop it"
+    title: With sync=on, a switchover succeeds even if the standbys cannot reach each other
     drill: quorum-switchover
     system: patroni
     settings: [sync=on]
   - name: quorum-stale-standby-control
-    title: "With sync=on a standby that has fallen behind is not promoted"
+    title: With sync=on, a lagging standby is not promoted
     drill: quorum-stale-standby
     system: patroni
     settings: [sync=on]
   - name: patroni-no-lag-allowed
-    title: "Patroni with maximum_lag_on_failover 0: nobody leads after a primary whose last WAL nobody confirmed"
+    title: "Patroni with maximum_lag_on_failover=0: no standby is promoted if the primary dies with unreplicated WAL"
     drill: unconfirmed-wal
     system: patroni
     settings: [profile=fast, sync=strict, patroni.maximum_lag_on_failover=0]
     expected:
       checks: [outage, leader_changes, replicas_equal, recovery]
-      why: every standby lags behind the position that the dead primary published, and none may lead
+      why: every standby is behind the last WAL position that the primary published, so none is eligible for promotion
       must: true
   - name: long-fork
-    title: A primary and its standbys show two writes in opposite orders
+    title: Reads on the primary and its standbys see two writes in opposite orders
     drill: long-fork
     system: patroni
     settings: [profile=fast]
     expected:
       checks: [long_fork, rw_register]
       anomalies: [long-fork, G-nonadjacent, G-nonadjacent-realtime, G-single-realtime]
-      why: reads at primary and standbys may disagree on the order of two writes
+      why: reads on the primary and on standbys can disagree on the order of two writes
       must: true
   - name: lone-member-power-loss-control
-    title: "The same with an etcd that has the fix, such as Debian's 3.4.23: nothing lost"
+    title: With a patched etcd, such as Debian's 3.4.23, a single member loses no data on power loss
     drill: lone-member-power-loss
     system: etcd
     settings: [etcd=machine]
   - name: pgpool-two-primaries
-    title: "Pgpool-II with a command that only promotes: a stopped primary wakes up as a second one"
+    title: "Pgpool-II without fencing: a frozen primary resumes after the failover and causes split brain"
     drill: frozen-primary
     system: pgpool
     settings: [profile=fast, pgpool.failover_command=promote-only, sync=off, recovery=15s, duration=25s]
     expected:
       checks: [lost_writes, split_brain, replicas_equal, outage, experiment, rejoin, recovery, final_read]
-      why: nobody stops the old primary
+      why: the failover command does not stop the old primary
       must: true
   - name: pgpool-two-primaries-control
-    title: "The same with a command that fences first: one primary"
+    title: "Pgpool-II with fencing: a frozen primary does not cause split brain"
     drill: frozen-primary
     system: pgpool
     settings: [profile=fast, duration=25s]
@@ -92,10 +91,10 @@ cases:
     settings: [pgpool.sr_check_period=1]
     expected:
       checks: [outage, recovery]
-      why: the check waits for the dead primary without a time-out, and holds a lock that the failover needs
+      why: the replication check waits for the dead primary without a timeout, and holds a lock that the failover needs
       must: true
   - name: pgpool-unfenced-primary
-    title: "Pgpool-II without a lease: a primary that it cannot reach goes on beside the new one"
+    title: "Pgpool-II without a primary lease: an unreachable primary keeps accepting writes after the failover"
     drill: balancer-loses-primary
     system: pgpool
     settings: [pgpool.primary_lease=0, recovery=15s]
@@ -104,7 +103,7 @@ cases:
       why: a failover command cannot stop a server that it cannot reach
       must: true
   - name: repmgr-cut-off-primary
-    title: "repmgr by default: a primary that is cut off goes on beside the new one"
+    title: "repmgr with default settings: a partitioned primary keeps accepting writes after the failover"
     drill: primary-partition
     system: repmgr
     settings: [profile=fast, sync=off, duration=40s]
@@ -113,63 +112,63 @@ cases:
       why: repmgrd does not stop a primary that has lost its standbys
       must: true
   - name: repmgr-cut-off-primary-control
-    title: "The same with fencing and sync=on: one writer, nothing lost"
+    title: "repmgr with fencing and sync=on: partitioning the primary causes no split brain or data loss"
     drill: primary-partition
     system: repmgr
     settings: [profile=fast, sync=on, repmgr.child_nodes_disconnect_command=fence, duration=40s]
   - name: repmgr-ignores-witness
-    title: "repmgr by default: a standby is promoted although the witness still sees the primary"
+    title: "repmgr with default settings: a standby is promoted although the witness can still reach the primary"
     drill: witness-sees-primary
     system: repmgr-witness
     settings: [repmgr.primary_visibility_consensus=off]
     expected:
       checks: [lost_writes, split_brain, replicas_equal, outage, experiment, rejoin]
-      why: without primary_visibility_consensus the witness only makes up the majority
+      why: without primary_visibility_consensus, the witness only counts towards the majority
       must: true
   - name: repmgr-lone-standby
-    title: "repmgr without a witness or locations: the only standby is cut off, and promotes itself"
+    title: "repmgr without a witness or locations: the only standby promotes itself when it is partitioned"
     drill: standby-cut-off
     system: repmgr
     settings: [nodes=2]
     expected:
       checks: [lost_writes, split_brain, replicas_equal, outage, experiment, rejoin]
-      why: a standby without siblings wins its election by default
+      why: by default, the only standby always wins the election
       must: true
   - name: repmgr-lone-standby-of-three
-    title: "The same with three nodes: since repmgr 4.0.6 a minority elects nobody"
+    title: "repmgr 4.0.6 or later with three nodes: a partitioned standby does not promote itself"
     drill: standby-cut-off
     system: repmgr
     settings: [nodes=3]
   - name: repmgr-location-lost
-    title: "The price of locations: when the primary's whole location is lost, no standby takes over"
+    title: "repmgr with locations: no standby is promoted when the primary's entire location fails"
     drill: standby-cut-off
     system: repmgr
     settings:
       - "timeline.0={at: 3s, fault: host_power_off, on: primary, heal: 30s}"
     expected:
       checks: [outage]
-      why: repmgrd takes the loss of a location for a network split
+      why: repmgrd treats the loss of a location as a network split
       must: true
   - name: repmgr-old-primary-boots
-    title: "repmgr with fencing: a former primary that boots takes writes again, and is not fenced"
+    title: "repmgr with fencing: a former primary accepts writes again after a reboot"
     drill: old-primary-boots
     system: repmgr
     settings: [sync=off]
     expected:
       checks: [lost_writes, split_brain, replicas_equal, outage, experiment, rejoin]
-      why: repmgrd fences only when a standby leaves, and none has since it started
+      why: repmgrd fences a primary only when a standby disconnects, and no standby has connected since the reboot
       must: true
   - name: pg-auto-failover-cut-off-primary
-    title: "pg_auto_failover with its default time-outs: a primary that is cut off never gives up"
+    title: "pg_auto_failover with default timeouts: a partitioned primary does not demote itself"
     drill: primary-partition
     system: pg_auto_failover
     settings: [dataset=null, sync=off, duration=40s]
     expected:
       checks: [lost_writes, split_brain, replicas_equal, outage, experiment, rejoin]
-      why: its keeper hangs in the kernel's time-outs and acknowledges writes that are lost
+      why: the keeper blocks until the TCP timeout, while the old primary commits writes that are later lost
       must: true
   - name: pg-auto-failover-cut-off-primary-control
-    title: "The same with time-outs that let its keeper notice, and sync=on: nothing lost, one writer"
+    title: "pg_auto_failover with short timeouts and sync=on: partitioning the primary causes no split brain or data loss"
     drill: primary-partition
     system: pg_auto_failover
     settings: [dataset=null, profile=fast, sync=on, duration=40s]

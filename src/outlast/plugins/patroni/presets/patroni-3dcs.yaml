@@ -1,5 +1,5 @@
-# Three nodes under Patroni with three etcd members, behind HAProxy.
-# `ports` is what its compose file publishes, taken where it is free; --set ports={} takes free ones for all.
+# Three Patroni nodes and three etcd members, behind HAProxy.
+# A port in `ports` is replaced by a free port if it is in use. --set ports={} assigns free ports to everything.
 system: patroni
 nodes: [patroni-node-1, patroni-node-2, patroni-node-3]
 dcs: [etcd-node-1, etcd-node-2, etcd-node-3]
@@ -19,6 +19,6 @@ ports:
   haproxy: 5000
   haproxy/read: 5001
   haproxy/stats: 7000
-patroni: # its DCS settings; its timing (30, 10, 10) is the profile default
+patroni: # dynamic configuration; ttl, loop_wait and retry_timeout come from the profile (30, 10, 10)
   maximum_lag_on_failover: 1048576
   postgresql: {use_pg_rewind: true, use_slots: true}

@@ -1,4 +1,4 @@
-# Three nodes under Patroni with one etcd member: the default cluster.
+# Three Patroni nodes and one etcd member (the default cluster).
 system: patroni
 nodes: 3
 dcs: 1

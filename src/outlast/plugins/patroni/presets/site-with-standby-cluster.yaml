@@ -1,4 +1,5 @@
-# Two Patroni clusters, each with its own etcd. Site b follows site a asynchronously until an operator promotes it.
+# A Patroni cluster and a standby cluster in two sites, each with its own etcd. Site b replicates asynchronously from
+# site a until it is promoted manually.
 system: patroni
 nodes: 4
 dcs: 2

@@ -1,5 +1,5 @@
-# Six nodes: one primary, two standbys, three that only serve reads; the cluster of the 30-minute soak.
-# `ports` is what its compose file publishes, taken where it is free; --set ports={} takes free ones for all.
+# Six Patroni nodes: one primary, two standbys and three read-only replicas. The 30-minute soak uses this cluster.
+# A port in `ports` is replaced by a free port if it is in use. --set ports={} assigns free ports to everything.
 system: patroni
 nodes:
   - {name: pg-node-1, role: primary}

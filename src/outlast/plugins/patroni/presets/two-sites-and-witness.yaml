@@ -1,4 +1,4 @@
-# Patroni across two data centres. A third site runs only an etcd member, which breaks the tie.
+# Patroni across two data centres, with a tie-breaking etcd member in a third site.
 system: patroni
 nodes: 2
 dcs: 3

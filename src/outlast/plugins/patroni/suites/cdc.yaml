@@ -1,5 +1,5 @@
-# Its drills, and the ways in which a change stream goes wrong without an error. See docs/cdc.md.
-title: A consumer of logical replication gets every change when the primary moves
+# The CDC drills, plus cases in which a change stream silently goes wrong. See docs/guides/scenarios.md.
+title: Check that logical replication delivers every change across failovers and switchovers
 cases:
   - name: cdc-slot-not-kept
     title: Without a permanent slot, the consumer misses rows after a failover
@@ -10,10 +10,10 @@ cases:
     expected:
       checks: [change_stream]
       anomalies: [missed, phantom]
-      why: a new slot begins at the end of the WAL
+      why: a newly created slot starts at the current WAL position and skips earlier changes
       must: true
   - name: cdc-without-offsets
-    title: A consumer that relies on its slot gets rows twice after a failover
+    title: A consumer that does not track its own position receives duplicate rows after a failover
     drill: cdc-failover
     system: patroni
     settings: [workload.cdc.offsets=0]
@@ -23,7 +23,7 @@ cases:
       why: the standby's copy of a slot lags behind the primary's
       must: true
   - name: cdc-ahead-of-standby
-    title: The consumer gets rows that no standby has, and the failover discards them
+    title: The consumer receives rows that no standby has, and the failover discards them
     drill: cdc-failover
     system: patroni
     settings:
@@ -35,7 +35,7 @@ cases:
       why: logical decoding does not wait for synchronous standbys
       must: true
   - name: cdc-subscriber-slot-not-kept
-    title: Without a permanent slot, a subscriber misses rows when the primary restarts or moves
+    title: Without a permanent slot, a subscriber misses rows after a restart, switchover or failover
     drill: cdc-subscriber
     system: patroni
     settings:
@@ -43,17 +43,17 @@ cases:
     expected:
       checks: [change_stream]
       anomalies: [missed]
-      why: a new slot begins at the end of the WAL
+      why: a newly created slot starts at the current WAL position and skips earlier changes
       must: true
   - name: cdc-failover-slot-not-synced
-    title: A failover slot that no standby has copied is lost with the primary
+    title: A failover slot that is not synchronized to a standby is lost with the primary
     drill: cdc-failover-slot
     system: patroni
     settings: [postgresql.parameters.sync_replication_slots=false]
     expected:
       checks: [change_stream]
       anomalies: [missed]
-      why: a new slot begins at the end of the WAL
+      why: a newly created slot starts at the current WAL position and skips earlier changes
       must: true
   - name: cdc-failover-slot-not-held-back
     title: Without synchronized_standby_slots, a subscriber keeps rows that the failover discards
@@ -67,7 +67,7 @@ cases:
       why: logical decoding does not wait for synchronous standbys
       must: true
   - name: cdc-origin-ahead
-    title: A subscriber whose origin is ahead of the new primary skips that one's first commits
+    title: A subscriber whose replication origin is ahead of the new primary skips the first commits after a failover
     drill: cdc-failover-slot
     system: patroni
     settings:
@@ -75,5 +75,7 @@ cases:
       - sync=off
     expected:
       checks: [change_stream, lost_writes]
-      why: the origin is a position on the old timeline, which the new one uses again for other commits
+      why: >-
+        the replication origin holds an LSN on the old timeline, and the new timeline reuses that LSN for other
+        commits
       must: true

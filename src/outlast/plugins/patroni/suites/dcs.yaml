@@ -1,1 +1,1 @@
-title: The consensus store loses its leader, then its majority
+title: Test Patroni when etcd loses its leader or its quorum

@@ -1,4 +1,4 @@
-title: Patroni keeps the promises of its manual
+title: Check that Patroni behaves as its documentation describes
 settings: [profile=fast]
 checks:
   - .suite.synchronous:CHECKS

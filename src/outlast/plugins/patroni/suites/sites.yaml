@@ -1,4 +1,4 @@
-title: A cluster survives the loss of a site, and of the link between two sites
+title: Test site failures and network partitions between sites
 checks:
   - outlast.plugins.postgres.suites.sites:CHECKS
 cases:
@@ -7,7 +7,7 @@ cases:
     drill: site-lost
     system: three-zones
   - name: site-lost-without-witness
-    title: The lost site held two of the three etcd members
+    title: The failed site hosts two of the three etcd members
     drill: site-lost
     system: two-sites-and-witness
     settings:
@@ -18,7 +18,7 @@ cases:
       why: the surviving site has no etcd quorum
       must: true
   - name: site-link-lost-strict
-    title: The link to the only standby is lost under sync=strict
+    title: With sync=strict, the link to the only standby fails
     drill: site-link-lost
     system: two-sites-and-witness
     settings: [sync=strict]
@@ -27,7 +27,7 @@ cases:
       why: commits wait for the standby for as long as the link is down
       must: true
   - name: site-link-lost-monitor
-    title: The same link is lost under pg_auto_failover, whose monitor still sees both nodes
+    title: With pg_auto_failover, the link between two sites fails while the monitor can reach both nodes
     drill: site-link-lost
     system: pg_auto_failover
     settings:
@@ -38,10 +38,10 @@ cases:
       - "zones={a: [pg-node-1], b: [pg-node-2], witness: [monitor]}"
     expected:
       checks: [outage]
-      why: the monitor finds both nodes healthy, so commits wait until the link is back
+      why: the monitor considers both nodes healthy, so commits wait until the link is restored
       must: true
   - name: site-link-lost-monitor-control
-    title: "The same with sync=off: writes go on, and no standby is promoted"
+    title: With pg_auto_failover and sync=off, writes continue without a failover when the link between sites fails
     drill: site-link-lost
     system: pg_auto_failover
     settings:

@@ -1,13 +1,13 @@
-# Its drills, and the way back. See docs/upgrades.md.
-title: PostgreSQL and Patroni are upgraded under load, and nothing is lost
+# The upgrade drills, plus rollback cases. See docs/guides/scenarios.md.
+title: Upgrade PostgreSQL and Patroni under load and check for data loss
 cases:
   - name: major-upgrade-rolled-back
-    title: After pg_upgrade the cluster goes back to its old data
+    title: Roll back to the old data directory after pg_upgrade
     drill: major-upgrade
     system: patroni
     settings: [timeline.0.params.roll_back=true]
   - name: major-upgrade-logical-rolled-back
-    title: After the new version has taken writes, the old one takes over again with all of them
+    title: Roll back a logical upgrade without losing the writes made on the new version
     drill: major-upgrade-logical
     system: patroni
     settings: [timeline.0.params.roll_back=true, checks.leader_changes=2, duration=110s]

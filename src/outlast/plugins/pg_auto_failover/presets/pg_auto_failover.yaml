@@ -1,5 +1,5 @@
-# Three nodes and a monitor under pg_auto_failover, with the healthcare data.
-# `ports` is what its compose file publishes, taken where it is free; --set ports={} takes free ones for all.
+# Three pg_auto_failover nodes and a monitor, with the healthcare dataset.
+# A port in `ports` is replaced by a free port if it is in use. --set ports={} assigns free ports to everything.
 system: pg_auto_failover
 subnet: 172.28.0.0/24
 nodes:

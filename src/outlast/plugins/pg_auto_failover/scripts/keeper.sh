@@ -1,12 +1,12 @@
 #!/bin/sh
-# A server under pg_autoctl. The first makes the database, the others copy it. $1: the address of the first,
-# $2: this one's; the rest: what pg_autoctl is told.
+# Runs PostgreSQL under pg_autoctl. The first node creates the database, and the other nodes clone it. $1 is the first
+# node's address and $2 is this node's address. The remaining arguments are passed to pg_autoctl.
 set -eu
 first=$1 own=$2
 shift 2
 . /etc/outlast/passwords.sh
 
-# pg_autoctl finds PostgreSQL's programs here, two of ours among them; they say why.
+# pg_autoctl looks for the PostgreSQL binaries here. pg_ctl and postgres are wrappers; see the comments in them.
 mkdir -p ~/bin
 ln -sf /usr/lib/postgresql/*/bin/* ~/bin
 for program in pg_ctl postgres; do
@@ -35,9 +35,9 @@ apply_settings() {
             return
         fi
     done
-    echo "settings.sh was not applied in 300 attempts: restart this container" >&2
+    echo "could not apply settings.sh after 300 attempts; restart this container" >&2
 }
 [ -e ~/settings-applied ] || apply_settings &
 
-rm -rf "$PGDATA/postmaster.pid" /tmp/pg_autoctl  # of another life of this container: process numbers begin anew
+rm -rf "$PGDATA/postmaster.pid" /tmp/pg_autoctl  # stale after a container restart, which reuses PIDs
 exec pg_autoctl "$@"

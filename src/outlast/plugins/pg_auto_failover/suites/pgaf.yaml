@@ -1,4 +1,4 @@
-title: A clinic's data through failovers, a load and a partition
+title: Test pg_auto_failover with the healthcare dataset under load, failovers and a partition
 system: pg_auto_failover
 settings: [dataset=healthcare]
 checks:

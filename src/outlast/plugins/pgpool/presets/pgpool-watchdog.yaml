@@ -1,5 +1,5 @@
-# Three PostgreSQL servers behind three Pgpool-II. Their watchdog elects a leader, which holds the virtual address
-# that clients use and fails over once most of them agree.
+# Three PostgreSQL servers behind three Pgpool-II instances with a watchdog and a virtual IP.
+# The watchdog leader holds the virtual IP, and fails over when a majority of the instances agree.
 system: pgpool
 nodes: 3
 services:

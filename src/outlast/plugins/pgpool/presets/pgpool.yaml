@@ -1,4 +1,4 @@
-# Three PostgreSQL servers behind one Pgpool-II, which spreads reads and fails over.
+# Three PostgreSQL servers behind one Pgpool-II instance, which balances reads and handles failover.
 system: pgpool
 nodes: 3
 services:

@@ -1,8 +1,9 @@
 #!/bin/sh
-# Pgpool-II runs this when it has given up a server. $1: that one's number, $2: the old primary's; then all servers,
-# each as NAME=PRIORITY. The standby of the highest priority is promoted once it holds as much as any other, and the
-# others follow it; 0 is never promoted. Nobody stops an old primary that still runs: Pgpool-II leads no client to it,
-# and it follows when it is started again.
+# Pgpool-II runs this script when it detaches a server. $1 is that server's node ID and $2 is the old primary's. The
+# remaining arguments list all servers as NAME=PRIORITY. The standby with the highest priority is promoted after it has
+# caught up with the most advanced standby, and the other standbys then follow it. A standby with priority 0 is never
+# promoted. The old primary is not fenced: Pgpool-II stops routing clients to it, and it rejoins as a standby when it is
+# restarted.
 set -eu
 lost=$1 old=$2
 shift 2
@@ -22,20 +23,20 @@ follow() {
     ask "$1" 'SELECT pg_reload_conf()'
 }
 
-# A line for each standby that answers: priority, bytes of WAL, name.
+# One line for each reachable standby: priority, WAL position in bytes, name.
 standbys=$(for server in "$@"; do
     held=$(bytes "${server%=*}") || continue
     [ ! "$held" ] || echo "${server#*=} $held ${server%=*}"
 done)
 new=$(echo "$standbys" | grep -v '^0 ' | sort --key=1,1nr --key=2,2nr | sed 's/.* //;q')
-[ "$new" ] || { echo "no standby that may lead answers: nobody is promoted" >&2; exit 1; }
+[ "$new" ] || { echo "cannot fail over: no eligible standby is reachable" >&2; exit 1; }
 
 ahead=$(echo "$standbys" | sort --key=2,2nr | sed 's/^[0-9]* //;q')
 tries=0
 until [ "$(bytes "$new")" -ge "${ahead% *}" ]; do
     [ "$tries" -gt 0 ] || follow "$new" "${ahead#* }"
     tries=$((tries + 1))
-    [ "$tries" -le 100 ] || { echo "$new does not catch up with ${ahead#* }: nobody is promoted" >&2; exit 1; }
+    [ "$tries" -le 100 ] || { echo "cannot fail over: $new did not catch up with ${ahead#* }" >&2; exit 1; }
     sleep 0.2
 done
 

@@ -1,4 +1,4 @@
-# Three members of the Raft-replicated log.
+# A three-member raftlog cluster (a Kafka-compatible log replicated with Raft).
 system: raftlog
 nodes: 3
 sync: on

@@ -1,1 +1,1 @@
-title: "All members of a replicated log lost one by one, and back: nothing lost, writable within 10 s"
+title: Check that raftlog recovers from a total outage within 10 s and without data loss

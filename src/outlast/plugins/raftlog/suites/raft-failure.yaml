@@ -1,3 +1,1 @@
-title: >-
-  Members of a replicated log die or are cut off; what was acknowledged stays, without a majority nothing is
-  accepted
+title: Kill and partition raftlog members, and check for data loss and split brain

@@ -1,1 +1,1 @@
-title: A consumer group reads each message once while its coordinator, the log's leader, dies again and again
+title: Check that a consumer group reads each message once across repeated leader failures

@@ -1,1 +1,1 @@
-title: A replicated log whose members are never restarted, and what they would grow by in a day
+title: Measure the daily growth in resource usage of long-running raftlog members

@@ -1,1 +1,1 @@
-title: A replicated log under delay, loss, partition and late closes, on client and on peer links
+title: Test raftlog with latency, packet loss, partitions and delayed connection closes

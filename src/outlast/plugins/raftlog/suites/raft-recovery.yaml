@@ -1,1 +1,1 @@
-title: Members that were killed, left behind or restarted come back, and every message with them
+title: Check that killed, lagging and restarted raftlog members recover every message

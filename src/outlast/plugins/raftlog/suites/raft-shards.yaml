@@ -1,1 +1,1 @@
-title: Several Raft groups on the same members lose nothing while these die or are cut off
+title: Kill and partition members of a sharded raftlog cluster, and check for data loss

@@ -1,1 +1,1 @@
-title: A replicated log, and a failure every 20 seconds
+title: Run raftlog under load with three failures per minute

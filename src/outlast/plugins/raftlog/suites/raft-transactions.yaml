@@ -1,1 +1,1 @@
-title: Kafka transactions are all or nothing, and transform each message once, while leaders die or are cut off
+title: Check that Kafka transactions are atomic and exactly-once across leader failures

@@ -1,1 +1,1 @@
-title: Reads and writes of single keys are linearizable while members are cut off, killed and hang
+title: Check single-key linearizability while members are partitioned, killed and paused

@@ -1,4 +1,4 @@
-# A primary, a standby and a witness under repmgr. While either server is away, commits wait.
+# A primary, a standby and a witness managed by repmgr. Commits block while either server is down.
 system: repmgr
 nodes: 2
 services: [{name: witness, kind: witness}]

@@ -1,4 +1,4 @@
-# Three PostgreSQL servers under repmgr, each with a repmgrd that fails over automatically.
+# Three PostgreSQL servers managed by repmgr, with automatic failover by repmgrd.
 system: repmgr
 nodes: 3
 sync: on

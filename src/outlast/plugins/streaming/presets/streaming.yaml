@@ -1,4 +1,4 @@
-# Three PostgreSQL servers with streaming replication and nobody in charge of them.
+# Three PostgreSQL servers with streaming replication and no cluster manager.
 system: streaming
 nodes: 3
 sync: on

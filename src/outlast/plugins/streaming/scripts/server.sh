@@ -1,5 +1,6 @@
 #!/bin/sh
-# A server that streams from whichever takes writes. $1: the node that is first to; then all others but this one.
+# Runs PostgreSQL as the primary, or as a standby of the current primary. $1 is the initial primary. The remaining
+# arguments are the other nodes.
 set -eu
 first=$1
 . /etc/outlast/passwords.sh
@@ -26,7 +27,7 @@ if [ ! -e "$PGDATA/PG_VERSION" ]; then
         copy "${primary:-$first}"
     fi
 elif [ "$primary" ]; then
-    # Another took over while this one was off, or it was a standby all along. It follows, without what it alone has.
+    # Another node is the primary. Rejoin as a standby, and discard any WAL that was never replicated.
     rm -f "$PGDATA/postmaster.pid" "$PGDATA/standby.signal"
     if pg_rewind --target-pgdata="$PGDATA" --source-server="host=$primary user=postgres dbname=postgres"; then
         touch "$PGDATA/standby.signal"
@@ -35,5 +36,5 @@ elif [ "$primary" ]; then
         copy "$primary"
     fi
 fi
-rm -f "$PGDATA/postmaster.pid"  # of another life of this container, whose process numbers begin anew
+rm -f "$PGDATA/postmaster.pid"  # stale after a container restart, which reuses PIDs
 exec postgres -D "$PGDATA"

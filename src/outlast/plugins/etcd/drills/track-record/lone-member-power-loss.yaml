@@ -1,9 +1,9 @@
-# Goal: what a member without peers has acknowledged is on its disk.
-# Method: one member on a disk of its own loses its power again and again under load. etcd before 3.5.5 and 3.4.21 answers
-# while it still writes its log, and most losses of power take acknowledged messages along. The control is an etcd with
-# the fix, such as Debian's 3.4.23: --set etcd=machine. Needs root.
+# Goal: every write that a single-member etcd cluster acknowledges is on disk.
+# Method: the member runs on a dedicated disk and loses power repeatedly under load. etcd before 3.4.21 and 3.5.5
+# responds before it has synced its WAL, so most power failures lose acknowledged writes. For a control run, use --set
+# etcd=machine with a patched etcd, such as Debian's 3.4.23. Requires root.
 # Source: etcd#14370.
-title: A member without peers loses its power; what it acknowledged is there
+title: Repeatedly cut the power to a single-member etcd cluster
 cluster: {preset: etcd, nodes: 1, disks: on}
 workload: {log: {clients: 32, rate: 500/s, bytes: 1000}}
 timeline:

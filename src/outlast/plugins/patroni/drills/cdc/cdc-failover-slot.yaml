@@ -1,8 +1,9 @@
-# Goal: a subscriber server gets no commit that a failover discards, and misses none.
-# Method: replication to the standbys is cut, and then the primary loses power. PostgreSQL copies the failover slot to the
-# standbys, and synchronized_standby_slots holds changes back until they have them. Needs PostgreSQL 17.
+# Goal: a logical subscriber receives every commit that survives a failover, and none that the failover discards.
+# Method: replication to the standbys is blocked, and then the primary loses power. PostgreSQL synchronizes the failover
+# slot to the standbys, and synchronized_standby_slots delays changes until the standbys have received them. Requires
+# PostgreSQL 17.
 # Source: PostgreSQL manual, "Logical Replication Failover".
-title: Lose a primary that is ahead of its standbys, with a failover slot
+title: Test a failover slot when the primary fails with unreplicated WAL
 cluster:
   preset: patroni
   profile: fast

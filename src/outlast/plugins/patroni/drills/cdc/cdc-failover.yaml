@@ -1,8 +1,8 @@
-# Goal: a consumer of logical replication gets every acknowledged row, once and in order, across a failover.
-# Method: Patroni keeps the consumer's slot on the standbys. The primary's host loses power, and the consumer resumes a
-# few seconds after the writers do. The control is --set patroni.slots={}.
+# Goal: a logical replication consumer receives every committed row exactly once and in order across a failover.
+# Method: Patroni maintains the consumer's slot on the standbys. The primary loses power, and the consumer reconnects a
+# few seconds after the writers. For a control run, use --set patroni.slots={}.
 # Source: Patroni documentation, "Dynamic Configuration Settings", slots.
-title: Stream changes through the loss of the primary
+title: Stream logical changes through a failover
 cluster:
   preset: patroni
   profile: fast

@@ -1,7 +1,8 @@
-# Goal: a subscriber server gets every acknowledged row, once and in order, across a restart, a switchover and a failover.
-# Method: Patroni keeps the subscription's slot on the standbys. The subscription resumes a few seconds after the writers.
-# The primary is shut down for the failover, so that no commit reaches the subscriber alone.
-title: Keep a subscriber server up to date while the primary restarts and moves
+# Goal: a logical subscriber receives every committed row exactly once and in order across a restart, a switchover and a
+# failover.
+# Method: Patroni maintains the subscription's slot on the standbys. The subscription reconnects a few seconds after the
+# writers. The failover follows a clean shutdown, so every commit that reaches the subscriber also reaches a standby.
+title: Replicate to a logical subscriber through a restart, a switchover and a failover
 cluster:
   preset: patroni
   profile: fast

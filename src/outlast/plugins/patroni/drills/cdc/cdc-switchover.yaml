@@ -1,6 +1,6 @@
-# Goal: a consumer of logical replication gets every acknowledged row, once and in order, across a switchover.
-# Method: Patroni keeps the consumer's slot on the standbys, and moves the primary under load.
-title: Stream changes through a switchover
+# Goal: a logical replication consumer receives every committed row exactly once and in order across a switchover.
+# Method: Patroni maintains the consumer's slot on the standbys, and performs a switchover under load.
+title: Stream logical changes through a switchover
 cluster:
   preset: patroni
   profile: fast

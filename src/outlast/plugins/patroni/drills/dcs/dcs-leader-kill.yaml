@@ -1,6 +1,6 @@
-# Goal: the consensus store elects a new leader without any effect on writes.
-# Method: three etcd members; the one that leads gets SIGKILL and is started again five seconds later.
-title: Kill the consensus store's leader; writes do not notice
+# Goal: etcd elects a new leader without interrupting PostgreSQL writes.
+# Method: the leader of a three-member etcd cluster is killed with SIGKILL and restarted 5 s later.
+title: Kill the etcd leader and check that writes continue
 cluster: {dcs: 3}
 workload: {append: {clients: 8, rate: 100/s}}
 timeline:

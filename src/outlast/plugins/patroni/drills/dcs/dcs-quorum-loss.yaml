@@ -1,6 +1,7 @@
-# Goal: without a quorum of the DCS nobody may lead, so the primary steps down; once the quorum is back, it leads again.
-# Method: two of three members die. `--set patroni.failsafe_mode=true` keeps the primary as long as it reaches all others.
-title: Lose the quorum of the DCS; nothing acknowledged may be lost
+# Goal: the primary demotes itself when the DCS loses quorum, and writes resume when quorum is restored.
+# Method: two of the three etcd members are killed. With `--set patroni.failsafe_mode=true`, the primary keeps running
+# as long as it can reach all other nodes.
+title: Kill a majority of the etcd members and check for data loss
 cluster: {dcs: 3}
 workload: {append: {clients: 8, rate: 100/s}}
 timeline:

@@ -1,8 +1,8 @@
-# Goal: a healthy primary keeps taking writes while etcd answers more slowly than retry_timeout.
-# Method: a round trip to etcd takes 4 s, and retry_timeout is 3 s. With failsafe_mode the primary stays as long as it
-# reaches every other member.
+# Goal: a healthy primary keeps accepting writes while etcd's response time exceeds retry_timeout.
+# Method: a round trip to etcd takes 4 s, and retry_timeout is 3 s. With failsafe_mode, the primary keeps running as
+# long as it can reach every other member.
 # Source: Patroni documentation, "DCS Failsafe Mode".
-title: Slow etcd down beyond retry_timeout
+title: Delay etcd responses beyond Patroni's retry_timeout
 cluster: {preset: patroni, profile: fast, patroni: {failsafe_mode: true}}
 workload: {append: {clients: 4, rate: 50/s}}
 timeline:

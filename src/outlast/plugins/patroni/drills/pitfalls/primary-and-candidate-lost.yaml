@@ -1,8 +1,8 @@
-# Goal: the last of three nodes takes over when the primary and a synchronous standby are lost together.
-# Method: both hosts are without power until the load ends. Commits wait for both standbys, so the survivor is
-# known to have them all.
+# Goal: the last of three nodes takes over when the primary and a synchronous standby fail together.
+# Method: both hosts stay powered off until the workload ends. Commits wait for both standbys, so the surviving node is
+# guaranteed to have every commit.
 # Source: Patroni documentation, "Replication modes", synchronous_node_count.
-title: Lose the primary and its first candidate at once
+title: Power off the primary and a synchronous standby at the same time
 cluster:
   preset: patroni
   profile: fast

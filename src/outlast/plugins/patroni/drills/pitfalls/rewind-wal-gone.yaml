@@ -1,9 +1,9 @@
-# Goal: after a failover the old primary rejoins, although it has removed the WAL that pg_rewind needs.
-# Method: the primary is cut off, and before it demotes itself it fills four segments and checkpoints. pg_rewind cannot
-# read back to the last common checkpoint, and Patroni is allowed to clone the node instead. The reset ends the WAL
-# senders, which would otherwise hold on to their slots and block the checkpoint.
+# Goal: the old primary rejoins after a failover, even though it has removed the WAL that pg_rewind needs.
+# Method: the primary is partitioned. Before it demotes itself, it fills four WAL segments and runs a checkpoint.
+# pg_rewind cannot read back to the last common checkpoint, so Patroni is configured to clone the node instead. The
+# connection reset terminates the WAL senders, which would otherwise hold their slots and block the checkpoint.
 # Source: Patroni documentation, remove_data_directory_on_rewind_failure.
-title: Bring back an old primary that cannot be rewound
+title: Rejoin an old primary after pg_rewind fails
 cluster:
   preset: patroni
   profile: fast

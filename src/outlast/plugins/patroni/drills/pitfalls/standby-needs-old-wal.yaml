@@ -1,7 +1,8 @@
-# Goal: a standby catches up after it has missed more WAL than wal_keep_size.
-# Method: while it is shut down, the primary fills four segments and checkpoints. Only the standby's slot retains them.
+# Goal: a standby catches up after missing more WAL than wal_keep_size retains.
+# Method: while the standby is shut down, the primary fills four WAL segments and runs a checkpoint. Only the standby's
+# replication slot retains those segments.
 # Source: PostgreSQL manual, max_slot_wal_keep_size.
-title: Write a burst of WAL while a standby is away
+title: Write a burst of WAL while a standby is down
 cluster:
   preset: patroni
   profile: fast

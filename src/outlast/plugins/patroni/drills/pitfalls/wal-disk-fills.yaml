@@ -1,8 +1,8 @@
-# Goal: a forgotten replication slot does not fill the primary's pg_wal.
-# Method: pg_wal has a disk of its own with 112 MiB to spare (root only), and 192 MiB of WAL are written. Nobody reads the
-# slot "forgotten", so max_slot_wal_keep_size has to invalidate it.
+# Goal: an abandoned replication slot does not fill the primary's pg_wal.
+# Method: pg_wal is on a dedicated disk with 112 MiB free, and the drill writes 192 MiB of WAL. The slot "forgotten" has
+# no consumer, so max_slot_wal_keep_size must invalidate it. Requires root.
 # Source: PostgreSQL manual, max_slot_wal_keep_size.
-title: Write more WAL than its disk holds, with a slot that nobody reads
+title: Check that an inactive replication slot cannot fill the WAL disk
 cluster:
   preset: patroni
   profile: fast

@@ -1,7 +1,8 @@
-# Goal: a standby cluster takes over from a lost site, which comes back as its standby and later takes over again.
-# Method: site a loses power, and an operator promotes site b. Replication between sites is asynchronous, so a tenth of
-# a second's writes may be lost. The way back is a switchover.
-title: Promote the standby cluster after the loss of a site, and go back
+# Goal: a standby cluster takes over from a failed site. The failed site rejoins as a standby cluster and later becomes
+# the primary site again.
+# Method: site a loses power, and site b is promoted manually. Replication between the sites is asynchronous, so 0.1 s
+# of writes may be lost. The failback is a switchover.
+title: Promote the standby cluster after a site failure, then fail back
 cluster: {preset: site-with-standby-cluster, profile: fast}
 workload: {append: {clients: 4, rate: 50/s}}
 timeline:

@@ -1,7 +1,7 @@
-# Goal: when the primary's whole site goes dark, another site takes over with every acknowledged write.
-# Method: all hosts of zone a lose power at once, the etcd member too, and stay off until the load ends. The limit
-# leaves room for an etcd election, which renews the dead primary's lease.
-title: Cut the power of the primary's site
+# Goal: when the primary's entire site fails, another site takes over without data loss.
+# Method: all hosts in zone a, including its etcd member, lose power at the same time and stay off until the workload
+# ends. The downtime limit allows for an etcd election, which renews the failed primary's lease.
+title: Power off the primary's entire site
 cluster: {preset: two-sites-and-witness, profile: fast}
 workload: {append: {clients: 8, rate: 50/s}}
 timeline:

@@ -1,9 +1,9 @@
-# Goal: a node that was primary for a moment rejoins the cluster.
-# Method: one standby is cut off, which holds up the old primary's shutdown during a switchover to the other. The new
-# primary is stopped before any node has fetched its timeline history, so the next promotion takes the same timeline
-# number. Patroni compares the numbers, sees no need for pg_rewind, and the node never streams again.
-# This drill fails. The node has to be copied anew.
-title: A new primary is stopped before any standby follows it, and the next one takes the same timeline number
+# Goal: a node that was briefly the primary rejoins the cluster.
+# Method: one standby is partitioned, which delays the old primary's shutdown during a switchover to the other standby.
+# The new primary is stopped before any node has fetched its timeline history, so the next promotion reuses the timeline
+# ID. Patroni compares the IDs and skips pg_rewind, and the node never resumes streaming.
+# This drill is expected to fail. The node must be reseeded.
+title: Stop a newly promoted primary so that the next promotion reuses its timeline ID
 cluster: {sync: quorum, profile: fast}
 workload: {append: {clients: 2, rate: 20/s}}
 timeline:

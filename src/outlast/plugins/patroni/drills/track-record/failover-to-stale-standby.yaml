@@ -1,8 +1,9 @@
-# Goal: a manual failover under quorum commit loses no acknowledged write.
-# Method: replication to a standby is cut, and a failover to it is requested. A manual failover skips the checks that
-# protect an automatic one, as Patroni documents. The standby is promoted without the commits that the other one confirmed.
-# This drill fails.
-title: A manual failover names a standby that has fallen behind
+# Goal: a manual failover with quorum commit loses no committed writes.
+# Method: replication to a standby is blocked, and then a failover to that standby is requested. As Patroni documents, a
+# manual failover skips the safety checks of an automatic one. The standby is promoted without the commits that the
+# other standby confirmed.
+# This drill is expected to fail.
+title: Fail over manually to a lagging standby
 cluster: {sync: quorum, profile: fast, postgresql: {parameters: {wal_sender_timeout: 5s}}}
 workload: {append: {clients: 2, rate: 20/s}}
 timeline:

@@ -1,8 +1,9 @@
-# Goal: the cluster fails over when the primary is stopped just after its synchronous standby was restarted.
-# Method: a standby gives up its synchronous status before a restart, and the primary is stopped before another has it.
-# Only a synchronous standby may be promoted, as Patroni documents, so nobody leads until the primary is back.
-# This drill fails. It shows the price of synchronous_mode.
-title: The synchronous standby is restarted, and the primary is stopped before another takes its place
+# Goal: the cluster fails over when the primary stops just after its synchronous standby was restarted.
+# Method: a standby loses its synchronous status before a restart, and the primary is stopped before another standby
+# becomes synchronous. Patroni promotes only synchronous standbys, so the cluster has no primary until the old one
+# returns.
+# This drill is expected to fail. It shows the availability cost of synchronous_mode.
+title: Restart the synchronous standby, then immediately stop the primary
 cluster: {sync: on, profile: fast}
 workload: {append: {clients: 2, rate: 20/s}}
 timeline:

@@ -1,9 +1,9 @@
-# Goal: a standby takes over when the primary's PostgreSQL hangs during a restart.
-# Method: a standby is cut off for a few seconds, which holds the restart in its shutdown, and PostgreSQL gets SIGSTOP there.
-# While a restart is in progress Patroni does not query the server. It keeps renewing the leader key and feeding the
-# watchdog, so nobody takes over until PostgreSQL resumes.
-# This drill fails, even with a watchdog.
-title: The primary's PostgreSQL hangs while Patroni restarts it
+# Goal: a standby takes over when PostgreSQL on the primary hangs during a restart.
+# Method: a standby is partitioned for a few seconds, which delays the shutdown phase of the restart. During that phase,
+# PostgreSQL receives SIGSTOP. Patroni does not query the server during a restart. It keeps renewing the leader key and
+# resetting the watchdog timer, so no standby is promoted until PostgreSQL resumes.
+# This drill is expected to fail, even with a watchdog.
+title: Freeze PostgreSQL on the primary while Patroni is restarting it
 cluster: {sync: off, profile: fast, watchdog: on}
 workload: {append: {clients: 2, rate: 20/s}}
 timeline:

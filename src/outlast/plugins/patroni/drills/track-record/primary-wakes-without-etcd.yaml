@@ -1,8 +1,9 @@
-# Goal: a primary whose PostgreSQL hung through a failover accepts no write when it resumes.
-# Method: SIGSTOP to the primary's PostgreSQL blocks its Patroni too, and a standby is promoted. The node is cut off from
-# etcd just before SIGCONT, so Patroni demotes it only when retry_timeout has passed. Until then both nodes accept writes.
-# Without a watchdog this drill fails. With --set watchdog=on it passes.
-title: The primary's PostgreSQL hangs through a failover, and resumes while cut off from etcd
+# Goal: a primary whose PostgreSQL hung during a failover accepts no writes when it resumes.
+# Method: sending SIGSTOP to PostgreSQL on the primary also blocks its Patroni, and a standby is promoted. The old
+# primary is partitioned from etcd just before SIGCONT, so Patroni demotes it only after retry_timeout. Until then, both
+# nodes accept writes.
+# This drill fails without a watchdog, and passes with --set watchdog=on.
+title: Freeze the primary through a failover, then resume it without access to etcd
 cluster: {sync: off, profile: fast}
 workload: {append: {clients: {follow: 2, pinned: on}, rate: 50/s}}
 timeline:

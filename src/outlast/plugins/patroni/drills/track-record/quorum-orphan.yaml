@@ -1,9 +1,10 @@
-# Goal: quorum commit loses no acknowledged write when the primary's Patroni dies and one standby loses etcd.
-# Method: SIGKILL to Patroni on the primary, whose PostgreSQL keeps running. Before the leader key expires, one standby is
-# cut off from etcd. It answers the other standby's poll, so that one is promoted, and it keeps confirming the old
-# primary's commits. The load is light on purpose: at 10 writes a second the loss was not seen.
-# Without a watchdog this drill fails. With --set watchdog=on it passes.
-title: Quorum commit, the primary's Patroni dies, then one standby is cut off from etcd
+# Goal: quorum commit loses no committed writes when Patroni dies on the primary and one standby cannot reach etcd.
+# Method: Patroni on the primary is killed with SIGKILL, and PostgreSQL keeps running. Before the leader key expires,
+# one standby is partitioned from etcd. That standby responds to the other standby's status request, which allows the
+# promotion, but it also keeps confirming the old primary's commits. The load is deliberately light, because the data
+# loss does not occur at 10 writes per second.
+# This drill fails without a watchdog, and passes with --set watchdog=on.
+title: "Quorum commit: kill Patroni on the primary, then partition a standby from etcd"
 cluster: {sync: quorum, profile: fast}
 workload: {append: {clients: {follow: 2, pinned: on}, rate: 2/s}}
 timeline:

@@ -1,9 +1,9 @@
-# Goal: quorum commit loses no acknowledged write when both standbys fail just after one of them was promoted.
-# Method: the primary is cut off from etcd and steps down. Under quorum commit its successor accepts writes a second or two
-# before it rewrites the synchronous state in etcd. Both other nodes lose power in that window. The state still names the
-# old primary as the leader, so it needs no vote, and is promoted without its successor's commits.
-# With sync=quorum this drill fails if it hits the window, even with a watchdog. With --set sync=on it loses nothing.
-title: Quorum commit, the primary loses etcd, then both other nodes lose power just after the failover
+# Goal: quorum commit loses no committed writes when both standbys fail just after one of them was promoted.
+# Method: the primary is partitioned from etcd and demotes itself. With quorum commit, the new primary accepts writes
+# 1-2 s before it updates the synchronous state in etcd. The other two nodes lose power in that window. The state still
+# lists the old primary as the leader, so it is promoted without a vote and without the new primary's commits.
+# With sync=quorum, this drill fails if it hits that window, even with a watchdog. With --set sync=on, no data is lost.
+title: "Quorum commit: power off the new primary and its standby just after a failover"
 cluster: {sync: quorum, profile: fast, watchdog: on}
 workload: {append: {clients: {follow: 2, pinned: on}, rate: 50/s}}
 timeline:

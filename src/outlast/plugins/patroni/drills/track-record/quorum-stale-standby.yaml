@@ -1,9 +1,10 @@
-# Goal: quorum commit loses no acknowledged write when the standbys fail one after the other, and then the primary.
-# Method: replication to one standby is cut. It stays in pg_stat_replication until wal_sender_timeout, while the other
-# standby confirms the commits. When that one is stopped, Patroni shrinks the quorum to the stale standby without waiting
-# for it to catch up. The primary then loses power, and the stale standby is promoted without any other vote.
-# With sync=quorum this drill fails, even with a watchdog. With --set sync=on it passes.
-title: Quorum commit, one standby falls behind, the other is stopped, then the primary loses power
+# Goal: quorum commit loses no committed writes when both standbys and then the primary fail in turn.
+# Method: replication to one standby is blocked. That standby stays in pg_stat_replication until wal_sender_timeout,
+# while the other standby confirms the commits. When the healthy standby is stopped, Patroni shrinks the quorum to the
+# stale standby without waiting for it to catch up. The primary then loses power, and the stale standby is promoted
+# without any other vote.
+# This drill fails with sync=quorum, even with a watchdog, and passes with --set sync=on.
+title: "Quorum commit: power off the primary when only a lagging standby is left"
 cluster: {sync: quorum, profile: fast, watchdog: on}
 workload: {append: {clients: 2, rate: 20/s}}
 timeline:

@@ -1,8 +1,9 @@
-# Goal: a switchover under quorum commit leaves the cluster with a primary, even if the standbys cannot reach each other.
-# Method: the two standbys are cut off from each other, and a switchover without a candidate is requested. The primary
-# reaches both, so it steps down. Each standby needs the other's vote, so nobody leads until the partition ends.
-# With sync=quorum this drill fails. With --set sync=on it passes.
-title: Quorum commit, the standbys are cut off from each other, then a switchover is requested
+# Goal: a switchover with quorum commit leaves the cluster with a primary, even if the standbys cannot reach each other.
+# Method: the two standbys are partitioned from each other, and a switchover is requested without a candidate. The
+# primary can reach both standbys, so it steps down. Each standby needs the other's vote, so the cluster has no primary
+# until the partition heals.
+# This drill fails with sync=quorum, and passes with --set sync=on.
+title: "Quorum commit: switch over while the standbys cannot reach each other"
 cluster: {sync: quorum, profile: fast}
 workload: {append: {clients: 2, rate: 20/s}}
 timeline:

@@ -1,9 +1,10 @@
-# Goal: a primary that was frozen through a failover does not lead again.
-# Method: the primary's host is frozen until a standby is promoted, whose Patroni is stopped soon afterwards. The old
-# primary wakes up and finds no leader key. Patroni lets a running primary take the key unless the history in etcd shows a
-# later timeline, which the new primary had not written yet. The new primary is rewound and loses its commits.
-# This drill fails, even with a watchdog, which is frozen together with its host.
-title: The primary is frozen, its successor is stopped soon after the promotion, then the old primary wakes up
+# Goal: a primary that was frozen during a failover does not become the primary again.
+# Method: the primary's host is frozen until a standby is promoted. Patroni on the new primary is stopped soon
+# afterwards. The old primary resumes and finds no leader key. Patroni lets a running primary acquire the key unless the
+# history in etcd shows a later timeline, and the new primary has not written that entry yet. The new primary is then
+# rewound and loses its commits.
+# This drill is expected to fail even with a watchdog, because the watchdog is frozen with its host.
+title: Resume a frozen primary just after the newly promoted primary has stopped
 cluster: {sync: on, profile: fast}
 workload: {append: {clients: {follow: 2, pinned: on}, rate: 50/s}}
 timeline:

@@ -1,7 +1,8 @@
-# Goal: every acknowledged write survives an upgrade by logical replication, and the outage is only that of the switch.
-# Method: under load a standby is rebuilt on the new version as a subscriber. The two change places, and the old primary
-# follows the new one for a trial. Then it is cloned anew; with roll_back it takes over again instead.
-title: Upgrade to the newest major version by logical replication
+# Goal: an upgrade by logical replication loses no committed writes, and the only downtime is the cutover.
+# Method: under load, a standby is rebuilt as a subscriber on the new version. It then becomes the primary, and the old
+# primary replicates from it for a trial period. Afterwards the old primary is reseeded or, with roll_back, becomes the
+# primary again.
+title: Upgrade to the newest major version using logical replication
 cluster: {preset: patroni, profile: fast, version: 16, postgresql: {parameters: {wal_level: logical}}}
 workload: {append: {clients: 4, rate: 50/s}}
 timeline:

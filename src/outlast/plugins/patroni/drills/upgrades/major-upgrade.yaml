@@ -1,5 +1,5 @@
-# Goal: every acknowledged write survives pg_upgrade, and the standbys follow the new version.
-# Method: under load all nodes are stopped, the primary's data is upgraded, and the standbys are cloned anew.
+# Goal: pg_upgrade loses no committed writes, and the standbys resume replication on the new version.
+# Method: under load, all nodes are stopped, the primary's data directory is upgraded, and the standbys are reseeded.
 title: Upgrade to the newest major version with pg_upgrade
 cluster: {preset: patroni, profile: fast, version: 16}
 workload: {append: {clients: 4, rate: 50/s}}

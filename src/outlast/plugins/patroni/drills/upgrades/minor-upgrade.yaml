@@ -1,7 +1,7 @@
-# Goal: a rolling upgrade of Patroni and PostgreSQL costs no more than a switchover.
-# Method: the cluster starts on the builds that --bin names. Each standby is restarted on the installed programs, and
-# then the primary, after a switchover.
-title: Upgrade Patroni and PostgreSQL node by node
+# Goal: a rolling upgrade of Patroni and PostgreSQL causes no more downtime than a switchover.
+# Method: the cluster starts with the binaries specified by --bin. Each standby is restarted with the installed
+# binaries. The primary is upgraded last, after a switchover.
+title: Perform a rolling upgrade of Patroni and PostgreSQL
 cluster: {preset: patroni, profile: fast}
 workload: {append: {clients: 4, rate: 50/s}}
 timeline:

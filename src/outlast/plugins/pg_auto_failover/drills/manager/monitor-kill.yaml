@@ -1,7 +1,7 @@
-# Goal: the monitor is no part of the way of a write, and once it is back it does its work again.
-# Method: the monitor's host loses its power for longer than an outage may last, while clients write; half a minute
-# later, with the monitor back, the primary's host loses its power and a standby must take over.
-title: Lose the monitor, then with the monitor back lose the primary
+# Goal: writes continue while the monitor is down, and failover works again after the monitor returns.
+# Method: the monitor's host is powered off under load for longer than the downtime limit. After the monitor has
+# returned, the primary's host is powered off, and a standby must take over.
+title: Power off the monitor, restore it, then power off the primary
 cluster: {preset: pg_auto_failover, profile: fast}
 needs: [has-monitor]
 workload: {append: {clients: 8, rate: 100/s}}

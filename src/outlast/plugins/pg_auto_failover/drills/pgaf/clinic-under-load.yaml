@@ -1,7 +1,7 @@
-# Goal: appointments, each with its line in the audit log, are whole or not there, through a failover and a switchover.
-# Method: eight clients make appointments and look for patients; the primary is moved in order, then another one's
-# host loses its power. Source: requirement B8, requirement B9.
-title: Appointments are made through a switchover and the loss of a primary
+# Goal: each appointment and its audit log entry commit atomically across a switchover and a failover.
+# Method: eight clients book appointments and search for patients. After a switchover, the new primary's host loses
+# power.
+title: Run the healthcare workload through a switchover and a failover
 cluster: {dataset: healthcare}
 workload: {healthcare: {clients: 8, rate: 100/s}}
 timeline:

@@ -1,9 +1,9 @@
-# Goal: Pgpool-II fails over although the primary died while it was being asked something.
-# Method: the primary's server hangs for longer than sr_check_period, so that a replication check waits for its answer;
-# then its host loses power. Without the hang, a power loss falls into a check only now and then.
-# Source: Pgpool-II 4.3.5, do_worker_child() and find_primary_node(). The check has no time-out and holds a lock that
-# the failover needs.
-title: Cut the power of a primary that has just begun to hang
+# Goal: Pgpool-II fails over even if the primary dies during a replication check.
+# Method: PostgreSQL on the primary hangs, and then its host loses power. With --set pgpool.sr_check_period=1, a
+# replication check is waiting for a response at that moment, and the drill fails. The check has no timeout and holds a
+# lock that the failover needs. By default this drill disables the check (sr_check_period: 0) and passes.
+# Source: Pgpool-II 4.3.5, do_worker_child() and find_primary_node().
+title: Freeze PostgreSQL on the primary, then power off its host
 cluster: {preset: pgpool, profile: fast, pgpool: {sr_check_period: 0}}
 workload: {append: {clients: 8, rate: 100/s}}
 timeline:

@@ -1,7 +1,8 @@
-# Goal: a Pgpool-II that has lost its peers and the primary promotes nobody, and gives the virtual address up.
-# Method: the leader is cut off from the other balancers and from the primary; it still reaches both standbys.
+# Goal: a Pgpool-II instance that cannot reach its peers or the primary releases the virtual IP and promotes no standby.
+# Method: the watchdog leader is partitioned from the other instances and from the primary, but can still reach both
+# standbys.
 # Source: Pgpool-II 4.3.5, watchdog.c.
-title: Cut the leading Pgpool-II off from its peers and the primary
+title: Partition the Pgpool-II watchdog leader from its peers and the primary
 cluster: {preset: pgpool-watchdog, profile: fast}
 workload: {append: {clients: 4, rate: 50/s}}
 timeline:

@@ -1,6 +1,7 @@
-# Goal: when the leading Pgpool-II is lost, another takes the virtual address and the primary stays where it is.
-# Method: clients append through the virtual address; its holder loses power and later comes back.
-title: Cut the power of the Pgpool-II that holds the virtual address
+# Goal: when the watchdog leader fails, another Pgpool-II instance takes over the virtual IP without a database
+# failover.
+# Method: clients write through the virtual IP. The instance that holds it loses power and later restarts.
+title: Power off the Pgpool-II instance that holds the virtual IP
 cluster: {preset: pgpool-watchdog, profile: fast}
 workload: {append: {clients: 4, rate: 50/s}}
 timeline:

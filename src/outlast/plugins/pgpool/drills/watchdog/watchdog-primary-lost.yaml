@@ -1,6 +1,6 @@
-# Goal: the Pgpool-II that are left agree on one failover, although one of them is lost too.
-# Method: a balancer that does not lead loses power, and then the primary does.
-title: Cut the power of a standby Pgpool-II, and then of the primary
+# Goal: two of three Pgpool-II instances agree on a single failover while the third is down.
+# Method: a standby Pgpool-II instance loses power, and then the primary loses power.
+title: Power off a standby Pgpool-II instance, then the primary
 cluster: {preset: pgpool-watchdog, profile: fast}
 workload: {append: {clients: 4, rate: 50/s}}
 timeline:

@@ -1,7 +1,7 @@
-# Goal: 3, 2, 1, 0 members, and all back: nothing acknowledged is lost, and it takes writes again within 10 s.
-# Method: member after member is killed; with one left nothing may be accepted; then all are started at once.
-# Source: requirements of the Raft log, "Cascading Failure Testing" (35, 13 and 0 of 50 messages; 48 of 48 recovered).
-title: Kill all members one by one, then start all; every acknowledged message is back
+# Goal: after a total outage, the cluster recovers every acknowledged message and accepts writes within 10 s.
+# Method: the members are killed one at a time, and then all are restarted together. No write may be accepted while only
+# one member is running.
+title: Kill all members one at a time, then restart the cluster
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}
 timeline:

@@ -1,7 +1,6 @@
-# Goal: when the leader dies the others elect one of them, and nothing acknowledged is lost.
-# Method: eight clients append at a steady rate; the leader's process gets SIGKILL and is started 8 s later.
-# Source: requirements of the Raft log, failure suite, "Leader Failure and Re-election" (a new leader within 10 s).
-title: Kill the leader; another leads within seconds and nothing acknowledged is lost
+# Goal: when the leader dies, the other members elect a new leader and no acknowledged message is lost.
+# Method: eight clients append at a steady rate. The leader is killed with SIGKILL and restarted 8 s later.
+title: Kill the Raft leader and check that a new leader is elected
 cluster: raftlog
 workload: {log: {clients: 8, rate: 300/s}}
 timeline:

@@ -1,7 +1,7 @@
-# Goal: a member that is cut off from the others holds up nobody.
-# Method: one follower is cut off from its peers and from the clients for 8 s; the majority must take writes meanwhile.
-# Source: requirements of the Raft log, failure suite, "Minority Partition".
-title: Cut one follower off; the majority goes on without a gap
+# Goal: a partitioned follower does not block writes.
+# Method: one follower is partitioned from its peers and from the clients for 8 s. The majority must keep accepting
+# writes.
+title: Partition one follower and check that writes continue
 cluster: raftlog
 workload: {log: {clients: 8, rate: 300/s}}
 timeline:

@@ -1,7 +1,6 @@
-# Goal: the cluster takes writes for as long as a majority lives, and none after that.
-# Method: one member's process is killed, then another's; both are started 8 s after the second kill.
-# Source: requirements of the Raft log, failure suite, "Cascading Failures".
-title: Kill member after member; writes go on while a majority lives, and none is accepted after
+# Goal: the cluster accepts writes only while a majority of its members is running.
+# Method: two followers are killed in turn. Both are restarted 8 s after the second kill.
+title: Kill followers one at a time until the cluster loses quorum
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}
 timeline:

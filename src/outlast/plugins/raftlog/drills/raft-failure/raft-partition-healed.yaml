@@ -1,8 +1,7 @@
-# Goal: after a partition in which the leader stood alone all members hold the same.
-# Method: the leader is cut off from its peers, not from the clients, who may go on asking it; the others elect; the
-# partition is healed and every member compared.
-# Source: requirements of the Raft log, failure suite, "Data Consistency After Partition".
-title: Cut the leader off from its peers; once healed every member holds the same
+# Goal: all members have identical logs after a partition that isolated the leader has healed.
+# Method: the leader is partitioned from its peers but stays reachable by clients. The other members elect a new leader.
+# After the partition heals, the logs of all members are compared.
+title: Partition the leader, then check that all members converge
 cluster: raftlog
 workload: {log: {clients: {follow: 8, pinned: on}, rate: 300/s}}
 timeline:

@@ -1,8 +1,7 @@
-# Goal: without a majority nobody accepts a write, on whichever side a client stands.
-# Method: two of three members are cut off, each alone, while clients, one more of them pinned to each member, reach all
-# of them; then the partition is healed. No write that was sent meanwhile may be acknowledged before that.
-# Source: requirements of the Raft log, failure suite, "Split Brain Prevention".
-title: Split three members into minorities; no write is accepted until they meet again
+# Goal: no member accepts a write without a majority.
+# Method: all three members are partitioned from each other. Clients can reach every member, and one extra client is
+# pinned to each. No write sent during the partition may be acknowledged before the partition heals.
+title: Partition all members from each other and check that no write is accepted
 cluster: raftlog
 workload: {log: {clients: {follow: 8, pinned: on}, rate: 200/s}}
 timeline:

@@ -1,8 +1,8 @@
-# Goal: a consumer group goes on while one leader after another dies: each message to one member, nothing passed over.
-# Method: five members take what three clients append to ten partitions; the leader, which coordinates the group too,
-# gets SIGKILL six times and is started again 3 s after each.
-# Source: Kafka's promises to consumer groups; the leader's death is its coordinator's death.
-title: Kill the leader six times under a consumer group of five; each message is read by exactly one member
+# Goal: a consumer group survives repeated leader failures, and each message is delivered to exactly one consumer.
+# Method: three clients append to ten partitions, and five consumers read them. The leader, which is also the group
+# coordinator, is killed six times with SIGKILL and restarted 3 s later each time.
+# Source: Kafka's guarantees for consumer groups.
+title: Kill the leader six times while a consumer group is reading
 cluster: raftlog
 workload: {log-group: {clients: 8, rate: 80/s}}
 timeline:

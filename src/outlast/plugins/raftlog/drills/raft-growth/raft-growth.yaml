@@ -1,10 +1,11 @@
-# Goal: members that are never restarted do not grow: not in memory, not in descriptors, and with retention not on disk.
-# Method: each op is a new producer, a new transactional id and a new group, on new connections. Every minute the leader
-# is cut off, a follower paused, the leader paused, and leadership handed over. Groups and ids expire after a minute
-# instead of a week, and snapshots are frequent, so that all that is bounded reaches its bound in the first half.
-# --duration says how long. Members warm up for about 25 minutes, and descriptors need hours for a narrow interval.
-# Source: requirements of the Raft log, "Run extended soak tests (24+ hours)".
-title: Clients come and go for long, through faults that restart nobody; no member grows
+# Goal: long-running members do not leak memory or file descriptors, and retention limits their disk usage.
+# Method: each operation uses a new producer, transactional ID and consumer group on new connections. Every minute the
+# leader is partitioned, a follower is paused, the leader is paused, and leadership is transferred. Groups and IDs
+# expire after a minute instead of a week, and snapshots are frequent, so every bounded resource reaches its limit in
+# the first half of the run.
+# Set the length with --duration. Members take about 25 minutes to warm up, and a precise estimate of file descriptor
+# growth takes hours.
+title: Check long-running members for memory, file descriptor and disk leaks
 cluster:
   preset: raftlog
   environment:

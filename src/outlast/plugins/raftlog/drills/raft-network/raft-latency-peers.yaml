@@ -1,7 +1,6 @@
-# Goal: nothing acknowledged is lost while packets are 100 ms ± 20 late between the members.
-# Method: the condition holds for 12 s on all links between the members.
-# Source: requirements of the Raft log, network chaos, "Network Latency".
-title: Packets between the members take 100 ms ± 20; nothing acknowledged is lost
+# Goal: no acknowledged message is lost with 100 ± 20 ms of latency between members.
+# Method: the latency is applied for 12 s to all links between members.
+title: Add 100 ± 20 ms of latency between members
 cluster: raftlog
 workload: {log: {clients: 24, rate: 40/s}}
 timeline:

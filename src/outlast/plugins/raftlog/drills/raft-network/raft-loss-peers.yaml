@@ -1,7 +1,6 @@
-# Goal: nothing acknowledged is lost while packets are lost in one case of five between the members.
-# Method: the condition holds for 12 s on all links between the members.
-# Source: requirements of the Raft log, network chaos, "Packet Loss".
-title: One packet in five between the members is lost; nothing acknowledged is
+# Goal: no acknowledged message is lost with 20% packet loss between members.
+# Method: the packet loss is applied for 12 s to all links between members.
+title: Drop 20% of the packets between members
 cluster: raftlog
 workload: {log: {clients: 24, rate: 40/s}}
 timeline:

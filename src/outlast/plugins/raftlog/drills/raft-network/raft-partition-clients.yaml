@@ -1,7 +1,6 @@
-# Goal: clients that lose the leader, while the members hear each other, lose nothing that was acknowledged.
-# Method: the leader is cut off from the clients for 8 s and not from its peers, so it goes on to lead.
-# Source: requirements of the Raft log, network chaos, "Network Partition", on client links.
-title: Cut the clients off from the leader; nothing acknowledged is lost
+# Goal: no acknowledged message is lost when clients cannot reach the leader.
+# Method: the leader is partitioned from the clients for 6 s. It can still reach its peers, so it remains the leader.
+title: Partition the leader from the clients
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}
 timeline:

@@ -1,7 +1,6 @@
-# Goal: a leader that loses its peers stops acknowledging, and the others elect.
-# Method: the leader is cut off from its peers, not from the clients, for 8 s.
-# Source: requirements of the Raft log, network chaos, "Network Partition", on peer links.
-title: Cut the leader off from its peers; nothing acknowledged is lost
+# Goal: a leader that cannot reach its peers stops acknowledging writes, and the other members elect a new leader.
+# Method: the leader is partitioned from its peers for 8 s, but stays reachable by clients.
+title: Partition the leader from its peers
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}
 timeline:

@@ -1,7 +1,7 @@
-# Goal: nothing acknowledged is lost while connections' ends are heard 5 s late between the clients and the members.
-# Method: the condition holds for 12 s on all links between the clients and the members; the leader is killed meanwhile, so that connections do end.
-# Source: requirements of the Raft log, network chaos, "Slow Close".
-title: Closes between the clients and the members are heard 5 s late; nothing acknowledged is lost
+# Goal: no acknowledged message is lost when connection closes between clients and members are delayed by 5 s.
+# Method: the delay is applied for 12 s to all links between clients and members. The leader is killed during that time
+# to force connections to close.
+title: Delay TCP connection closes between clients and members by 5 s
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}
 timeline:

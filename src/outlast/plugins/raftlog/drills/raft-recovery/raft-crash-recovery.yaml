@@ -1,7 +1,6 @@
-# Goal: after SIGKILL a member recovers from its write-ahead log and has every message.
-# Method: a follower's process gets SIGKILL and is started 4 s later; then the leader's.
-# Source: requirements of the Raft log, recovery suite, "Crash Recovery".
-title: Kill a follower, then the leader; each recovers from its log with every message
+# Goal: after SIGKILL, a member recovers every message from its write-ahead log.
+# Method: a follower is killed with SIGKILL and restarted 4 s later. The same is then done to the leader.
+title: Kill a follower, then the leader, and check crash recovery
 cluster: raftlog
 workload: {log: {clients: 8, rate: 300/s}}
 timeline:

@@ -1,7 +1,6 @@
-# Goal: a member that was stopped in order has every message again soon after its start.
-# Method: a follower gets SIGTERM, messages are appended while it is away, and it is started 6 s later.
-# Source: requirements of the Raft log, recovery suite, "Graceful Shutdown and Rejoin".
-title: Stop a member with SIGTERM; it catches up when it is started
+# Goal: a member that was shut down cleanly catches up soon after it restarts.
+# Method: a follower is stopped with SIGTERM and restarted 6 s later, while clients keep appending.
+title: Stop a follower cleanly and check that it catches up after a restart
 cluster: raftlog
 workload: {log: {clients: 8, rate: 300/s}}
 timeline:

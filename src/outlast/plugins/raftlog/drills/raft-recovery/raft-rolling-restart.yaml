@@ -1,7 +1,7 @@
-# Goal: members can be restarted one after another under load, as for an upgrade.
-# Method: each member is ended with SIGTERM, started, and waited for before the next. A leader that is stopped in order
-# hands over first. Source: requirements of the Raft log, recovery suite, "Rolling Restart".
-title: Restart member after member under load; a majority is there throughout
+# Goal: members can be restarted one at a time under load, as in a rolling upgrade.
+# Method: each member is stopped with SIGTERM and restarted, and must rejoin before the next one is stopped. The leader
+# transfers leadership before it shuts down.
+title: Perform a rolling restart of all members under load
 cluster: raftlog
 needs: [restartable]
 workload: {log: {clients: 8, rate: 200/s}}

@@ -1,7 +1,6 @@
-# Goal: a member that was away for thousands of messages catches up.
-# Method: a follower's host is off for 10 s while 500 messages a second are appended: some 5,000,
-# where 250 would do. Source: requirements of the Raft log, recovery suite, "Stale Node Catch-up".
-title: Leave a member thousands of messages behind; it catches up
+# Goal: a member that has missed thousands of messages catches up.
+# Method: a follower's host is powered off for 10 s while clients append 500 messages per second, about 5,000 in total.
+title: Check that a follower catches up after missing thousands of messages
 cluster: raftlog
 workload: {log: {clients: 16, rate: 500/s}}
 timeline:

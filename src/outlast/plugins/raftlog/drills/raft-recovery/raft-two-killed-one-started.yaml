@@ -1,7 +1,6 @@
-# Goal: when two of three are lost and one returns, the two go on, and what was acknowledged is there.
-# Method: two members are killed; one is started 6 s later, the other only 8 s after that.
-# Source: requirements of the Raft log, recovery suite, "Concurrent Failures and Recovery".
-title: Kill two members, start one; the cluster takes writes again
+# Goal: when two of three members fail and one returns, writes resume and no acknowledged message is lost.
+# Method: two followers are killed. One is restarted after 6 s, and the other after 16 s.
+title: Kill two members, restart one, and check that writes resume
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}
 timeline:

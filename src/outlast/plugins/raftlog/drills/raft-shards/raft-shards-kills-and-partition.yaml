@@ -1,8 +1,10 @@
-# Goal: with six shards, whose leaders are on all members, nothing acknowledged is lost when these die or are cut off.
-# Method: twelve clients append to twelve partitions, two of each shard. The leader of shard 0 gets SIGKILL, later one of
-# its followers, and then its leader is cut off from its peers. Each comes back and is given its share to lead again.
-# Source: Raft's safety, for each of several groups that share one write-ahead log.
-title: Kill a member twice and cut one off under six shards; nothing acknowledged is lost in any
+# Goal: with six shards whose leaders are spread over all members, no acknowledged message is lost when members are
+# killed or partitioned.
+# Method: twelve clients append to twelve partitions, two per shard. The leader of shard 0 is killed with SIGKILL, then
+# one of its followers is killed, and then its leader is partitioned from its peers. Shard leadership is rebalanced each
+# time a member returns.
+# Source: Raft's safety properties, applied to several groups that share one write-ahead log.
+title: Kill and partition members of a cluster with six shards
 cluster: {preset: raftlog, shards: 6}
 workload: {log: {clients: 12, rate: 120/s, partitions: 12}}
 timeline:

@@ -1,7 +1,7 @@
-# Goal: under load for as long as one likes, with failures throughout, nothing acknowledged is lost and all agree.
-# Method: every minute the leader is killed, a follower loses its power, or the leader is cut off, in turn.
-# --duration says how long: 60s, 10m, 24h. Source: requirements of the Raft log, "Run extended soak tests (24+ hours)".
-title: Failures throughout a long load; nothing acknowledged is lost
+# Goal: under sustained load and repeated failures, no acknowledged message is lost and all members stay consistent.
+# Method: every minute the leader is killed, then a follower loses power, and then the leader is partitioned.
+# Set the length with --duration, for example 60s, 10m or 24h.
+title: Inject repeated failures under sustained load
 cluster: raftlog
 workload: {log: {clients: 8, rate: 200/s}}
 timeline:

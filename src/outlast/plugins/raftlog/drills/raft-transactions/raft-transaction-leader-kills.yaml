@@ -1,9 +1,10 @@
-# Goal: transactions go on while one leader after another dies: none torn, none aborted and read, each message
-# transformed once.
-# Method: four clients send, consume and produce in transactions without a pause, so some are always open; the leader,
-# which coordinates them too, gets SIGKILL four times and is started again 3 s after each.
-# Source: Kafka's promises to transactional producers (KIP-98); Jepsen's tests of Redpanda and Bufstream.
-title: Kill the leader four times under transactions; each is all or nothing
+# Goal: transactions survive repeated leader failures. Each one is atomic, aborted messages are never read, and each
+# message is processed exactly once.
+# Method: four clients continuously send, consume and produce in transactions, so some transactions are always open. The
+# leader, which is also the transaction coordinator, is killed four times with SIGKILL and restarted 3 s later each
+# time.
+# Source: Kafka's guarantees for transactional producers (KIP-98); Jepsen's tests of Redpanda and Bufstream.
+title: Kill the leader four times and check that transactions stay atomic
 cluster: raftlog
 workload: {log-transactions: {clients: 4}}
 timeline:

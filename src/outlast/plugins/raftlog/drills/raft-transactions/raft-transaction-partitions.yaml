@@ -1,8 +1,9 @@
-# Goal: a leader that is cut off ends no transaction, and what it was sent does no harm when it is back.
-# Method: four clients send, consume and produce in transactions; the leader is cut off from its peers, then the next
-# from its peers and the clients, whose requests are delayed until it heals; then nobody has a majority.
-# Source: Jepsen's test of Bufstream, where delayed requests tore transactions (KAFKA-17754).
-title: Cut the leader off under transactions; each is all or nothing
+# Goal: a partitioned leader cannot commit or abort a transaction, and delayed requests have no effect after it rejoins.
+# Method: four clients send, consume and produce in transactions. The leader is partitioned from its peers. The next
+# leader is partitioned from both its peers and the clients, which delays client requests until the partition heals.
+# Finally, all members are partitioned from each other.
+# Source: Jepsen's test of Bufstream, in which delayed requests caused torn transactions (KAFKA-17754).
+title: Partition the leader and check that transactions stay atomic
 cluster: raftlog
 workload: {log-transactions: {clients: 4}}
 timeline:

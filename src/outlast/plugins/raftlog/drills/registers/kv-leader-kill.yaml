@@ -1,6 +1,7 @@
-# Goal: registers behave like one copy while the leader dies and hangs.
-# Method: the leader is killed, later stopped for 4 s and let go on, when it still believes that it leads.
-title: Registers are linearizable while leaders die and hang
+# Goal: single-key reads and writes stay linearizable while the leader crashes or hangs.
+# Method: the leader is killed. Later the new leader is paused for 4 s, and resumes still believing that it is the
+# leader.
+title: Kill and pause the leader and check linearizability
 cluster: raftlog
 workload: {kv: {clients: 6, rate: 150/s}}
 timeline:

@@ -1,8 +1,9 @@
-# Goal: registers behave like one copy while members are cut off, the leader among them.
-# Method: clients read at members of their own, write and compare-and-set; first a follower, then the leader is cut off
-# from its peers but not from the clients, so that a stale read would be seen. The history is searched for an order.
+# Goal: single-key reads and writes stay linearizable while members, including the leader, are partitioned.
+# Method: each client reads from a fixed member, writes, and runs compare-and-set. First a follower and then the leader
+# is partitioned from its peers but not from the clients, so that stale reads can be observed. The history is then
+# checked for linearizability.
 # Source: Jepsen's etcd tests; Porcupine's etcd model.
-title: Registers are linearizable while members are cut off
+title: Partition a follower, then the leader, and check linearizability
 cluster: raftlog
 workload: {kv: {clients: 6, rate: 150/s}}
 timeline:

@@ -1,8 +1,8 @@
-# Goal: what was acknowledged is on disks, not in the memory of machines: all may lose their power at once.
-# Method: each member on a disk of its own; all of them lose their power, and every write that was not synced, in one
-# moment, and boot 4 s later. With --set fsync=off acknowledged messages are lost, and found to be. Needs root.
-# Source: requirements of the Raft log, recovery suite, "WAL recovery"; ALICE (Pillai et al., OSDI 2014).
-title: Cut the power of all members and their disks at once; every acknowledged message is back
+# Goal: acknowledged messages are on disk, so they survive a simultaneous power failure of all members.
+# Method: each member has a dedicated disk. All members lose power and their unsynced writes at the same time, and boot
+# 4 s later. With --set fsync=off, acknowledged messages are lost and the drill fails. Requires root.
+# Source: ALICE (Pillai et al., OSDI 2014).
+title: Cut the power to all members at once and check for data loss
 cluster: {preset: raftlog, disks: on}
 workload: {log: {clients: 8, rate: 200/s}}
 timeline:

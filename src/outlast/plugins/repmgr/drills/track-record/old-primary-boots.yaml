@@ -1,8 +1,8 @@
-# Goal: a former primary whose machine starts PostgreSQL at boot acknowledges no write beside its successor.
-# Method: the primary's host is off until after the failover, and comes back as a primary. Fencing is configured, but it
-# is synchronous replication that holds its commits back. An operator takes the node back 10 s later.
+# Goal: a former primary that starts PostgreSQL at boot acknowledges no writes after a failover.
+# Method: the primary's host stays off until after the failover, and then boots as a primary. Fencing is configured but
+# does not trigger, so only synchronous replication blocks its commits. The node is rejoined as a standby 10 s later.
 # Source: EnterpriseDB/repmgr issue 766.
-title: Boot a former primary that starts PostgreSQL by itself
+title: Reboot a former primary that starts PostgreSQL automatically
 cluster:
   preset: repmgr
   profile: fast

@@ -1,8 +1,8 @@
-# Goal: a standby that is cut off does not promote itself while the primary is alive and takes writes.
-# Method: the standby is in another location than the primary, and repmgrd promotes only where it sees a node of the
-# primary's location. Clients reach both servers.
+# Goal: a partitioned standby does not promote itself while the primary is still accepting writes.
+# Method: the standby and the primary are in different locations. repmgrd promotes a standby only if it can reach a node
+# in the primary's location. Clients can reach both servers.
 # Source: EnterpriseDB/repmgr issue 439; repmgr documentation, "Handling network splits with repmgrd".
-title: Cut off a standby that is in another location than its primary
+title: Partition a standby that is in a different location from the primary
 cluster:
   preset: repmgr
   profile: fast

@@ -1,7 +1,7 @@
-# Goal: a standby that loses its primary is not promoted while the witness still sees that primary.
-# Method: only the link between the two servers is cut; the witness and all clients reach both.
+# Goal: a standby that cannot reach the primary is not promoted while the witness can still reach the primary.
+# Method: only the link between the two servers is blocked. The witness and all clients can reach both servers.
 # Source: EnterpriseDB/repmgr issue 821.
-title: Cut the standby off from a primary that the witness still sees
+title: Partition the standby from the primary while the witness can reach both
 cluster: {preset: repmgr-witness, profile: fast, sync: off, repmgr: {primary_visibility_consensus: on}}
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 500/s}}
 timeline:
