@@ -79,7 +79,7 @@ async def test_the_next_agent_undoes_what_a_dead_one_left_and_nothing_else(folde
 
 async def test_nothing_is_done_without_a_journal(folder: Path) -> None:
     agent = await start(folder / "missing")
-    with pytest.raises(HostError, match="cannot write a journal"):
+    with pytest.raises(HostError, match="cannot write the undo journal"):
         await agent.ask("do", key="k", steps=step("touch", folder / "fault"), undo=[])
     await agent.close()
     assert not any(folder.iterdir())
@@ -89,7 +89,7 @@ async def test_an_undo_step_that_hangs_keeps_no_other_from_being_taken(folder: P
     agent = await start(folder)
     hangs = {"run": ["tail", "-f", "/dev/null"], "timeout_s": 0.1}
     await agent.ask("do", key="k", steps=[], undo=[hangs, *step("touch", folder / "taken")])
-    with pytest.raises(HostError, match="tail did not end"):
+    with pytest.raises(HostError, match="tail timed out"):
         await agent.ask("undo", key="k")
     await agent.close()
     assert sorted(path.name[:12] for path in folder.iterdir()) == ["outlast-undo", "taken"]

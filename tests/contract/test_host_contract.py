@@ -167,7 +167,7 @@ async def test_power_off_ends_every_process_and_keeps_files(make_lab: LabMaker) 
 async def test_files_outside_the_hosts_folder_are_refused(make_lab: LabMaker) -> None:
     async with make_lab() as lab:
         host = await lab.add_host("h1", "172.28.0.11")
-        with pytest.raises(HostError, match="not below"):
+        with pytest.raises(HostError, match="outside the host's directory"):
             await host.put("../other", b"")
         with pytest.raises(HostError, match="cannot read"):
             await host.get("none")

@@ -73,7 +73,7 @@ async def test_a_node_that_is_off_is_said_to_be_off(cluster: Cluster) -> None:
     async with restored(cluster) as up:
         node = await standby_of(up)
         await up.lab.hosts[node].power_off()
-        await trouble(up, "nodes run", f"the host of {node} is off")
+        await trouble(up, "nodes run", f"host {node} is powered off")
         await up.lab.hosts[node].power_on()
         await up.start_node(node)
 
@@ -83,8 +83,8 @@ async def test_a_store_without_quorum_and_a_failover_that_cannot_happen_are_foun
         member = up.spec.dcs[0].name
         await up.lab.hosts[member].signal(signal.SIGSTOP, pids=await up.process_ids(member, "etcd"))
         try:
-            await trouble(up, "consensus store", "no quorum: 0 of 1 members answer")
-            await trouble(up, "leader and failover", "the consensus store does not answer")
+            await trouble(up, "consensus store", "no quorum, so no standby can be promoted: 0 of 1 members")
+            await trouble(up, "leader and failover", "the consensus store is unreachable")
         finally:
             await up.lab.hosts[member].signal(signal.SIGCONT, pids=await up.process_ids(member, "etcd"))
 
@@ -180,7 +180,7 @@ async def test_a_published_port_that_another_program_holds_is_found(cluster: Clu
         try:
             with socket.create_server(("127.0.0.1", port.port)):
                 lab.published[port.name] = port
-                one = await trouble(up, "port conflict", f"port {port.port} of {port.name}")
+                one = await trouble(up, "port conflict", f"port {port.port} ({port.name})")
                 assert f"pid {os.getpid()}" in one.said
         finally:
             lab.published.pop(port.name, None)

@@ -67,7 +67,7 @@ async def test_a_dead_monitor_and_an_empty_dashboard_are_found_and_a_healthy_clu
     monitor = cluster.lab.hosts[name]
     await monitor.power_off()
     try:
-        await found(cluster, "consensus store", "writes go on, and nobody can be promoted")
+        await found(cluster, "consensus store", "writes continue, but no standby can be promoted")
     finally:
         await monitor.power_on()
         await start_member(cluster, name)
@@ -75,7 +75,7 @@ async def test_a_dead_monitor_and_an_empty_dashboard_are_found_and_a_healthy_clu
     host = cluster.lab.hosts[exporter]
     await host.signal(signal.SIGKILL, pids=[one.pid for one in await host.processes() if one.pid > 1])
     try:
-        await found(cluster, "services", f"{exporter} does not serve")
+        await found(cluster, "services", f"{exporter} is not responding")
         await found(cluster, "dashboard empty", "its panels stay empty")
     finally:
         await start_member(cluster, exporter)
@@ -99,4 +99,4 @@ async def test_a_dead_balancer_is_found() -> None:
     async with lifecycle.temporary(spec, "dead-balancer", lambda _words: None, keep=False) as up:
         host = up.cluster.lab.hosts["pgpool"]
         await host.signal(signal.SIGKILL, name="pgpool")
-        await found(up.cluster, "services", "pgpool does not serve")
+        await found(up.cluster, "services", "pgpool is not responding")

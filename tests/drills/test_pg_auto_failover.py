@@ -109,8 +109,8 @@ async def test_doctor_names_a_monitor_that_is_away(cluster: PgAutoFailoverCluste
     await host.power_off()
     try:
         said = {one.check: one.said for one in await examine(cluster)}
-        assert "the monitor pgaf-monitor does not answer" in said["consensus store"]
-        assert "a failover is not possible" in said["leader and failover"]
+        assert "the monitor pgaf-monitor is unreachable" in said["consensus store"]
+        assert "failover is not possible" in said["leader and failover"]
         with pytest.raises(ClusterError, match="pgaf-monitor"):
             await cluster.switchover(None)
     finally:

@@ -120,4 +120,4 @@ def test_a_manager_without_a_simulation_is_assessed_on_its_standard_failures(sys
     result = outlast("assess", system, "--profile=fast", "--budget=4m", "--json", timeout_s=300).json
     assert {"primary-partition", "primary-power-off"} <= {row["name"] for row in result["tested"]}
     assert result["simulated"] is None
-    assert any("has no simulation" in item["reason"] for item in result["not_tested"])
+    assert any("does not support simulation" in item["reason"] for item in result["not_tested"])

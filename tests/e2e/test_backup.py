@@ -111,7 +111,7 @@ def test_a_lab_without_an_archive_and_a_server_that_pgbackrest_cannot_read_are_r
     refused(
         outlast_in_process("up", "patroni", *BACKUP, "--set", "version=18"), 64, "cannot read PostgreSQL 18"
     )
-    refused(outlast_in_process("up", "etcd", *BACKUP), 64, "needs PostgreSQL")
+    refused(outlast_in_process("up", "etcd", *BACKUP), 64, "requires PostgreSQL")
     refused(outlast_in_process("drill", "point-in-time", "--set", "backup=off"), 64, "backup=on")
     assert outlast_in_process("ls", "labs", "--json").json == {"labs": []}
 

@@ -118,7 +118,7 @@ def test_the_cluster_manager_takes_the_daemon_and_its_balancers_share_a_network(
 def test_without_a_daemon_it_is_refused_in_one_line(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("DOCKER_HOST", "unix:///nonexistent/socket")
     refused = outlast("up", "--runtime", "docker")
-    assert refused.code == 64 and "no Docker daemon answers" in refused.err
+    assert refused.code == 64 and "cannot connect to the Docker daemon" in refused.err
     assert list(labs_folder().iterdir()) == []
 
 

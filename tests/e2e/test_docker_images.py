@@ -47,7 +47,7 @@ def test_a_system_runs_on_the_postgresql_of_a_users_image(system: str, more: lis
     up = outlast("up", system, "--image", "users-own", "--profile=fast", *more, "--json")
     assert up.code == 0, up.err
     try:
-        assert "has no" not in up.err, "a service was left out"
+        assert "skipping" not in up.err, "a service was left out"
         sql = "SELECT setting, pg_read_file('/marker') FROM pg_config WHERE name = 'BINDIR'"
         assert (
             outlast("psql", "--superuser", "--", "-Atc", sql).out.strip()

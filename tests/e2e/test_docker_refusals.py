@@ -33,7 +33,7 @@ def test_a_socket_that_the_user_may_not_open(tmp_path: Path, monkeypatch: pytest
         listener.bind(str(tmp_path / "s"))
         (tmp_path / "s").chmod(0)
         monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/s")
-        refused("may not talk to the Docker daemon", user="ordinary")
+        refused("permission denied while connecting to the Docker daemon", user="ordinary")
 
 
 def test_an_old_api(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -44,7 +44,7 @@ def test_an_old_api(monkeypatch: pytest.MonkeyPatch) -> None:
     with HTTPServer(("127.0.0.1", 0), OldDaemon) as server:
         threading.Thread(target=server.handle_request, daemon=True).start()
         monkeypatch.setenv("DOCKER_HOST", f"tcp://127.0.0.1:{server.server_port}")
-        refused("speaks API 1.39")
+        refused("supports API version 1.39")
 
 
 def test_a_name_network_subnet_or_port_that_is_somebody_elses() -> None:
@@ -53,9 +53,9 @@ def test_a_name_network_subnet_or_port_that_is_somebody_elses() -> None:
     docker("network", "create", "--subnet=172.27.9.0/24", "theirs")
     try:
         before = at_the_daemon()
-        refused("a container of that name")
-        refused("there is a network theirs", "--set=network=theirs", "--set=subnet=172.27.9.0/24")
-        refused("has these addresses", "--set=subnet=172.27.9.0/24")
+        refused("the name is already used by a container")
+        refused("network theirs already exists", "--set=network=theirs", "--set=subnet=172.27.9.0/24")
+        refused("overlaps another network", "--set=subnet=172.27.9.0/24")
         with socket.create_server(("127.0.0.1", 0)) as listener:
             port = listener.getsockname()[1]
             refused(f"port {port}", f"--set=ports={{pg-node-1: {port}}}")
@@ -72,5 +72,5 @@ def test_a_full_disk_under_the_daemon(monkeypatch: pytest.MonkeyPatch) -> None:
         before = at_the_daemon(), socket.if_nameindex()
         with pytest.raises(OSError, match="No space"):
             (data / "filler").write_bytes(bytes(64 << 20))
-        refused("disk of Docker's folder is full")
+        refused("no space left in Docker's data directory")
         assert (at_the_daemon(), socket.if_nameindex()) == before

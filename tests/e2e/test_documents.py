@@ -316,7 +316,7 @@ def test_logs_are_followed_until_ctrl_c_and_a_stopped_primary_is_replaced_and_st
         assert {one["name"]: one["role"] for one in status["nodes"]}["pg-node-1"] == "standby"
         assert outlast("heal", "--json").json["healed"] == []  # nothing of the stop is left to be healed
         refused = outlast("start", "pg-node-9")
-        assert (refused.code, "there is no node pg-node-9" in refused.err) == (64, True)
+        assert (refused.code, "unknown node pg-node-9" in refused.err) == (64, True)
 
 
 MANAGER = (

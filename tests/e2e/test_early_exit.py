@@ -40,7 +40,7 @@ def fails(*arguments: str) -> str:
     """Run a command whose cluster cannot start, and return its error."""
     done = outlast(*arguments, *(f"--set={setting}" for setting in SETTINGS))
     assert done.code == 1, done.err
-    assert "waited" not in done.err
+    assert "timed out after" not in done.err
     assert list(labs_folder().iterdir()) == []
     return done.err
 

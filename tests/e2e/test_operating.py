@@ -59,7 +59,7 @@ def test_a_node_joins_under_load_holds_the_same_rows_and_leaves_without_a_trace(
     stored = (Path(judged.json["store"]) / "run.json").read_text()
     assert "pg-node-4" in stored  # the final read has looked at it too
     assert nodes()["pg-node-4"]["slot_active"] is True
-    refused(outlast("add-node", "pg-node-4"), "there is a host pg-node-4 already", 64)
+    refused(outlast("add-node", "pg-node-4"), "host pg-node-4 already exists", 64)
     taken = str(nodes()["pg-node-1"]["published_port"])
     refused(outlast("add-node", "pg-node-9", "--port", taken), f"port {taken} for pg-node-9", 64)
     refused(outlast("remove-node", "pg-node-1"), "is the primary")
@@ -70,13 +70,13 @@ def test_a_node_joins_under_load_holds_the_same_rows_and_leaves_without_a_trace(
     assert shown["ready"]
     assert not {"pg-node-4", "pg-node-9"} & {node["name"] for node in shown["nodes"]}
     assert slots() == {"pg_node_2", "pg_node_3"}
-    refused(outlast("remove-node", "pg-node-4"), "there is no node pg-node-4", 64)
+    refused(outlast("remove-node", "pg-node-4"), "unknown node pg-node-4", 64)
 
 
 @pytest.mark.slow
 def test_a_damaged_standby_is_reseeded_and_the_primary_is_not(lab: str) -> None:
     refused(outlast("reseed", "pg-node-1"), "is the primary")
-    refused(outlast("reseed", "pg-node-7"), "there is no node pg-node-7", 64)
+    refused(outlast("reseed", "pg-node-7"), "unknown node pg-node-7", 64)
     # Its server cannot start: the file that says what it is made of is gone.
     gone = "pkill -KILL -x patroni; pkill -KILL -x postgres; sleep 1; rm $0/data/global/pg_control"
     folder = outlast("logs", "pg-node-3", "--json").json["logs"][0]["path"].removesuffix("/log/patroni.log")

@@ -109,7 +109,7 @@ def test_its_names_are_completed(outlast, words, names):
     ("words", "reason"),
     [
         ("soak --system acme", "acme has no PostgreSQL servers"),
-        ("up acme --set backup=on", "needs PostgreSQL"),
+        ("up acme --set backup=on", "requires PostgreSQL"),
         ("tune acme --rto 30s", "acme has no manager to tune"),
         ("chaos acme-chaos --system acme", "acme has no workload of its own"),
         ("drill acme-drill --route acme-route", "takes the route log-primary, not acme-route"),

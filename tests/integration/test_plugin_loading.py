@@ -193,7 +193,7 @@ def test_a_part_with_a_mistake_does_not_break_other_commands(
     [
         ("Plain", "is not a System"),
         ("NoDeploy", "lacks attach, deploy, ports"),
-        ("Variant", "has PostgreSQL servers (has-servers), so the plugin must list traits"),
+        ("Variant", "has PostgreSQL servers (has-servers), so the plugin must declare its traits"),
     ],
 )
 def test_a_system_with_a_mistake_is_refused(install, outlast, part, line):

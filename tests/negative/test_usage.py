@@ -22,7 +22,7 @@ from outlast.clusters.lookup import labs
         (["suite", "failover", "--set", "checks.acked_list=0"], "acked_list"),
         (["matrix", "--drills", "postgres-kill", "--set", "checks.acked_list=0"], "acked_list"),
         (["drill", "isolation", "--system", "etcd"], "needs PostgreSQL servers"),
-        (["status"], "no lab is up"),
+        (["status"], "no lab is running"),
         (["status", "--lab", "none"], "none"),
         (["down", "--lab", "none"], "none"),
         (["check", "/nowhere"], "nowhere"),

@@ -100,7 +100,7 @@ def test_a_second_lab_of_the_same_name_is_refused() -> None:
     try:
         again = outlast("up", "patroni", "--name", "one")
         assert again.code == 64
-        assert "there is a lab one already" in again.err
+        assert "lab one already exists" in again.err
         taken = outlast("status", "--lab", "one", "--json").json["nodes"][0]["published_port"]
         pinned = outlast("up", "patroni", "--name", "two", "--set", f"ports={{pg-node-1: {taken}}}")
         assert pinned.code == 64

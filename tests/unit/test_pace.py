@@ -62,7 +62,7 @@ def test_a_wait_is_as_much_longer_and_its_error_says_how_long_it_was(monkeypatch
         return "nothing"
 
     start = now_ns()
-    with pytest.raises(ClusterError, match=r"waited 0\.4 s for it; last seen: nothing"):
+    with pytest.raises(ClusterError, match=r"timed out after 0\.4 s waiting for it; last seen: nothing"):
         asyncio.run(wait_for(never, 0.1, "it"))
     assert seconds_between(start, now_ns()) >= 0.4
 
@@ -73,5 +73,5 @@ def test_a_limit_of_the_user_is_not_stretched(monkeypatch: pytest.MonkeyPatch) -
     async def never() -> str:
         return "nothing"
 
-    with pytest.raises(ClusterError, match=r"waited 0\.1 s for it"):
+    with pytest.raises(ClusterError, match=r"timed out after 0\.1 s waiting for it"):
         asyncio.run(wait_for(never, pace.unscaled(0.1), "it"))

@@ -46,10 +46,14 @@ async def examine(cluster: Cluster) -> list[Diagnosis]:
             problems = await examination(cluster, view)
         except Exception as error:  # noqa: BLE001 - each system's client has errors of its own
             problems = [
-                (CheckState.UNSEEN, f"could not look: {str(error).strip()}", "outlast doctor, once more")
+                (
+                    CheckState.UNSEEN,
+                    f"the check could not run: {str(error).strip()}",
+                    "run outlast doctor again",
+                )
             ]
         diagnoses += [Diagnosis(name, *problem) for problem in problems] or [
-            Diagnosis(name, CheckState.OK, "nothing is wrong")
+            Diagnosis(name, CheckState.OK, "no problems found")
         ]
     return diagnoses
 
@@ -71,10 +75,14 @@ async def _ports(cluster: Cluster, _view: ClusterView) -> list[Problem]:
         pids = owners.get(port.port, set())
         if pids & ours:
             continue
-        who = ", ".join(f"{_program(pid)} (pid {pid})" for pid in sorted(pids)) or "nobody"
-        remedy = f"stop it, or restart the lab with --set ports.{port.name}=PORT"
+        who = ", ".join(f"{_program(pid)} (pid {pid})" for pid in sorted(pids)) or "no process"
+        remedy = f"stop that process, or restart the lab with --set ports.{port.name}=PORT"
         wrong.append(
-            (CheckState.BAD, f"port {port.port} of {port.name} is held by {who}, not by the lab", remedy)
+            (
+                CheckState.BAD,
+                f"port {port.port} ({port.name}) should be served by the lab, but is held by {who}",
+                remedy,
+            )
         )
     return wrong
 
@@ -83,9 +91,9 @@ async def _consensus(cluster: Cluster, view: ClusterView) -> list[Problem]:
     """A consensus store without its majority, or with a member that does not answer; a monitor that is away."""
     away = [node.name for node in view.nodes if node.role is Role.MONITOR and not node.healthy]
     if away:
-        said = f"the monitor {away[0]} does not answer: writes go on, and nobody can be promoted"
+        said = f"the monitor {away[0]} is unreachable: writes continue, but no standby can be promoted"
         return [
-            (CheckState.BAD, said, f"outlast logs {away[0]}; outlast heal brings back what a fault stopped")
+            (CheckState.BAD, said, f"check outlast logs {away[0]}; if a fault stopped it, run outlast heal")
         ]
     members = [node for node in view.nodes if node.role is Role.DCS]
     down = [node.name for node in members if not node.healthy]
@@ -94,14 +102,17 @@ async def _consensus(cluster: Cluster, view: ClusterView) -> list[Problem]:
     alive = len(members) - len(down)
     names = ", ".join(down)
     if alive * 2 <= len(members):
-        said = f"no quorum: {alive} of {len(members)} members answer, {names} not; nobody can be promoted"
+        said = (
+            f"no quorum, so no standby can be promoted: {alive} of {len(members)} members are up (unreachable: "
+            f"{names})"
+        )
         return [
-            (CheckState.BAD, said, f"outlast logs {down[0]}; outlast heal brings back what a fault stopped")
+            (CheckState.BAD, said, f"check outlast logs {down[0]}; if a fault stopped it, run outlast heal")
         ]
     return [
         (
             CheckState.NOTE,
-            f"{names} does not answer; {alive} of {len(members)} are a majority",
+            f"{alive} of {len(members)} members are up, which is still a quorum (unreachable: {names})",
             f"outlast logs {down[0]}",
         )
     ]
@@ -110,32 +121,34 @@ async def _consensus(cluster: Cluster, view: ClusterView) -> list[Problem]:
 async def _leader(cluster: Cluster, view: ClusterView) -> list[Problem]:
     """No node that takes writes, or none that could take over."""
     if not isinstance(cluster, HasPrimary):
-        return [(CheckState.OK, "does not apply: this system has no primary", None)]
+        return [(CheckState.OK, "not applicable: this system has no primary", None)]
     obstacles = await cluster.obstacles() if isinstance(cluster, Promotable) else {}
     standbys = [node.name for node in view.nodes if node.role in STANDBY_ROLES]
-    why = "; ".join(f"{name}: {reason}" for name, reason in obstacles.items()) or "no reason is shown"
+    why = "; ".join(f"{name}: {reason}" for name, reason in obstacles.items()) or "no reason was reported"
     if view.primary is None:
         holder = await _lock_holder(cluster)
         return [
             (
                 CheckState.BAD,
                 f"no node accepts writes; {holder}; {why}",
-                "outlast failover --to NODE, once a node is healthy",
+                "when a node is healthy, run outlast failover --to NODE",
             )
         ]
     if standbys and all(name in obstacles for name in standbys):
-        return [(CheckState.BAD, f"a failover is not possible: {why}", "outlast status; outlast logs NODE")]
+        return [
+            (CheckState.BAD, f"failover is not possible: {why}", "check outlast status and outlast logs NODE")
+        ]
     return []
 
 
 async def _lock_holder(cluster: Cluster) -> str:
     if not isinstance(cluster, HasConsensus):
-        return "there is no lock to hold"
+        return "this system has no leader lock"
     try:
         holder = await cluster.leader_record()
     except OSError:
-        return "the consensus store does not answer"
-    return f"{holder} holds the leader's key" if holder else "the leader's key is free"
+        return "the consensus store is unreachable"
+    return f"{holder} holds the leader key" if holder else "no node holds the leader key"
 
 
 async def _nodes(cluster: Cluster, view: ClusterView) -> list[Problem]:
@@ -148,21 +161,25 @@ async def _nodes(cluster: Cluster, view: ClusterView) -> list[Problem]:
             wrong.append(
                 (
                     CheckState.NOTE,
-                    f"{node.name} is out for maintenance",
+                    f"{node.name} is in maintenance mode",
                     f"outlast maintenance {node.name} off",
                 )
             )
             continue
         host = cluster.lab.hosts.get(node.name)  # none: a node that is being added or removed
         if host is None or not host.is_on:
-            wrong.append((CheckState.BAD, f"the host of {node.name} is off", "outlast heal"))
+            wrong.append((CheckState.BAD, f"host {node.name} is powered off", "outlast heal"))
             continue
         logs = cluster.log_files(node.name) if isinstance(cluster, HasLogs) else {}
         log_ends = "".join(
             f"\n--- {name} on {node.name}\n{last_lines(path, 4)}" for name, path in logs.items()
         )
         wrong.append(
-            (CheckState.BAD, f"{node.name} does not run: {node.state}{log_ends}", f"outlast logs {node.name}")
+            (
+                CheckState.BAD,
+                f"{node.name} is unhealthy (reported state: {node.state}){log_ends}",
+                f"outlast logs {node.name}",
+            )
         )
     return wrong
 
@@ -171,9 +188,13 @@ async def standbys_answer(cluster: Cluster, view: ClusterView) -> list[Problem]:
     """Standbys whose replication cannot be checked, because they or the primary do not answer."""
     standbys = [node for node in view.nodes if node.role in STANDBY_ROLES]
     if view.primary is None:
-        return [unseen("no primary that would say who follows", "leader and failover")] if standbys else []
+        return (
+            [unseen("there is no primary to query for replication status", "leader and failover")]
+            if standbys
+            else []
+        )
     away = [node.name for node in standbys if not _answers(cluster, node) and node.state != MAINTENANCE]
-    return [unseen(f"{', '.join(away)} does not answer", "nodes run")] if away else []
+    return [unseen(f"cannot reach {', '.join(away)}", "nodes run")] if away else []
 
 
 def _answers(cluster: Cluster, node: NodeView) -> bool:
@@ -182,7 +203,7 @@ def _answers(cluster: Cluster, node: NodeView) -> bool:
 
 
 async def _no_monitoring(_cluster: Cluster, _view: ClusterView) -> list[Problem]:
-    return [(CheckState.OK, "does not apply: this lab has no monitoring", None)]
+    return [(CheckState.OK, "not applicable: this lab has no monitoring", None)]
 
 
 async def _disk(cluster: Cluster, _view: ClusterView) -> list[Problem]:
@@ -190,8 +211,13 @@ async def _disk(cluster: Cluster, _view: ClusterView) -> list[Problem]:
     usage = shutil.disk_usage(cluster.lab.folder)
     if usage.free >= DISK_BYTES_MIN:
         return []
-    said = f"the disk of {cluster.lab.folder} is full: {usage.free // 1024**2} of {usage.total // 1024**2} MiB free"
-    return [(CheckState.BAD, said, "free some; outlast ls runs lists what could go")]
+    said = (
+        f"the disk that holds {cluster.lab.folder} is full: {usage.free // 1024**2:,} of {usage.total // 1024**2:,} "
+        "MiB free"
+    )
+    return [
+        (CheckState.BAD, said, "free up disk space; outlast ls runs lists stored runs that you could delete")
+    ]
 
 
 EXAMINATIONS: Final[Mapping[str, Examination | None]] = {

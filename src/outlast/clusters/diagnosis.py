@@ -44,7 +44,7 @@ MachineCheck = Callable[[], list[Diagnosis]]
 
 def unseen(why: str, see: str) -> Problem:
     """Return that something could not be checked. see: the examination that reports the reason."""
-    return CheckState.UNSEEN, f"could not look: {why}", f"see {see}"
+    return CheckState.UNSEEN, f"not checked: {why}", f"see the '{see}' check"
 
 
 def is_well(diagnoses: Iterable[Diagnosis]) -> bool:

@@ -101,8 +101,11 @@ def _exit_error(program: WatchedProgram, status: int, secrets: Iterable[str]) ->
 def _hint(folder: Path) -> str:
     """A full disk is named, because the program could not log it."""
     if (free := shutil.disk_usage(folder).free) < FREE_BYTES_MIN:
-        return f"the disk is full: {free >> 20} MiB were free in {folder}; free some, or move OUTLAST_STATE"
-    return "check this program's version and the settings that it gets; outlast doctor lists the versions"
+        return (
+            f"the disk is full ({free >> 20} MiB free in {folder}); free up space, or set OUTLAST_STATE to a "
+            "directory on another disk"
+        )
+    return "check the program's version and configuration; outlast doctor lists the installed versions"
 
 
 def excerpt(log: str, secrets: Iterable[str]) -> list[str]:

@@ -14,11 +14,11 @@ PRIORITIES: Final = "nodes.priority"
 TAGS: Final = "nodes.tags"
 
 _ALWAYS_HELD: Final = ("name", "system", "nodes", "dcs", "services", "subnet", "ports_if_free")
-_NO_PLACE: Final = "the exported files have no place for it"
+_NO_PLACE: Final = "the exported files have no equivalent setting"
 _REASONS: Final = {
     **dict.fromkeys(("dataset", "dataset_rows", "sample_rows"), "no data is exported"),
     **dict.fromkeys(("runtime", "image", "network", "production_version"), "it applies only to a lab"),
-    "hostnames": "members advertise their addresses",
+    "hostnames": "exported members advertise IP addresses instead of host names",
 }
 
 

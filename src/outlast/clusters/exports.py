@@ -59,10 +59,13 @@ def config_files(spec: ClusterSpec, *, metrics: bool = False) -> dict[str, str]:
     """
     if spec.tls:
         raise UnavailableError(
-            "tls=on cannot be exported: its certificates belong to a lab", hint="--set tls=off"
+            "cannot export a cluster with tls=on: its certificates are generated for each lab",
+            hint="pass --set tls=off",
         )
     if spec.standby_cluster:
-        raise UnavailableError("a standby cluster cannot be exported", hint="export each site as a cluster")
+        raise UnavailableError(
+            "a standby cluster cannot be exported", hint="export each site as a separate cluster"
+        )
     kind = system(spec.system)
     files = dict(kind.config_files(spec)) if isinstance(kind, HasConfigFiles) else {}
     for name, service_kind in _exportable_services().items():
@@ -76,8 +79,9 @@ def config_files(spec: ClusterSpec, *, metrics: bool = False) -> dict[str, str]:
             name for name, other in SYSTEMS.items() if isinstance(other, HasConfigFiles) and other is not kind
         ]
         raise UnavailableError(
-            f"{spec.system} has no file to write",
-            hint=f"{_listed(others)} have, and the services {_listed([*_exportable_services()])}",
+            f"{spec.system} has no configuration files to export",
+            hint=f"configuration files can be exported for {_listed(others)}, and for the services "
+            f"{_listed([*_exportable_services()])}",
         )
     return files
 
@@ -91,7 +95,7 @@ def config_omissions(spec: ClusterSpec) -> dict[str, str]:
         *(service.kind for service in spec.services if service.kind in _exportable_services()),
     }
     gaps = {
-        f"services.{service.name}": f"no file is written for {service.kind}"
+        f"services.{service.name}": f"no configuration file is exported for {service.kind}"
         for service in spec.services
         if service.kind not in held
     }

@@ -28,11 +28,14 @@ def former_folders() -> list[Diagnosis]:
     state, cache = former_state_folder(), default_folder("XDG_CACHE_HOME", ".cache", FORMER_NAME)
     if state.is_dir() and state != state_folder():
         there = f"OUTLAST_STATE={shlex.quote(str(state))} outlast"
-        message = f"{state} is Holdfast's state folder; outlast report opens its stored runs by name"
+        message = (
+            f"{state} is the state directory of Holdfast (Outlast's former name); outlast report can still open its "
+            "runs by name"
+        )
         found.append(("former state folder", message, f"{there} ls runs"))
         if any(state.glob("labs/*")):
             found.append(
-                ("former labs", f"{state / 'labs'} has labs that Holdfast started", f"{there} ls labs")
+                ("former labs", f"{state / 'labs'} contains labs that Holdfast started", f"{there} ls labs")
             )
     if cache.is_dir() and cache != cache_folder():
         found.append(
@@ -40,8 +43,9 @@ def former_folders() -> list[Diagnosis]:
         )
     if is_former_release_installed():
         message = (
-            "Holdfast is installed too: import holdfast gives that release, and both own raftlog's files"
+            "Holdfast (Outlast's former name) is also installed: 'import holdfast' loads the old release, and both "
+            "packages install raftlog's files"
         )
-        remedy = "pip uninstall holdfast, then install Outlast again with --force-reinstall --no-deps"
+        remedy = "run pip uninstall holdfast, then reinstall Outlast with --force-reinstall --no-deps"
         found.append(("former release", message, remedy))
     return [Diagnosis(check, CheckState.NOTE, message, remedy) for check, message, remedy in found]

@@ -53,7 +53,8 @@ def free_name(wanted: str) -> str:
 
 def _taken(name: str) -> ConfigError:
     return ConfigError(
-        f"there is a lab {name} already", hint=f"outlast down --lab {name}, or choose another --name"
+        f"lab {name} already exists",
+        hint=f"remove it with outlast down --lab {name}, or choose another --name",
     )
 
 
@@ -82,7 +83,9 @@ async def provide_programs(spec: ClusterSpec, folder: Path, progress: Progress) 
     kind = system(spec.system)
     spec = await kind.prepare(spec, folder, progress)
     if (reason := kind.unavailable_reason(spec)) is not None:
-        raise UnavailableError(f"{spec.system} cannot run here: {reason}", hint="outlast doctor says more")
+        raise UnavailableError(
+            f"{spec.system} cannot run here: {reason}", hint="run outlast doctor for details"
+        )
     return spec
 
 
@@ -92,9 +95,9 @@ def _runtime_for(spec: ClusterSpec) -> runtimes.Runtime:
     if spec.image:
         runtimes.image_files(spec.image)  # an unusable image is refused as that, not as a missing program
     if spec.disks and (reason := made_by.lacks(Ability.DISK)):
-        raise UnavailableError(f"disks=on is refused: {reason}")
+        raise UnavailableError(f"cannot use disks=on: {reason}")
     if spec.clocks and (reason := made_by.lacks(Ability.CLOCK)):
-        raise UnavailableError(f"clocks=on is refused: {reason}")
+        raise UnavailableError(f"cannot use clocks=on: {reason}")
     return made_by
 
 
@@ -153,8 +156,8 @@ def _tell_other_ports(spec: ClusterSpec, lab: Lab, progress: Progress) -> None:
     for name in spec.ports_if_free:
         wanted, published = spec.ports.get(name), lab.published.get(name)
         if wanted is not None and published is not None and published.port != wanted:
-            holder = port_holder(wanted) or "somebody"
-            progress(f"{holder} has port {wanted}, so {name} is at {published.port}")
+            holder = port_holder(wanted) or "another process"
+            progress(f"port {wanted} is in use by {holder}, so {name} uses port {published.port}")
 
 
 async def _sync_disks(lab: Lab, spec: ClusterSpec) -> None:
@@ -290,6 +293,6 @@ async def _remove(name: str) -> None:
     removed = await asyncio.shield(take_down(name))
     if removed.residue:
         raise ClusterError(
-            f"lab {name} left something behind: {', '.join(removed.residue)}",
-            hint="outlast down --all",
+            f"lab {name} was not completely removed; remaining: {', '.join(removed.residue)}",
+            hint="run outlast down --all",
         )

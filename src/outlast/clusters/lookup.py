@@ -50,7 +50,8 @@ def lab_folder(name: str) -> Path:
     """Return where the lab of that name is or would be. Raises ConfigError for a name that can't be one."""
     if not _NAME.fullmatch(name):
         raise ConfigError(
-            f"{name!r} is not a name for a lab", hint="lower-case letters, digits, - _ and . ; 42 at most"
+            f"invalid lab name {name!r}",
+            hint="use at most 42 characters: lowercase letters, digits, '-', '_' and '.'",
         )
     return labs_folder() / name
 
@@ -78,14 +79,16 @@ def the_lab(name: str | None) -> str:
     if name is not None:
         if name not in there:
             raise ConfigError(
-                f"there is no lab {name}",
-                hint=f"labs up: {', '.join(there) or 'none; outlast up starts one'}",
+                f"lab {name} does not exist",
+                hint=f"running labs: {', '.join(there) or 'none; start one with outlast up'}",
             )
         return name
     there = tuple(lab for lab in there if not _is_temporary(lab)) or there
     if len(there) != 1:
-        what = f"labs up: {', '.join(there)}" if there else "no lab is up"
-        raise ConfigError(what, hint="say which with --lab" if there else "outlast up patroni starts one")
+        what = f"several labs are running: {', '.join(there)}" if there else "no lab is running"
+        raise ConfigError(
+            what, hint="choose one with --lab" if there else "start one with outlast up patroni"
+        )
     return there[0]
 
 
@@ -98,7 +101,7 @@ def open_lab(name: str | None, act: str = "") -> OwnLab:
     name = the_lab(name)
     lab = runtimes.open_lab(lab_folder(name))
     if not lab.is_running:
-        raise UnavailableError(f"lab {name} has ended", hint="outlast down removes what is left of it")
+        raise UnavailableError(f"lab {name} is no longer running", hint="run outlast down to clean it up")
     if (runtime := runtimes.adopter(lab.runtime)) is not None:
         runtime.require(lab, act)
     return lab
@@ -118,8 +121,8 @@ def read_document(lab: Lab) -> dict[str, Any]:
 
 def _incomplete(name: str) -> UnavailableError:
     return UnavailableError(
-        f"lab {name} is not complete",
-        hint=f"wait while outlast up makes it; if nothing does: outlast down --lab {name}",
+        f"lab {name} has not finished starting",
+        hint=f"wait for outlast up to finish; if it was interrupted, run outlast down --lab {name}",
     )
 
 

@@ -33,7 +33,7 @@ _MECHANISMS: Final = {
     "rate": "limited rate",
     "reset": "connection resets",
 }
-ELSEWHERE: Final = "on Windows WSL2; on macOS a Linux virtual machine, or docker run --privileged"
+ELSEWHERE: Final = "on Windows, use WSL2; on macOS, use a Linux virtual machine or docker run --privileged"
 _PYTHON_MIN: Final = (3, 11)
 
 
@@ -51,7 +51,14 @@ def _platform() -> list[Diagnosis]:
     kernel = platform.release()
     if sys.platform != "linux":
         name = {"darwin": "macOS", "win32": "Windows"}.get(sys.platform, sys.platform)
-        return [Diagnosis("platform", CheckState.BAD, f"{name}: a lab needs Linux's namespaces", ELSEWHERE)]
+        return [
+            Diagnosis(
+                "platform",
+                CheckState.BAD,
+                f"{name} is not supported: labs require Linux namespaces",
+                ELSEWHERE,
+            )
+        ]
     if "microsoft" not in kernel.lower():
         return [Diagnosis("platform", CheckState.OK, f"Linux {kernel}")]
     if "wsl2" in kernel.lower() or kernel.endswith("microsoft-standard"):
@@ -60,7 +67,7 @@ def _platform() -> list[Diagnosis]:
         Diagnosis(
             "platform",
             CheckState.BAD,
-            f"{kernel} is WSL1, which has no namespaces",
+            f"{kernel} is WSL1, which does not support namespaces",
             "wsl --set-version DISTRO 2",
         )
     ]
@@ -83,15 +90,15 @@ async def _try_lab() -> list[Diagnosis]:
     except OutlastError as error:
         return [Diagnosis("namespaces", CheckState.BAD, error.message, "outlast doctor -v")]
     try:
-        diagnoses = [Diagnosis("namespaces", CheckState.OK, "a lab starts")]
+        diagnoses = [Diagnosis("namespaces", CheckState.OK, "a test lab started successfully")]
         guarded = "stay writable" not in (folder / "init.log").read_text(errors="replace")
         diagnoses.append(
-            Diagnosis("mount_setattr", CheckState.OK, "the machine's files are read-only in a lab")
+            Diagnosis("mount_setattr", CheckState.OK, "this machine's files are read-only inside a lab")
             if guarded
             else Diagnosis(
                 "mount_setattr",
                 CheckState.NOTE,
-                "the machine's files stay writable in a lab",
+                "this machine's files are writable from inside a lab",
                 "use Linux 5.12 or newer",
             )
         )
@@ -100,19 +107,19 @@ async def _try_lab() -> list[Diagnosis]:
         for name, why in mechanisms.items():
             purpose = _MECHANISMS.get(name, name)
             diagnoses.append(
-                Diagnosis(f"network: {purpose}", CheckState.OK, "tried in a lab")
+                Diagnosis(f"network: {purpose}", CheckState.OK, "verified in a test lab")
                 if why is None
                 else Diagnosis(
                     f"network: {purpose}", CheckState.MISSING, why, "modprobe nf_tables nfnetlink_queue"
                 )
             )
         diagnoses.append(
-            Diagnosis("netem", CheckState.OK, "tried in a lab")
+            Diagnosis("netem", CheckState.OK, "verified in a test lab")
             if no_netem is None
             else Diagnosis(
                 "netem",
                 CheckState.NOTE,
-                "not in this kernel; delays go through NFQUEUE instead",
+                "not available in this kernel; delays use NFQUEUE instead",
                 "modprobe sch_netem",
             )
         )
@@ -132,8 +139,8 @@ def _loop_devices() -> list[Diagnosis]:
         Diagnosis(
             "loop devices",
             CheckState.MISSING,
-            "none for this user; power loss of a disk cannot be tried",
-            "run as root; modprobe loop",
+            "not available to this user, so disk power loss cannot be simulated",
+            "run as root, and load the module with modprobe loop",
         )
     ]
 
@@ -191,7 +198,9 @@ def _disk_space() -> list[Diagnosis]:
         state = CheckState.OK if free >= DISK_BYTES_MIN else CheckState.BAD
         variable = f"OUTLAST_{name.upper()}"
         remedy = (
-            None if state is CheckState.OK else f"outlast ls runs shows what to delete; or set {variable}"
+            None
+            if state is CheckState.OK
+            else f"delete old runs (see outlast ls runs), or set {variable} to a directory on another disk"
         )
         diagnoses.append(Diagnosis(f"disk space: {name}", state, said, remedy))
     return diagnoses
@@ -209,10 +218,13 @@ def _leftovers() -> list[Diagnosis]:
     if dead:
         return [
             Diagnosis(
-                "leftovers", CheckState.BAD, f"labs that have ended: {', '.join(dead)}", "outlast down --all"
+                "leftovers",
+                CheckState.BAD,
+                f"stopped labs that were not cleaned up: {', '.join(dead)}",
+                "outlast down --all",
             )
         ]
-    return [Diagnosis("leftovers", CheckState.OK, "no lab that has ended left anything")]
+    return [Diagnosis("leftovers", CheckState.OK, "no stopped labs need cleaning up")]
 
 
 CHECKS: Final[Sequence[MachineCheck]] = (

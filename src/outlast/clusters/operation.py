@@ -33,7 +33,7 @@ from outlast.systems.base import (
 from outlast.systems.wait import wait_until_ready
 
 WHOLE_TIMEOUT_S: Final = 120.0
-ANOTHER_PORT: Final = "choose another with --port; without it any free one is taken"
+ANOTHER_PORT: Final = "choose another port with --port, or omit --port to use any free port"
 LOCK: Final = "operate.lock"
 _NUMBERED: Final = re.compile(r"(?P<stem>.*[^0-9])(?P<number>[0-9]+)")
 
@@ -46,7 +46,7 @@ def one_operator(cluster: Cluster) -> Iterator[None]:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError as error:
             raise ClusterError(
-                f"another command changes the lab {cluster.lab.name} now", hint="try again when it has ended"
+                f"another command is modifying lab {cluster.lab.name}", hint="try again when it has finished"
             ) from error
         yield
 
@@ -55,16 +55,16 @@ def known(cluster: Cluster, node: str) -> None:
     """Raise ConfigError when a cluster has no node of that name."""
     names = [node.name for node in cluster.spec.nodes]
     if node not in names:
-        raise ConfigError(f"there is no node {node}", hint=f"nodes: {', '.join(names)}")
+        raise ConfigError(f"unknown node {node}", hint=f"nodes: {', '.join(names)}")
 
 
 def known_member(cluster: Cluster, name: str) -> None:
     """Raise ConfigError for what is not a member of the cluster, or has no process that could be stopped."""
     names = [member.name for member in cluster.spec.members()]
     if name not in names or name not in cluster.lab.hosts:
-        raise ConfigError(f"there is no node {name}", hint=f"nodes: {', '.join(names)}")
+        raise ConfigError(f"unknown node {name}", hint=f"nodes: {', '.join(names)}")
     if not process_names(cluster, name):
-        raise ConfigError(f"{name} has no process that could be stopped")
+        raise ConfigError(f"{name} has no process to stop")
 
 
 def next_name(spec: ClusterSpec) -> str:
@@ -93,24 +93,31 @@ async def add_node(
     can't, ClusterError when it does not come to stream.
     """
     if not isinstance(cluster, Resizable):
-        raise UnavailableError(f"{cluster.spec.system} cannot take in a node while it runs")
+        raise UnavailableError(f"{cluster.spec.system} does not support adding a node to a running cluster")
     _require_one_site(cluster)
     for setting, owned in (("disks", cluster.spec.disks), ("clocks", cluster.spec.clocks)):
         if owned:
             raise UnavailableError(
-                f"this lab's nodes have {setting} of their own ({setting}=on), which are only made with the lab"
+                f"cannot add a node to a lab with {setting}=on: per-node {setting} can only be created when the lab "
+                "starts"
             )
     if cluster.spec.hostnames != "off":
-        raise UnavailableError("the other nodes would not find a new one by name", hint="--set hostnames=off")
+        raise UnavailableError(
+            "cannot add a node to a lab that uses host names: the other nodes could not resolve its name",
+            hint="start the lab with --set hostnames=off",
+        )
     with one_operator(cluster):
         before = cluster.spec
         wanted = name or next_name(before)
         used = {host.address for host in cluster.lab.hosts.values()}
         if wanted in cluster.lab.hosts:
-            raise ConfigError(f"there is a host {wanted} already", hint="outlast status lists them")
+            raise ConfigError(
+                f"host {wanted} already exists",
+                hint="choose another name; outlast status lists the names in use",
+            )
         address = next((spare for spare in before.spare_addresses() if spare not in used), None)
         if address is None:
-            raise ConfigError(f"the subnet {before.subnet} has no address left")
+            raise ConfigError(f"subnet {before.subnet} has no free addresses")
         try:
             node = NodeSpec(name=wanted, address=address, role=role, port=port, priority=priority)
             after = with_node(before, node)
@@ -123,7 +130,7 @@ async def add_node(
         cluster.spec = after
         keep_spec(cluster)  # first, so that a tool that is killed now leaves a node that remove-node knows
         try:
-            progress(f"{wanted} copies the primary")
+            progress(f"cloning {wanted} from the primary")
             await cluster.add_node(next(node for node in after.nodes if node.name == wanted))
         except BaseException:
             with contextlib.suppress(Exception):
@@ -138,7 +145,8 @@ async def add_node(
 def _require_one_site(cluster: Cluster) -> None:
     if cluster.spec.standby_cluster:
         raise UnavailableError(
-            "a lab with a standby cluster cannot gain or lose nodes", hint="change its file"
+            "cannot add or remove nodes in a lab that has a standby cluster",
+            hint="change the nodes in the cluster file, and start a new lab",
         )
 
 
@@ -154,19 +162,23 @@ async def remove_node(cluster: Cluster, name: str, progress: Progress) -> None:
     """Remove a standby from the cluster and the lab. Raises as Resizable.remove_node does."""
     _require_one_site(cluster)
     if not isinstance(cluster, Resizable):
-        raise UnavailableError(f"{cluster.spec.system} cannot let a node go while it runs")
+        raise UnavailableError(
+            f"{cluster.spec.system} does not support removing a node from a running cluster"
+        )
     known(cluster, name)
     if len(cluster.spec.nodes) == 1:
-        raise ConfigError(f"{name} is the only node", hint="outlast down removes the lab")
+        raise ConfigError(
+            f"cannot remove {name}: it is the only node", hint="to remove the lab, run outlast down"
+        )
     spec = cluster.spec
     left = sum(node.role != "read-only" for node in spec.nodes if node.name != name) - 1
     if spec.sync_standbys > max(left, 1) and not spec.traits.adapts_sync:
         raise ConfigError(
-            f"without {name}, too few standbys are left for sync_standbys={spec.sync_standbys}",
-            hint="outlast add-node first",
+            f"removing {name} would leave too few standbys for sync_standbys={spec.sync_standbys}",
+            hint="add a standby first with outlast add-node",
         )
     with one_operator(cluster):
-        progress(f"{name} leaves")
+        progress(f"removing {name}")
         await cluster.remove_node(name)
         keep_spec(cluster)
         await apply_links(cluster)  # or the next host to get its address would inherit its links
@@ -176,21 +188,21 @@ async def remove_node(cluster: Cluster, name: str, progress: Progress) -> None:
 async def reseed(cluster: Cluster, node: str, progress: Progress) -> None:
     """Replace all data of a standby by a copy of the primary's. Raises as Reseedable.reseed does."""
     if not isinstance(cluster, Reseedable):
-        raise UnavailableError(f"{cluster.spec.system} cannot reseed a node")
+        raise UnavailableError(f"{cluster.spec.system} does not support reseeding a node")
     known(cluster, node)
     with one_operator(cluster):
-        progress(f"{node} copies the primary anew")
+        progress(f"reseeding {node} from the primary")
         await cluster.reseed(node)
 
 
 async def set_maintenance(cluster: Cluster, node: str, on: bool, progress: Progress) -> None:
     """Take a standby out for maintenance, or let it join again. Raises as Maintainable.set_maintenance does."""
     if not isinstance(cluster, Maintainable):
-        raise UnavailableError(f"{cluster.spec.system} has no maintenance of a node")
+        raise UnavailableError(f"{cluster.spec.system} has no maintenance mode for nodes")
     known(cluster, node)
     with one_operator(cluster):
         if on != (node in await cluster.in_maintenance()):
-            progress(f"{node} {'is taken out' if on else 'joins again'}")
+            progress(f"{node} is {'entering' if on else 'leaving'} maintenance mode")
             await cluster.set_maintenance(node, on)
 
 
@@ -198,13 +210,13 @@ async def set_paused(cluster: Cluster, on: bool, progress: Progress) -> None:
     """Have the manager do nothing by itself, or act again. Raises as Pausable.set_paused does."""
     if not isinstance(cluster, Pausable):
         raise UnavailableError(
-            f"{cluster.spec.system} has no pause of a whole cluster",
-            hint="outlast maintenance NODE on takes one standby out"
+            f"{cluster.spec.system} does not support pausing a cluster",
+            hint="to put one standby into maintenance mode, run outlast maintenance NODE on"
             if isinstance(cluster, Maintainable)
             else None,
         )
     with one_operator(cluster):
-        progress("telling every node")
+        progress("applying the change to every node")
         await cluster.set_paused(on)
 
 

@@ -37,7 +37,7 @@ async def take_down(name: str) -> Removal:
     folder = lab_folder(name)
     if not folder.exists():
         there = ", ".join(labs()) or "none"
-        raise ConfigError(f"there is no lab {name}", hint=f"labs up: {there}")
+        raise ConfigError(f"lab {name} does not exist", hint=f"running labs: {there}")
     census = take_census(folder)
     try:
         lab = runtimes.open_lab(folder)
@@ -50,14 +50,14 @@ async def take_down(name: str) -> Removal:
         *([f"{len(census.namespaces)} namespaces"] if census.namespaces else []),
         *(f"host {host}" for host in lab.hosts),
         *(f"port {port.port} ({port.name})" for port in lab.published.values()),
-        f"folder {folder}",
+        f"directory {folder}",
     ]
     left: list[str] = []
     if (folder / STARTED_PROJECT).exists():
         from outlast.hosts.docker.compose import undo_start
 
         of_project, left = await undo_start(folder)
-        removed = [*of_project, f"folder {folder}"]
+        removed = [*of_project, f"directory {folder}"]
     await lab.destroy()
     left += await lab.leftovers()
     residue = find_residue(census)

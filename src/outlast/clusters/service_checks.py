@@ -20,12 +20,16 @@ async def beside(cluster: Cluster, view: ClusterView) -> list[Problem]:
         if service.healthy:
             continue
         if not cluster.lab.hosts[name].is_on:
-            wrong.append((CheckState.BAD, f"the host of {name} is off", "outlast heal"))
+            wrong.append((CheckState.BAD, f"host {name} is powered off", "outlast heal"))
             continue
         logs = service_registry.log_files(cluster, name)
         log_ends = "".join(f"\n--- {log} on {name}\n{last_lines(path, 4)}" for log, path in logs.items())
         wrong.append(
-            (CheckState.BAD, f"{name} does not serve{log_ends}", "outlast heal starts it where it has ended")
+            (
+                CheckState.BAD,
+                f"{name} is not responding{log_ends}",
+                "if it has stopped, run outlast heal to restart it",
+            )
         )
     return wrong
 

@@ -44,9 +44,9 @@ def find_service(kind: str) -> Service | None:
 def absence_reason(spec: ClusterSpec, service: ServiceSpec) -> str | None:
     """Return why a cluster comes up without one of its services, or None if the service runs."""
     kind = SERVICES.get(service.kind)
-    owner = "another version" if kind is None else kind.owner
+    owner = "another version of Outlast" if kind is None else kind.owner
     if kind is None or owner not in (None, spec.system):
-        return f"only {owner} has a {service.kind}"
+        return f"{service.kind} is only available with {owner}"
     return kind.unavailable_reason(spec)
 
 
@@ -79,7 +79,7 @@ async def start_services(cluster: Cluster, progress: Progress) -> None:
     # One after another: a service may lead through an earlier one.
     for service in cluster.spec.services:
         if reason := absence_reason(cluster.spec, service):
-            progress(f"left out: {service.name}, because {reason}")
+            progress(f"skipping {service.name}: {reason}")
             continue
         if (kind := find_service(service.kind)) is None:
             continue
@@ -134,21 +134,21 @@ async def restart_member(cluster: Cluster, name: str) -> None:
         return [pid for pids in pids_by_process for pid in pids]
 
     async def runs() -> str:
-        return f"{len(left)} processes run" if (left := await running()) else ""
+        return f"processes still running: {len(left)}" if (left := await running()) else ""
 
     await host.signal(signal.SIGTERM, pids=await running())
     try:
-        await wait_for(runs, STOP_TIMEOUT_S, f"{name} to end")
+        await wait_for(runs, STOP_TIMEOUT_S, f"{name} to exit")
     except ClusterError:
         await host.signal(signal.SIGKILL, pids=await running())
-        await wait_for(runs, STOP_TIMEOUT_S, f"{name} to end")
+        await wait_for(runs, STOP_TIMEOUT_S, f"{name} to exit")
     await start_member(cluster, name)
 
     async def ill() -> str:
         shown = (await with_services(cluster)).node(name)
-        return "" if shown.healthy else f"it is {shown.state}"
+        return "" if shown.healthy else f"its state is {shown.state}"
 
-    await wait_for(ill, HEALTHY_TIMEOUT_S, f"{name} to be healthy")
+    await wait_for(ill, HEALTHY_TIMEOUT_S, f"{name} to become healthy")
 
 
 def process_names(cluster: Cluster, name: str) -> tuple[str, ...]:

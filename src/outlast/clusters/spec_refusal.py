@@ -35,8 +35,8 @@ def ignored_section(spec: ClusterSpec) -> str | None:
             changed = section.changed(value)
             setting = f"{key}.{next(iter(changed))}" if isinstance(changed, dict) and changed else key
             return (
-                f"{setting} would have no effect, because this cluster runs {spec.system}; "
-                f"remove the section {key}, or use {'that system' if is_foreign else 'a system with PostgreSQL'}"
+                f"{setting} would have no effect, because this cluster runs {spec.system}; remove the {key} section, "
+                f"or use {'that system' if is_foreign else 'a PostgreSQL system'}"
             )
     return None
 

@@ -26,10 +26,21 @@ def try_libraries() -> list[Diagnosis]:
         problem = f"still loading after {scaled(_TIMEOUT_S):.0f} s"
     else:
         if done.returncode == 0:
-            return [Diagnosis(LIBRARIES_CHECK, CheckState.OK, "the Python libraries of a drill load")]
+            return [
+                Diagnosis(
+                    LIBRARIES_CHECK, CheckState.OK, "the Python libraries that drills need can be imported"
+                )
+            ]
         problem = (done.stderr.strip().splitlines() or [f"exit status {done.returncode}"])[-1]
-    remedy = "pip check lists conflicting versions; or install Outlast into a new virtual environment"
-    return [Diagnosis(LIBRARIES_CHECK, CheckState.BAD, f"a drill's libraries do not load: {problem}", remedy)]
+    remedy = "run pip check to find conflicting versions, or install Outlast into a new virtual environment"
+    return [
+        Diagnosis(
+            LIBRARIES_CHECK,
+            CheckState.BAD,
+            f"cannot import the Python libraries that drills need: {problem}",
+            remedy,
+        )
+    ]
 
 
 if not TYPE_CHECKING:

@@ -40,12 +40,12 @@ async def wait_until_whole(cluster: Cluster, timeout_s: float, without: Collecti
         held = 0 if missing else held + 1
         if not missing and held < LOOKS:
             await asyncio.sleep(APART_S)
-            return "it was whole at one look, and not yet at the next"
+            return "the cluster passed one health check, and a second one is pending"
         if missing:
             await asyncio.sleep(RETRY_S)
         return missing
 
-    return await wait_for(unmet, timeout_s, f"cluster {cluster.spec.name} to be whole")
+    return await wait_for(unmet, timeout_s, f"cluster {cluster.spec.name} to become healthy")
 
 
 def remaining(view: ClusterView, without: Collection[str]) -> ClusterView:
@@ -59,9 +59,9 @@ def remaining(view: ClusterView, without: Collection[str]) -> ClusterView:
         if node.name in without or node.state == "maintenance":
             continue
         if not node.healthy:
-            troubles.append(f"{node.name} is {node.state}")
+            troubles.append(f"{node.name} is unhealthy (reported state: {node.state})")
         elif node.assigned_state == "down":
-            troubles.append(f"the balancer has {node.name} down")
+            troubles.append(f"the load balancer has marked {node.name} as down")
     missing = next(filter(None, troubles), "")
     return replace(view, ready=not missing, nodes=nodes, missing=missing)
 

@@ -32,7 +32,10 @@ async def apply_links(cluster: Cluster) -> None:
     for name, link in cluster.spec.links.items():
         conditions = _conditions(link)
         if reason := net.unavailable(conditions):
-            raise UnavailableError(f"links.{name} cannot be made here: {reason}", hint="--set links={}")
+            raise UnavailableError(
+                f"cannot apply links.{name} on this machine: {reason}",
+                hint="to run without link conditions, pass --set links={}",
+            )
         here, there = (zone_hosts(cluster, zone) for zone in ends[name])
         if here and there:
             rules += [

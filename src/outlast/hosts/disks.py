@@ -43,10 +43,10 @@ _NO_LOG_FLUSH: Final = 2
 def unavailable() -> str | None:
     """Return why this user or machine can't make disks, None when it can."""
     if os.geteuid() != 0:
-        return "a disk of its own for each node needs root: an ordinary user may not set up loop devices"
+        return "per-node disks require root, because ordinary users cannot set up loop devices"
     missing = [program for program in PROGRAMS if shutil.which(program) is None]
     if missing:
-        return f"not found: {', '.join(missing)} (packages mount and e2fsprogs)"
+        return f"cannot find {', '.join(missing)} (install the packages mount and e2fsprogs)"
     return None if Path("/dev/loop-control").exists() else "this kernel has no loop devices"
 
 
@@ -108,7 +108,7 @@ class LoopDisk:
         try:
             fcntl.ioctl(place, _SHUTDOWN, struct.pack("I", _NO_LOG_FLUSH))
         except OSError as error:
-            raise HostError(f"{self._place.name}: its disk cannot be stopped: {error.strerror}") from error
+            raise HostError(f"cannot shut down the disk of {self._place.name}: {error.strerror}") from error
         finally:
             os.close(place)
 
@@ -120,7 +120,7 @@ class LoopDisk:
             (source for source, point in reversed(list(mounts())) if point == str(self._place)), None
         )
         if device is None:
-            raise HostError(f"{self._place.name}: its disk is not mounted")
+            raise HostError(f"the disk of {self._place.name} is not mounted")
         switch = Path("/sys/fs/ext4") / Path(device).name / "trigger_fs_error"
         try:
             switch.write_text("outlast")

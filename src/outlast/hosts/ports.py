@@ -31,10 +31,10 @@ def bind_port(name: str, port: int | None, *, else_free: bool = False) -> socket
         if else_free and port:
             return bind_port(name, None)
         holder = port_holder(port or 0) if error.errno == errno.EADDRINUSE else ""
-        why = f"{holder} has it" if holder else error.strerror
+        why = f"it is in use by {holder}" if holder else error.strerror
         raise UnavailableError(
-            f"port {port} for {name} cannot be used: {why}",
-            hint=f"free it, or choose another with --set ports.{name}=PORT (0 for any free one)",
+            f"cannot use port {port} for {name}: {why}",
+            hint=f"free the port, or choose another with --set ports.{name}=PORT (0 picks any free port)",
         ) from error
     return listener
 
@@ -53,7 +53,7 @@ def port_holder(port: int) -> str:
         except OSError:
             continue
         lab = next((Path(word).name for word in argv if Path(word).parent.name == "labs"), None)
-        return f"the lab {lab}" if lab and name == GATE else f"{name} (pid {process.name})"
+        return f"lab {lab}" if lab and name == GATE else f"{name} (pid {process.name})"
     return ""
 
 

@@ -75,7 +75,7 @@ def find_residue(census: Census) -> list[str]:
     left += throttle.left(census.slowed, census.folder)
     left += memory.left(census.groups)
     if census.folder.exists():
-        left.append(f"folder {folder}")
+        left.append(f"directory {folder}")
     return left
 
 

@@ -48,8 +48,8 @@ def _made(folder: Path) -> Path:
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     except OSError as error:
         raise UnavailableError(
-            f"cannot make the folder {folder}: {error.strerror}",
-            hint="set OUTLAST_STATE (and OUTLAST_CACHE) to a folder you may write to",
+            f"cannot create directory {folder}: {error.strerror}",
+            hint="set OUTLAST_STATE and OUTLAST_CACHE to writable directories",
         ) from error
     return folder
 

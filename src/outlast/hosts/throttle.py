@@ -53,12 +53,14 @@ def unavailable() -> str | None:
         rules = [rule]
     else:
         return (
-            "this process is in no control group that can limit I/O "
-            "(systemd-run --scope -p IOAccounting=yes outlast … starts it in one)"
+            "this process is not in a control group that can limit I/O; start it with systemd-run --scope -p "
+            "IOAccounting=yes outlast …"
         )
     missing = [rule for rule in rules if not os.access(rule, os.W_OK)]
     return (
-        f"{missing[0]} cannot be written (it needs CONFIG_BLK_DEV_THROTTLING, and root)" if missing else None
+        f"cannot write {missing[0]} (requires root and a kernel with CONFIG_BLK_DEV_THROTTLING)"
+        if missing
+        else None
     )
 
 
@@ -177,7 +179,7 @@ def loop_below(folder: Path, image: Path) -> str:
     device_id = folder.stat().st_dev
     device = f"{os.major(device_id)}:{os.minor(device_id)}"
     if os.major(device_id) != LOOP_MAJOR or not (_backing(device) or "").startswith(str(image.resolve())):
-        raise HostError(f"{folder.name}: its disk is not mounted")
+        raise HostError(f"the disk of {folder.name} is not mounted")
     return device
 
 
@@ -205,7 +207,7 @@ def _set(device: str, limits: dict[str, int], init: int | None) -> None:
     elif (path := _io_max(init or "self")) is not None:
         rules = {path: _v2_rule(device, limits)}
     else:
-        raise HostError("the lab is in no control group that can limit I/O")
+        raise HostError("the lab is not in a control group that can limit I/O")
     for path, rule in rules.items():
         try:
             path.write_text(rule)

@@ -311,4 +311,4 @@ def _payload(raw: bytes) -> bytes:
         if kind & 0x3FFF == _ATTR_PAYLOAD:
             return raw[place + 4 : place + length]
         place += (length + 3) & ~3
-    raise ValueError("the kernel sent a packet without its content")
+    raise ValueError("the kernel sent a packet with no payload")

@@ -75,7 +75,7 @@ def _listed(netlink: Netlink, family: int) -> list[TcpConnection]:
                 return connections
             if kind == NLMSG_ERROR:
                 code = -struct.unpack_from("=i", raw, place + HEADER.size)[0]
-                raise OSError(code, "the kernel does not list connections")
+                raise OSError(code, "the kernel refused to list TCP connections")
             handle = raw[place + _ID_PLACE : place + _ID_PLACE + _SOCKET_BYTES]
             port, peer_port = struct.unpack_from(">HH", handle)
             connections.append(

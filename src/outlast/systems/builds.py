@@ -30,8 +30,8 @@ def own_program(spec: ClusterSpec, name: str) -> Path | None:
         if path.name == name and os.access(path, os.X_OK) and path.is_file():
             return path
     raise UnavailableError(
-        f"bin.{name}: there is no executable {name} at {given}",
-        hint="name the program, its folder, or the prefix that it is installed in",
+        f"bin.{name}: no executable named {name} found at {given}",
+        hint="specify the program, its directory, or its installation prefix",
     )
 
 
@@ -57,7 +57,9 @@ def build_folders(spec: ClusterSpec) -> list[str]:
     folders = [str(Path(*place.parent.parts[:3])) for path in paths for place in (path, path.resolve())]
     if hidden := PRIVATE_PLACES.keys() & folders:
         raise UnavailableError(
-            f"hosts have their own {hidden.pop()}", hint="move the build to a folder of its own"
+            f"a build under {hidden.pop()} is not visible in a lab, because each host has a private copy of that "
+            "directory",
+            hint="move the build to another directory",
         )
     return folders
 

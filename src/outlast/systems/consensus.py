@@ -62,7 +62,7 @@ class ConsensusCluster(MemberCluster):
         primary = newest_leader(looks)
         look = looks[primary] if primary else None
         if look is None:
-            raise ClusterError("no member leads")
+            raise ClusterError("the cluster has no leader")
         return look.committed
 
     async def switchover(self, target: str | None) -> str:
@@ -70,29 +70,36 @@ class ConsensusCluster(MemberCluster):
         view = await self.view()
         leader = view.primary
         if leader is None:
-            raise ClusterError("no member leads, so none can hand over", hint="outlast status")
+            raise ClusterError("cannot switch over: the cluster has no leader", hint="check outlast status")
         if target == leader:
-            raise ClusterError(f"{target} is the leader already")
+            raise ClusterError(f"{target} is already the leader")
         followers = [node.name for node in view.nodes if node.healthy and node.name != leader]
         to = target or next(iter(followers), None)
         if to is None or to not in followers:
-            raise ClusterError(f"{to or 'no follower'} is not there to lead", hint="outlast status")
+            raise ClusterError(
+                (
+                    f"cannot switch over: {to} is not a healthy follower"
+                    if to
+                    else "cannot switch over: no follower is healthy"
+                ),
+                hint="check outlast status",
+            )
         try:
             await self.transfer(self.node(leader), self.node(to))
         except OSError as error:
             # A leader that is alive answers only once the transfer has finished.
             if isinstance(error, TimeoutError) and await self._look(self.node(leader)) is not None:
-                raise StalledError(f"{leader} did not finish handing over to {to}") from error
-            raise ClusterError(f"{leader} did not answer: {error}") from error
+                raise StalledError(f"{leader} did not finish transferring leadership to {to}") from error
+            raise ClusterError(f"{leader} did not respond: {error}") from error
         return await self._until_leads(to, leader)
 
     async def failover(self, target: str | None) -> str:
         """Wait for the leader that the members elect by themselves; have it hand over when target is another."""
 
         async def nobody() -> str:
-            return "" if await self.leader_record() else "no majority follows one member"
+            return "" if await self.leader_record() else "no member is recognized as leader by a majority"
 
-        await wait_for(nobody, MOVE_TIMEOUT_S, "the members to elect")
+        await wait_for(nobody, MOVE_TIMEOUT_S, "the members to elect a leader")
         leader = await self.leader_record()
         if leader is None or leader == target:
             return leader or str(target)
@@ -104,9 +111,13 @@ class ConsensusCluster(MemberCluster):
         async def unmet() -> str:
             nonlocal leader
             leader = await self.leader_record()
-            return f"{leader} leads" if leader in (None, old) else ""
+            return (
+                (f"{leader} is still the leader" if leader else "the cluster has no leader")
+                if leader in (None, old)
+                else ""
+            )
 
-        await wait_for(unmet, MOVE_TIMEOUT_S, f"{target} to lead")
+        await wait_for(unmet, MOVE_TIMEOUT_S, f"{target} to become the leader")
         assert leader is not None
         return leader
 

@@ -51,7 +51,7 @@ def load(folder: Path) -> Credentials:
     try:
         return Credentials(json.loads((folder / FILE).read_text()), folder / PASSFILE)
     except (OSError, ValueError) as error:
-        raise HostError(f"the credentials in {folder} cannot be read: {error}") from error
+        raise HostError(f"cannot read the credentials in {folder}: {error}") from error
 
 
 def _escaped(text: str) -> str:

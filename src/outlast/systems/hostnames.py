@@ -24,9 +24,9 @@ def illegal_hostnames(spec: ClusterSpec) -> str:
     if spec.hostnames == "off":
         return ""
     if spec.tls:
-        return "hostnames needs tls=off: the certificates name addresses"
+        return "hostnames requires tls=off, because the certificates are issued for IP addresses"
     if not any(service.kind == DNS for service in spec.services):
-        return "hostnames needs a name server: services: [{name: dns, kind: dns}]"
+        return "hostnames requires a DNS service; add services: [{name: dns, kind: dns}]"
     return ""
 
 
@@ -47,4 +47,4 @@ async def use_resolver_files(spec: ClusterSpec, host: Host) -> None:
     program = Program("resolver", [f"{resolver.__name__}:main"], "log/resolver.log", module=True)
     done = await host.run(program, timeout_s=MOUNT_TIMEOUT_S)
     if done.code != 0:
-        raise HostError(f"{host.name} cannot be given its own resolv.conf: {done.stderr.strip()}")
+        raise HostError(f"cannot mount a private resolv.conf on {host.name}: {done.stderr.strip()}")

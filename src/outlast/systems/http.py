@@ -98,7 +98,7 @@ class HttpConnection:
         except (asyncio.IncompleteReadError, EOFError) as error:
             raise ConnectionError(f"{self.name} closed the connection") from error
         except (ValueError, IndexError, asyncio.LimitOverrunError) as error:
-            raise ConnectionError(f"{self.name} does not speak HTTP: {error}") from error
+            raise ConnectionError(f"{self.name} sent an invalid HTTP response: {error}") from error
 
     async def _body(self, fields: Mapping[str, str]) -> bytes:
         if fields.get("transfer-encoding", "").lower() == "chunked":
@@ -106,7 +106,7 @@ class HttpConnection:
         if "content-length" in fields:
             length = int(fields["content-length"])
             if length > BODY_BYTES_MAX:
-                raise ValueError(f"a body of {length} bytes")
+                raise ValueError(f"the response body is too large ({length:,} bytes)")
             return await self._reader.readexactly(length)
         parts: list[bytes] = []  # it ends where the connection does
         size = 0
@@ -114,7 +114,7 @@ class HttpConnection:
             parts.append(part)
             size += len(part)
             if size > BODY_BYTES_MAX:
-                raise ValueError("a body without end")
+                raise ValueError("the response body is too large")
         return b"".join(parts)
 
     async def _chunks(self) -> bytes:
@@ -123,7 +123,7 @@ class HttpConnection:
         while size := int((await self._reader.readuntil(b"\r\n")).split(b";")[0], 16):
             total += size
             if total > BODY_BYTES_MAX:
-                raise ValueError("a body without end")
+                raise ValueError("the response body is too large")
             parts.append((await self._reader.readexactly(size + 2))[:-2])
         await self._reader.readuntil(b"\r\n")
         return b"".join(parts)
@@ -204,7 +204,7 @@ async def fetch(
     """
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or not parts.hostname:
-        raise ValueError(f"{url} is no URL of HTTP")
+        raise ValueError(f"{url} is not an HTTP URL")
     tls = parts.scheme == "https" and (context or True)
     async with asyncio.timeout(timeout_s):
         connection = await HttpConnection.open(parts.hostname, parts.port or (443 if tls else 80), tls=tls)

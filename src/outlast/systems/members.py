@@ -90,11 +90,11 @@ class MemberCluster(ABC):
 
     def outage_model(self) -> OutageModel:
         """Return the longest outage that the cluster's settings allow."""
-        return OutageModel(MOVE_TIMEOUT_S, f"{self.spec.system} states no limit of its own")
+        return OutageModel(MOVE_TIMEOUT_S, f"{self.spec.system} does not specify a failover time")
 
     async def takes_writes(self) -> str:
         """Return "" once the cluster takes writes, or else what was seen."""
-        return "" if await self.primary() else "no member leads"
+        return "" if await self.primary() else "the cluster has no leader"
 
     def routes(self) -> tuple[RouteView, ...]:
         """Return how clients in the lab find the primary: by default, ``ADDRESS:PORT`` of all nodes with commas."""
@@ -171,16 +171,16 @@ class MemberCluster(ABC):
 
         async def runs() -> str:
             left = await self.process_ids(node, self.process)
-            return f"pids {left}" if left else ""
+            return f"still running (pids {left})" if left else ""
 
-        await wait_for(runs, END_TIMEOUT_S, f"{node}'s {self.process} to end")
+        await wait_for(runs, END_TIMEOUT_S, f"{self.process} on {node} to exit")
         await self.start_process(self.node(node), self.process)
 
         async def away() -> str:
             look = await self._look(self.node(node))
-            return "it does not answer" if look is None else look.trouble
+            return "it is not responding" if look is None else look.trouble
 
-        await wait_for(away, MOVE_TIMEOUT_S, f"{node} to be back")
+        await wait_for(away, MOVE_TIMEOUT_S, f"{node} to rejoin the cluster")
 
     async def _looks(self) -> dict[str, MemberLook | None]:
         looks = await asyncio.gather(*(self._look(node) for node in self.spec.nodes))
@@ -253,7 +253,7 @@ class MemberSystem(System[MemberClusterT]):
 
     async def complete(self, cluster: MemberClusterT, progress: Progress) -> None:
         """Wait until every member follows the primary."""
-        await come_up(cluster, cluster.missing, "every member to follow")
+        await come_up(cluster, cluster.missing, "every member to follow the leader")
 
     def may_be_synchronous(self, spec: ClusterSpec) -> bool:
         """Return whether writes wait for a majority."""
@@ -272,16 +272,16 @@ def _missing(
     """Return why the cluster is not healthy; "" if it is."""
     leader = looks[primary] if primary else None
     if leader is None:
-        return "no member leads"
+        return "the cluster has no leader"
     for name, look in looks.items():
         if look is None:
-            return f"{name} does not answer"
+            return f"{name} is not responding"
         if look.trouble:
             return f"{name}: {look.trouble}"
         if (look.leader, look.term) != (primary, leader.term):
-            return f"{name} follows {look.leader or 'nobody'} in term {look.term}, not {primary}"
+            return f"{name} follows {look.leader or 'no leader'} in term {look.term}, but the leader is {primary}"
         if leader.committed - look.position > lag_max:
-            return f"{name} is {leader.committed - look.position} entries behind"
+            return f"{name} is {leader.committed - look.position:,} entries behind the leader"
     return ""
 
 

@@ -53,7 +53,9 @@ class Restrictions:
 @contextlib.asynccontextmanager
 async def restricted(folders: Sequence[Path], restrictions: Restrictions) -> AsyncIterator[None]:
     """Enforce restrictions for a with block. Raises ClusterError when another run already restricts the lab."""
-    taken = "another drill on this lab turns operator actions off or uses heal: never; wait for it to end"
+    taken = (
+        "another drill on this lab has disabled operator actions or uses 'heal: never'; wait for it to finish"
+    )
     async with contextlib.AsyncExitStack() as stack:
         for folder in folders:
             await stack.enter_async_context(exclusive_lock(folder / LOCK_FILE, LOCK_TIMEOUT_S, taken))

@@ -29,7 +29,10 @@ def program(name: str, image: str | None = None) -> str:
         for file in image_files(image):
             if file.name == name:
                 return str(file)
-        raise UnavailableError(f"image {image} has no {name}", hint=f"Debian's package is {_package(name)}")
+        raise UnavailableError(
+            f"image {image} does not contain {name}",
+            hint=f"install the Debian package {_package(name)} in the image",
+        )
     path = os.pathsep.join((os.environ.get("PATH", os.defpath), *_PLACES))
     path_found = shutil.which(name, path=path)
     if path_found is None:
@@ -61,7 +64,7 @@ def self_description(path: str, flag: str, image: str | None = None) -> str:
 def package_hint(package: str) -> str:
     """Return how to install one of the Debian packages of ``make systems``, which only a checkout has."""
     install = f"apt-get install {package}"
-    return install if checkout() is None else f"make systems, as root; or {install}"
+    return install if checkout() is None else f"run make systems as root, or {install}"
 
 
 def printed_by(*argv: str) -> str:

@@ -21,7 +21,7 @@ class _Systems(Registry[System[Any]]):
             return defect
         if issubclass(part.cluster_type, HasServers) and not traits_of(name).has_servers:
             return (
-                "has PostgreSQL servers (has-servers), so the plugin must list traits with has_servers for it"
+                "has PostgreSQL servers (has-servers), so the plugin must declare its traits with has_servers"
             )
         return None
 
@@ -46,7 +46,8 @@ def system(name: str) -> System[Any]:
 def unknown_system(name: str) -> UnavailableError:
     """Return the error for a system that cannot be deployed."""
     return UnavailableError(
-        f"the system {name} cannot be run by this version", hint=f"choose one of: {', '.join(SYSTEMS)}"
+        f"this version of Outlast does not support the system {name}",
+        hint=f"choose one of: {', '.join(SYSTEMS)}",
     )
 
 

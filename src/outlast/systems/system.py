@@ -85,10 +85,12 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     def check(self, spec: ClusterSpec) -> None:
         """Raise ConfigError or UnavailableError if ``prepare`` or ``populate`` cannot do what spec asks for."""
         if spec.sections["dataset"] is not None:
-            raise ConfigError(f"{spec.system} has no PostgreSQL servers to hold it", key="dataset")
+            raise ConfigError(
+                f"a dataset requires PostgreSQL servers, and {spec.system} has none", key="dataset"
+            )
         check_dataset_rows(spec)
         if spec.backup:
-            raise UnavailableError(f"backup=on needs PostgreSQL, which {spec.system} has not")
+            raise UnavailableError(f"backup=on requires PostgreSQL, which {spec.system} does not use")
 
     def is_installed(self, spec: ClusterSpec) -> bool:
         """Return False if the cluster's server is not on this machine yet, which ``prepare`` may change."""
@@ -177,11 +179,11 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
 
     def simulation_obstacle(self, spec: ClusterSpec) -> str | None:
         """Return why the cluster cannot be simulated, or None if ``simulator`` works."""
-        return f"{spec.system} has no simulation"
+        return f"{spec.system} does not support simulation"
 
     def simulator(self, spec: ClusterSpec) -> AbstractContextManager[Simulator]:
         """Return a simulation of the cluster. Raises UnavailableError."""
-        raise UnavailableError(f"{spec.system} has no simulation")
+        raise UnavailableError(f"{spec.system} does not support simulation")
 
     # Reports
 
@@ -212,7 +214,9 @@ def check_dataset_rows(spec: ClusterSpec) -> None:
     """Raise ConfigError for a number of rows without a dataset."""
     if spec.dataset_rows and spec.sections["dataset"] is None:
         raise ConfigError(
-            "says how many rows, but not of what", key="dataset_rows", hint="--set dataset=healthcare"
+            "this setting requires a dataset",
+            key="dataset_rows",
+            hint="choose one, for example with --set dataset=healthcare",
         )
 
 
@@ -227,9 +231,15 @@ async def publish(
 
 def no_tls(spec: ClusterSpec) -> str | None:
     """Return the refusal of ``tls=on`` for a system without TLS, or None."""
-    return f"tls is not set up for {spec.system} by this version: tls=off" if spec.tls else None
+    return (
+        f"this version of Outlast does not support TLS for {spec.system}; set tls=off" if spec.tls else None
+    )
 
 
 def no_watchdog(spec: ClusterSpec) -> str | None:
     """Return the refusal of ``watchdog=on`` for a system without a manager, or None."""
-    return f"{spec.system} has no manager for a watchdog to guard: watchdog=off" if spec.watchdog else None
+    return (
+        f"{spec.system} has no cluster manager for a watchdog to monitor; set watchdog=off"
+        if spec.watchdog
+        else None
+    )

@@ -34,7 +34,9 @@ async def wait_for(unmet: Unmet, timeout_s: float, what: str) -> float:
     deadline = deadline_ns(bound_s)
     while last := await unmet():
         if now_ns() > deadline:
-            raise StalledError(f"waited {bound_s:g} s for {what}; last seen: {last}")
+            raise StalledError(
+                f"timed out after {round(bound_s, 2):g} s waiting for {what}; last seen: {last}"
+            )
         await asyncio.sleep(max(POLL_S, POLL_SHARE * seconds_between(start, now_ns())))
     return seconds_between(start, now_ns())
 
@@ -76,7 +78,7 @@ async def wait_until_ready(cluster: Cluster, timeout_s: float) -> float:
     async def unmet() -> str:
         return (await cluster.view()).missing
 
-    return await wait_for(unmet, timeout_s, f"cluster {cluster.spec.name} to be whole")
+    return await wait_for(unmet, timeout_s, f"cluster {cluster.spec.name} to become healthy")
 
 
 async def stop_polling(*tasks: asyncio.Task[Any]) -> None:

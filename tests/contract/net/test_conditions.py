@@ -212,7 +212,7 @@ async def test_death_of_what_holds_packets_back_is_loud_and_lets_packets_pass(ma
 
         await until_async(passes, "packets to pass", 5)
         assert (await cluster.effect(NetDelay(), injection)).bit is False
-        with pytest.raises(HostError, match="before its time"):
+        with pytest.raises(HostError, match="exited early"):
             await NetDelay().heal(cluster, injection)
         await cluster.heal(NetDelay(), injection)
 
@@ -247,7 +247,7 @@ def parent_of(pid: int) -> int:
 
 async def test_refused_rules_change_nothing(make_cluster) -> None:
     async with make_cluster() as cluster:
-        with pytest.raises(HostError, match="no host"):
+        with pytest.raises(HostError, match="unknown host"):
             await cluster.lab.net.plan([Rule((ONE,), ("nobody",))])
         with pytest.raises(HostError, match="ids"):
             await cluster.lab.net.apply([Rule((ONE,), (TWO,))])

@@ -203,7 +203,7 @@ def test_detach_takes_what_attach_takes(servers: PlainServers, source: str) -> N
     attach(servers.dsn())
     assert "different labs" in outlast_in_process("detach", source, "--lab", "other").err
     assert outlast_in_process("detach", source, "--json").json["lab"] == "shop"
-    assert "there is no lab shop" in outlast_in_process("detach", source).err
+    assert "lab shop does not exist" in outlast_in_process("detach", source).err
 
 
 def test_an_assessment_copies_the_servers_settings_but_no_command_or_address(servers: PlainServers) -> None:

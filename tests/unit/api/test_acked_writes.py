@@ -83,7 +83,7 @@ def test_names_of_tables_are_quoted_and_one_way_to_say_it_is_wanted() -> None:
         ({"nodes": 0}, "at least one node"),
         ({"nodse": 3}, "is not a setting"),
         ({"what": "patronia"}, "patroni"),
-        ({"name": "Not A Name"}, "is not a name for a lab"),
+        ({"name": "Not A Name"}, "invalid lab name"),
         ({"lab": "l", "nodes": 3}, "for a cluster that is already up"),
         ({"dsn": "nonsense"}, "not a connection string"),
         ({"dsn": "host=a password=secret"}, "contains a password"),

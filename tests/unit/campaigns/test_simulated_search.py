@@ -203,7 +203,7 @@ def test_a_run_with_a_step_that_had_no_effect_shows_nothing() -> None:
         ("--simulate --replay 7 --seed 2", "--seed: does not go with --replay SEED"),
         ("--simulate --set duration=5s", "is not a setting of a cluster"),
         ("--simulate --out /etc/passwd", "is not a folder"),
-        ("--simulate --system streaming", "streaming has no simulation"),
+        ("--simulate --system streaming", "streaming does not support simulation"),
     ],
 )
 def test_an_option_that_would_have_no_effect_is_refused(words: str, message: str) -> None:

@@ -79,7 +79,7 @@ def test_quiet_leaves_errors_and_json_is_a_document_a_line(capsys: pytest.Captur
     assert run(["-q", "--log-format", "json", "status", "--lab", "nosuch"]) == 64
     lines = [json.loads(line) for line in capsys.readouterr().err.splitlines()]
     assert [line["level"] for line in lines] == ["error", "hint"]
-    assert lines[0]["message"] == "there is no lab nosuch"
+    assert lines[0]["message"] == "lab nosuch does not exist"
 
 
 def test_a_shell_completes_names() -> None:

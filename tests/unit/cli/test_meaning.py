@@ -69,7 +69,7 @@ def test_a_cluster_that_no_machine_can_run_is_refused(
 
 def test_an_empty_name_is_no_name(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["up", "--name", ""]) == USAGE
-    assert "not a name for a lab" in capsys.readouterr().err
+    assert "invalid lab name" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("name", drill_names())

@@ -34,7 +34,7 @@ async def test_a_system_without_a_pause_says_what_it_has_instead() -> None:
             return frozenset()
 
     cluster: Any = Maintained()
-    with pytest.raises(UnavailableError, match="pg_auto_failover has no pause") as refused:
+    with pytest.raises(UnavailableError, match="pg_auto_failover does not support pausing") as refused:
         await set_paused(cluster, True, print)
     assert refused.value.hint is not None and "maintenance NODE on" in refused.value.hint
 

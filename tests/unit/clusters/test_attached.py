@@ -130,7 +130,7 @@ async def test_nothing_is_done_that_nobody_has_allowed(
     for act in ("", "switchover"):
         with pytest.raises(UnavailableError, match="not ours"):
             lookup.attach("staging", act)
-    with pytest.raises(HostError, match="no way into its machine"):
+    with pytest.raises(HostError, match="no access to its machine"):
         await lab.hosts["a"].processes()
     await lab.destroy()
     assert lookup.labs() == ()

@@ -93,7 +93,7 @@ async def test_an_examination_that_fails_has_found_nothing_well(monkeypatch: pyt
 
     monkeypatch.setattr(cluster_checks, "examinations", lambda _spec: {"archive": fails})
     (found,) = await examine(_Servers(ClusterView(True, None, ())))  # type: ignore[arg-type]
-    assert (found.state, found.said) == (CheckState.UNSEEN, "could not look: no route to host")
+    assert (found.state, found.said) == (CheckState.UNSEEN, "the check could not run: no route to host")
     assert not is_well([found])
     assert is_well([Diagnosis("archive", CheckState.OK, "nothing is wrong")])
 
@@ -113,7 +113,7 @@ async def test_dashboards_are_not_well_while_prometheus_is_off() -> None:
         ("linux", "6.1.0-18-amd64", CheckState.OK, "Linux 6.1.0"),
         ("linux", "5.15.146.1-microsoft-standard-WSL2", CheckState.OK, "in WSL2"),
         ("linux", "4.4.0-19041-Microsoft", CheckState.BAD, "WSL1"),
-        ("darwin", "23.4.0", CheckState.BAD, "macOS: a lab needs Linux's namespaces"),
+        ("darwin", "23.4.0", CheckState.BAD, "macOS is not supported: labs require Linux"),
         ("win32", "10", CheckState.BAD, "Windows"),
     ],
 )

@@ -110,5 +110,5 @@ def test_no_file_holds_a_password() -> None:
 
 
 def test_a_cluster_without_such_files_is_refused_with_what_has_them() -> None:
-    with pytest.raises(UnavailableError, match="streaming has no file"):
+    with pytest.raises(UnavailableError, match="streaming has no configuration files"):
         config_files(load_cluster("streaming"))

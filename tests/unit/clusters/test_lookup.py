@@ -24,5 +24,5 @@ def test_the_labs_of_drills_do_not_hide_a_persons_own() -> None:
     assert lookup.the_lab(None) == "mine"
     assert lookup.the_lab("drill") == "drill"
     record_lab("yours", released=True)
-    with pytest.raises(ConfigError, match=r"labs up: mine, yours$"):
+    with pytest.raises(ConfigError, match=r"several labs are running: mine, yours$"):
         lookup.the_lab(None)

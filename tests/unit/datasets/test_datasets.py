@@ -71,7 +71,7 @@ def test_what_copy_would_take_for_something_else_is_escaped() -> None:
     ("preset", "settings", "words"),
     [
         ("patroni", ["dataset=shop", "dataset_rows=100"], "no further rows"),
-        ("patroni", ["dataset_rows=100"], "not of what"),
+        ("patroni", ["dataset_rows=100"], "requires a dataset"),
         ("patroni", ["dataset=healthcare", "dataset_rows=3"], "30"),
         ("etcd", ["dataset=healthcare"], "no PostgreSQL servers"),
     ],

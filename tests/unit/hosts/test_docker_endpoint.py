@@ -68,14 +68,14 @@ def test_the_choice_is_that_of_the_docker_cli(
 def test_a_context_is_found_without_a_config_file(config: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (config / "config.json").unlink()
     monkeypatch.setenv("DOCKER_CONTEXT", "two")
-    assert f"no Docker daemon answers at unix://{config}/two (Docker context two)" in refusal()
+    assert f"cannot connect to the Docker daemon at unix://{config}/two (Docker context two)" in refusal()
 
 
 @pytest.mark.parametrize(
     ("content", "message"),
     [
-        ('{"currentContext": "gone"}', "names the Docker context gone"),
-        ("{", "cannot be read"),
+        ('{"currentContext": "gone"}', "selects the Docker context gone"),
+        ("{", "cannot read the Docker configuration"),
         ("[]", "not a JSON"),
     ],
 )
@@ -87,7 +87,7 @@ def test_a_missing_context_or_damaged_file_is_refused(config: Path, content: str
 
 def test_a_daemon_behind_ssh_is_refused(config: Path) -> None:
     add_context(config, "one", f"ssh://127.0.0.1:{free_ports(1)[0]}")
-    assert "(Docker context one) is not at a unix socket or TCP address of this machine" in refusal()
+    assert "(Docker context one) is not local to this machine" in refusal()
 
 
 def test_a_tcp_address_is_local_only_when_this_machine_has_it() -> None:

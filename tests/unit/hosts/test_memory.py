@@ -75,9 +75,9 @@ def test_where_nothing_passes_memory_on_the_reason_is_said(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     machine(monkeypatch, v2=tmp_path, top=tmp_path)
-    assert "no memory controller" in (memory.unavailable() or "")
+    assert "no cgroup memory controller" in (memory.unavailable() or "")
     folder = lab(tmp_path)
-    with pytest.raises(HostError, match="no memory controller"):
+    with pytest.raises(HostError, match="no cgroup memory controller"):
         Limited(folder / memory.FOLDER / "pg-node-1.json").limit([11], LIMIT)
     assert memory.groups(folder) == frozenset()
 

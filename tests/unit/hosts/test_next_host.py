@@ -36,7 +36,7 @@ async def test_libpq_tries_the_next_host(sslmode: str) -> None:
         connection = pq.PGconn.connect_start(conninfo.encode())
         await wait_for(lambda: connecting(connection), 10, "libpq to give up")
     said = connection.error_message.decode()
-    assert "the host in the lab does not answer" in said
+    assert "the lab host is unreachable" in said
     assert f"port {second} failed" in said
 
 

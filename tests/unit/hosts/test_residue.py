@@ -44,7 +44,7 @@ def test_a_living_process_its_namespace_and_folder_are_residue(
 ) -> None:
     found = find_residue(census_of(stranger.pid, tmp_path))
     kinds = [line.split()[0] for line in found]
-    assert kinds == ["process", "namespace", "folder"], found
+    assert kinds == ["process", "namespace", "directory"], found
 
 
 def test_a_lab_that_is_gone_left_nothing(stranger: subprocess.Popen[bytes], tmp_path: Path) -> None:

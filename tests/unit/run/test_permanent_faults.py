@@ -75,8 +75,8 @@ def node(name: str, role: Role, *, healthy: bool = True, assigned: str | None = 
     [
         (node("n3", Role.STANDBY), "n2", ""),
         (node("n3", Role.STANDBY), None, "no node accepts writes"),
-        (node("n3", Role.STANDBY, healthy=False), "n2", "n3 is unreachable"),
-        (node("n3", Role.STANDBY, assigned="down"), "n2", "the balancer has n3 down"),
+        (node("n3", Role.STANDBY, healthy=False), "n2", "n3 is unhealthy (reported state: unreachable)"),
+        (node("n3", Role.STANDBY, assigned="down"), "n2", "the load balancer has marked n3 as down"),
         (node("n3", Role.PRIMARY), "n2", "several nodes accept writes: n2, n3"),
     ],
 )

@@ -50,7 +50,7 @@ def test_without_the_optional_packages_raftlog_is_refused_with_what_brings_them(
 
 def test_tls_is_refused_where_it_is_not_spoken() -> None:
     assert system.RaftlogSystem().unavailable_reason(load_cluster("raftlog", ["tls=on"])) == (
-        "tls is not set up for raftlog by this version: tls=off"
+        "this version of Outlast does not support TLS for raftlog; set tls=off"
     )
 
 
@@ -89,8 +89,8 @@ def test_of_two_who_say_that_they_lead_the_newer_term_counts() -> None:
 def test_what_keeps_a_group_from_being_whole_is_said() -> None:
     whole = {"a": look("a"), "b": look("a"), "c": look("a")}
     assert _missing(whole, "a") == ""
-    assert _missing({"a": look(""), "b": None}, None) == "no member leads"
-    assert "does not answer" in _missing({**whole, "c": None}, "a")
+    assert _missing({"a": look(""), "b": None}, None) == "the cluster has no leader"
+    assert "is not responding" in _missing({**whole, "c": None}, "a")
     assert "follows b" in _missing({**whole, "c": look("b")}, "a")
     assert "in term 2" in _missing({**whole, "c": look("a", 2)}, "a")
     assert "behind" in _missing({**whole, "a": look("a", committed=9_000), "c": look("a")}, "a")

@@ -83,7 +83,7 @@ def test_its_view_names_the_member_that_does_not_answer(tmp_path: Path) -> None:
     view = asyncio.run(asyncio.run(replicas(tmp_path)).view())
     assert (view.primary, view.missing, view.node(SECOND).sync) == (
         FIRST,
-        f"{THIRD} does not answer",
+        f"{THIRD} is not responding",
         "async",
     )
 

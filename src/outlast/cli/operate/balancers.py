@@ -292,7 +292,7 @@ def _which(described: BalancerCluster, specs: Sequence[ClusterSpec], balancer: s
 
 def _teller(verbose: bool) -> Progress:
     def tell(message: str) -> None:
-        if verbose or message.startswith("left out"):
+        if verbose or message.startswith(("left out", "skipping")):
             ERR.print(literal_text(f"   {message}"))
 
     return tell

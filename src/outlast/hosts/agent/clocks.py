@@ -39,9 +39,7 @@ def library() -> Path:
         return place
     compiler = shutil.which("cc") or shutil.which("gcc")
     if compiler is None:
-        raise HostError(
-            "no C compiler is installed (Debian package gcc), and a few lines of C give programs a clock of their own"
-        )
+        raise HostError("per-host clocks require a C compiler, and none is installed (Debian package gcc)")
     new = place.with_suffix(f".{os.getpid()}")
     argv = [compiler, "-shared", "-fPIC", "-O2", "-Wall", "-o", str(new), str(SOURCE), "-ldl"]
     try:
@@ -49,9 +47,13 @@ def library() -> Path:
             argv, capture_output=True, text=True, timeout=scaled(COMPILE_TIMEOUT_S), check=False
         )
     except subprocess.TimeoutExpired as error:
-        raise HostError(f"{compiler} took over {scaled(COMPILE_TIMEOUT_S):g} s for {SOURCE.name}") from error
+        raise HostError(
+            f"{compiler} timed out after {scaled(COMPILE_TIMEOUT_S):g} s while compiling {SOURCE.name}"
+        ) from error
     if done.returncode != 0:
-        raise HostError(f"{compiler} failed on {SOURCE.name}: {done.stderr.strip().splitlines()[0:1]}")
+        raise HostError(
+            f"{compiler} could not compile {SOURCE.name}: {''.join(done.stderr.strip().splitlines()[:1])}"
+        )
     new.rename(place)
     return place
 

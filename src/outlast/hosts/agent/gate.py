@@ -44,7 +44,7 @@ class Gate:
         # pid from a parent in which a loop was running.
         asyncio._set_running_loop(None)
         asyncio.run(self._main())
-        raise AssertionError("the gate's loop ended")
+        raise AssertionError("the port forwarder's event loop exited")
 
     async def _main(self) -> None:
         loop = asyncio.get_running_loop()
@@ -76,7 +76,7 @@ class Gate:
                 except (OSError, ValueError, KeyError, TimeoutError) as error:
                     messages.send(connection, messages.Failure.of(error).to_message())
         except OSError as error:
-            log(f"a caller of the gate left: {error}")
+            log(f"a client of the port forwarder disconnected: {error}")
         finally:
             loop.remove_reader(connection)
             connection.close()
@@ -102,11 +102,11 @@ class Gate:
             case other:
                 for fd in fds:
                     os.close(fd)
-                raise ValueError(f"no such request: {other!r}")
+                raise ValueError(f"unknown request {other!r}")
 
     async def _publish(self, name: str, address: str, port: int, fds: list[int]) -> None:
         if len(fds) != 1:
-            raise ValueError(f"publish wants one listening socket, got {len(fds)} descriptors")
+            raise ValueError(f"publish expects one listening socket, got {len(fds)} descriptors")
         listener = socket.socket(fileno=fds[0])
         listener.setblocking(False)
 

@@ -83,4 +83,4 @@ class AgentHost(Programs):
         raise self._no_switch()
 
     def _no_switch(self) -> HostError:
-        return HostError(f"{self.name} is seen from itself, where its power and its cable are out of reach")
+        return HostError(f"{self.name} cannot control its own power or network link")

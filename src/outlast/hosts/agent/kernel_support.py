@@ -83,7 +83,7 @@ class KernelSupport:
             KernelPart.QUEUE: self._queue_missing(),
             KernelPart.NETEM: self._netem,
             KernelPart.RATE: _reason("the htb qdisc", self._try_htb),
-            KernelPart.RESET: _reason("way to break connections", _try_destroy),
+            KernelPart.RESET: _reason("resetting connections", _try_destroy),
         }
 
     @cached_property
@@ -108,7 +108,7 @@ class KernelSupport:
         missing = _reason("NFQUEUE", bind)
         if missing or self.native_queue:
             return missing
-        return _reason("nftables queue and the NFQUEUE target", lambda: _try_queue(native=False))
+        return _reason("nftables queue or the NFQUEUE target", lambda: _try_queue(native=False))
 
     def _try_htb(self) -> None:
         self._route.add_htb(LOOPBACK, _TRIAL_HANDLE)
@@ -129,7 +129,7 @@ def _try_destroy() -> None:
             connection for connection in sockets.established() if connection.port == trial.getsockname()[1]
         ]
         if not mine or not sockets.destroy(mine[0]):
-            raise OSError(errno.EOPNOTSUPP, "its own connection was not found")
+            raise OSError(errno.EOPNOTSUPP, "the test connection was not found")
 
 
 def _try(family: int, hook: int, expressions: Sequence[nft.Expression], device: str | None = None) -> None:
@@ -148,5 +148,5 @@ def _reason(what: str, attempt: Callable[[], None]) -> str | None:
     try:
         attempt()
     except OSError as error:
-        return f"this kernel or user has no {what}: {error.strerror or error}"
+        return f"{what} is not supported by this kernel, or not permitted for this user: {error.strerror or error}"
     return None

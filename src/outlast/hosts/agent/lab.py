@@ -111,10 +111,10 @@ class AgentLab(ABC, Generic[H]):
 
         def add(saved: SavedLab) -> None:
             if any(name == host["name"] for host in saved["hosts"]):
-                raise HostError(f"{self.name}: there is a host {name} already", errno=errno.EEXIST)
+                raise HostError(f"{self.name}: host {name} already exists", errno=errno.EEXIST)
             if any(address == host["address"] for host in saved["hosts"]):
                 raise HostError(
-                    f"{self.name}: a host has the address {address} already", errno=errno.EADDRINUSE
+                    f"{self.name}: address {address} is already used by another host", errno=errno.EADDRINUSE
                 )
             saved["hosts"].append({"name": name, "address": address})
 
@@ -200,7 +200,9 @@ class AgentLab(ABC, Generic[H]):
         deadline = scaled_deadline_ns(LAUNCH_TIMEOUT_S)
         while not _answers(self.folder / name):
             if now_ns() > deadline:
-                raise HostError(f"lab {self.name}: {name} did not answer in {scaled(LAUNCH_TIMEOUT_S):g} s")
+                raise HostError(
+                    f"lab {self.name}: {name} did not respond within {scaled(LAUNCH_TIMEOUT_S):g} s"
+                )
             await asyncio.sleep(0.005)
 
     def _record(self, change: Callable[[SavedLab], None]) -> None:
@@ -228,7 +230,7 @@ def saved_lab(folder: Path) -> SavedLab:
     try:
         saved: SavedLab = json.loads((folder / STATE_NAME).read_text())
     except (OSError, ValueError) as error:
-        raise HostError(f"{folder} holds no lab: {error}") from error
+        raise HostError(f"no lab found in {folder}: {error}") from error
     return saved
 
 

@@ -68,12 +68,8 @@ def unavailable() -> str | None:
     """Return why this user or kernel can't limit memory so, None when it can."""
     parent = parent_for("self")
     if parent is None:
-        return "no memory controller of cgroups, version 1 or 2, is mounted here for this process to use"
-    return (
-        None
-        if os.access(parent[0], os.W_OK)
-        else f"{parent[0]}: a control group can't be made there; it needs root"
-    )
+        return "no cgroup memory controller (v1 or v2) is available to this process"
+    return None if os.access(parent[0], os.W_OK) else f"creating a control group in {parent[0]} requires root"
 
 
 def means() -> str:
@@ -142,7 +138,7 @@ class Limited:
                 break
             except OSError as error:
                 if now_ns() > deadline:
-                    raise HostError(f"{group} could not be removed: {error.strerror}") from error
+                    raise HostError(f"cannot remove {group}: {error.strerror}") from error
                 time.sleep(0.01)
         self._record.unlink(missing_ok=True)
 
@@ -154,7 +150,7 @@ class Limited:
             back = cgroups.group_of(pids[0], CONTROLLER if parent[1] is V1 else "")
         if parent is None or back is None:
             raise HostError(
-                f"no memory of {self._record.stem} to limit: {unavailable() or 'its programs have ended'}"
+                f"cannot limit the memory of {self._record.stem}: {unavailable() or 'its processes have exited'}"
             )
         lab_folder = self._record.parent.parent
         # Labs of the same name may be in several state folders.

@@ -70,7 +70,9 @@ def send(sock: socket.socket, message: Message, fds: Sequence[int] = ()) -> None
     """Send one message with up to FDS_MAX descriptors. Raises HostError when it is too large."""
     raw = json.dumps(message).encode()
     if len(raw) > MESSAGE_BYTES_MAX:
-        raise HostError(f"a message of {len(raw)} bytes to the lab is over the limit of {MESSAGE_BYTES_MAX}")
+        raise HostError(
+            f"a message to the lab is too large: {len(raw):,} bytes (limit {MESSAGE_BYTES_MAX:,})"
+        )
     socket.send_fds(sock, [raw], list(fds))
 
 
@@ -91,7 +93,7 @@ def receive(sock: socket.socket) -> tuple[Message | None, list[int]]:
         return None, []
     message = json.loads(raw)
     if not isinstance(message, dict):
-        raise HostError("a message of the lab is not a JSON object")
+        raise HostError("the lab sent a message that is not a JSON object")
     return message, list(fds)
 
 
@@ -101,7 +103,7 @@ def exchange(path: Path, message: Message, timeout_s: float) -> tuple[Message, l
         send(connection, message)
         reply, fds = receive(connection)
     if reply is None:
-        raise ConnectionResetError(errno.ECONNRESET, "it ended before its answer")
+        raise ConnectionResetError(errno.ECONNRESET, "the connection closed before a reply arrived")
     if (failure := Failure.read(reply)) is not None:
         raise OSError(failure.errno or errno.EIO, failure.text)
     return reply, fds

@@ -54,7 +54,7 @@ class AgentNet:
                 messages.send(connection, {"op": "net_mechanisms"})
                 self._mechanisms, _fds = messages.receive(connection)
         if self._mechanisms is None or messages.Failure.read(self._mechanisms) is not None:
-            raise HostError(f"{self._folder.name}: the lab does not say what its network can do")
+            raise HostError(f"{self._folder.name}: the lab did not report which network faults it supports")
         return self._mechanisms
 
     async def plan(self, rules: Sequence[Rule]) -> RulePlan:
@@ -84,8 +84,8 @@ class AgentNet:
         reply = await self._ask({"op": "net_heal", "ids": None if ids is None else list(ids)})
         if died := _numbers(reply["died"]):
             raise HostError(
-                f"{self._folder.name}: what held packets back for rules {list(died)} ended before its time",
-                hint="they are healed; the fault was not in force until its end",
+                f"{self._folder.name}: the process that delays packets for rules {list(died)} exited early",
+                hint="the rules have been removed, but the fault was not active for its full duration",
             )
         return _numbers(reply["ids"])
 
@@ -222,7 +222,7 @@ class AgentNet:
 
     def _address(self, name: str) -> str:
         if name not in self._hosts:
-            raise HostError(f"{self._folder.name}: there is no host {name}")
+            raise HostError(f"{self._folder.name}: unknown host {name}")
         return self._hosts[name].address
 
 

@@ -18,7 +18,7 @@ _FIELDS: Final = {
     "S": "FATAL",
     "V": "FATAL",
     "C": "57P03",
-    "M": "the host in the lab does not answer",
+    "M": "the lab host is unreachable",
 }
 
 

@@ -94,7 +94,7 @@ class OwnNet:
         """Have the kernel do what all rules in force say of this host, and nothing else."""
         documents = message["rules"]
         if not isinstance(documents, list):
-            raise ValueError("own_rules wants a list of rules")
+            raise ValueError("own_rules expects a list of rules")
         rules, address = [Rule.from_document(document) for document in documents], self._host.address
         index = _index()
         classes = sending_classes(rules, address)
@@ -136,5 +136,5 @@ def _gateway() -> str:
 def _index() -> int:
     index = index_of(DEVICE)
     if index is None:
-        raise OSError(f"this host has no {DEVICE}")
+        raise OSError(f"this host has no network device {DEVICE}")
     return index

@@ -151,7 +151,7 @@ class ConnectionsWanted:
         """Read it from a message. Raises ValueError."""
         sources, destinations, ports = message["sources"], message["destinations"], message["ports"]
         if not isinstance(sources, list) or not isinstance(destinations, list) or not isinstance(ports, list):
-            raise ValueError("net_connections wants sources, destinations and ports")
+            raise ValueError("net_connections expects sources, destinations and ports")
         return cls(frozenset(sources), frozenset(destinations), frozenset(ports), bool(message["breaks"]))
 
     def to_message(self) -> messages.Message:
@@ -237,7 +237,7 @@ def _carry_out(
             patience_ns = int(number("patience_ms") * 1e6)
             return {place: probe.converse(*pair, patience_ns) for place, pair in pairs.items()}
         case other:
-            raise ValueError(f"no such probe: {other!r}")
+            raise ValueError(f"unknown probe {other!r}")
 
 
 def in_child(work: Callable[[], messages.Message], caller: socket.socket, keep: tuple[int, ...] = ()) -> None:

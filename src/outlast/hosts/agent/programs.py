@@ -78,7 +78,7 @@ class Programs:
                 code = await process.wait(scaled(timeout_s))
             except TimeoutError as error:
                 raise TimeoutError(
-                    f"{program.name} on {self.name} took over {scaled(timeout_s):g} s"
+                    f"{program.name} on {self.name} timed out after {scaled(timeout_s):g} s"
                 ) from error
             finally:
                 process.forget()
@@ -143,7 +143,7 @@ class Programs:
         reply = await ask(self.folder / INIT_SOCKET, {"op": "processes"})
         documents = reply["processes"]
         if not isinstance(documents, list):
-            raise HostError(f"{self.name}: the host's init gave no list of processes")
+            raise HostError(f"{self.name}: the host's init process did not return a process list")
         return [
             ProcessInfo(one["pid"], one["parent"], one["name"], one["state"], one.get("title", ""))
             for one in documents
@@ -170,7 +170,7 @@ class Programs:
     def _inside(self, path: str) -> Path:
         place = Path(os.path.normpath(self.folder / path))
         if not place.is_relative_to(self.folder):
-            raise HostError(f"{self.name}: {path} is not below the host's folder")
+            raise HostError(f"{self.name}: {path} is outside the host's directory")
         return place
 
 

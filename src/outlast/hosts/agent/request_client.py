@@ -54,7 +54,7 @@ class RequestClient:
             return await self.next(timeout_s)
         except TimeoutError as error:
             raise HostError(
-                f"{self._path.parent.name}: no answer to {message.get('op')} in {timeout_s:g} s"
+                f"{self._path.parent.name}: no reply to the {message.get('op')} request within {timeout_s:g} s"
             ) from error
 
     async def next(self, timeout_s: float | None) -> tuple[messages.Message, list[int]]:
@@ -84,8 +84,8 @@ def _ended(path: Path, error: OSError | None = None) -> HostError:
     """Return the error for a process that listened at path, and does no more."""
     why = f": {error.strerror or error}" if error is not None else ""
     return HostError(
-        f"{path.parent.name}: its {path.stem} has ended{why}",
-        hint="somebody killed it, or the whole lab, from outside; outlast down --all removes what is left",
+        f"{path.parent.name}: the {path.stem} process has exited{why}",
+        hint="the process or its lab was killed from outside Outlast; run outlast down --all to clean up",
     )
 
 

@@ -59,7 +59,7 @@ class RequestServer:
         try:
             handler = self.handlers.get(str(message.get("op")))
             if handler is None:
-                raise ValueError(f"no such request: {message.get('op')!r}")
+                raise ValueError(f"unknown request {message.get('op')!r}")
             reply = handler(message, fds, connection)
         except Exception as error:  # noqa: BLE001 - whatever a request does, this process must go on serving
             log(traceback.format_exc())
@@ -76,7 +76,7 @@ def answer(connection: socket.socket, message: messages.Message) -> None:
     try:
         messages.send(connection, message)
     except OSError:
-        log("a caller left before its answer")
+        log("a client disconnected before its reply was sent")
 
 
 def log(message: str) -> None:

@@ -55,7 +55,7 @@ class _Start:
         """Read it from a request. Raises ValueError."""
         argv, env, uid = message["argv"], message["env"], message.get("uid")
         if not isinstance(argv, list) or not argv or not isinstance(env, dict):
-            raise ValueError("spawn wants argv and env")
+            raise ValueError("spawn requires argv and env")
         return cls(
             str(message["name"]),
             [str(word) for word in argv],
@@ -115,7 +115,7 @@ class HostAgent:
     def _spawn(self, message: messages.Message, fds: list[int], caller: socket.socket) -> messages.Message:
         start = _Start.read(message)
         if len(fds) != 3:
-            raise ValueError(f"spawn wants stdin, stdout and stderr, got {len(fds)} descriptors")
+            raise ValueError(f"spawn expects stdin, stdout and stderr, got {len(fds)} descriptors")
         reader, writer = os.pipe2(os.O_CLOEXEC)
         gc.freeze()
         pid = os.fork()
@@ -155,7 +155,7 @@ class HostAgent:
     ) -> messages.Message:
         modules = message["modules"]
         if not isinstance(modules, list):
-            raise ValueError("preload wants a list of modules")
+            raise ValueError("preload expects a list of modules")
         for module in modules:
             importlib.import_module(str(module))
         return {}
@@ -191,7 +191,7 @@ class HostAgent:
             if child is None:
                 continue  # an orphan that fell to us
             if child.keep:  # not a command that someone waits for: worth a line in the lab's log
-                log(f"{child.name} ({pid}) ended: {os.waitstatus_to_exitcode(status)}")
+                log(f"{child.name} (pid {pid}) exited with status {os.waitstatus_to_exitcode(status)}")
             self.child_ended(pid)
             if child.caller is not None:
                 answer(child.caller, {"exit": os.waitstatus_to_exitcode(status)})

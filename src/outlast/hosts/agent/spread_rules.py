@@ -44,7 +44,7 @@ class RemoteHost:
             return messages.exchange(self.agent, message, _ANSWER_TIMEOUT_S)
         except OSError as error:
             if error.errno in _OFF:
-                raise OSError(errno.ESRCH, f"{self.name} is off") from error
+                raise OSError(errno.ESRCH, f"{self.name} is powered off") from error
             raise
 
     def open_receiver(self, port: int, *, stream: bool) -> tuple[socket.socket, bool]:
@@ -148,5 +148,5 @@ class SpreadRules(RuleTable):
 
     def _host(self, address: str) -> RemoteHost:
         if address not in self._hosts:
-            raise ValueError(f"no host with the address {address} was ever switched on")
+            raise ValueError(f"no host with address {address} has been started")
         return self._hosts[address]

@@ -75,7 +75,7 @@ class WiredHost:
             try:
                 syscalls.setns(self.process, syscalls.CLONE_NEWNET)
             except ProcessLookupError as error:
-                raise OSError(error.errno, f"{self.name} is off") from error
+                raise OSError(error.errno, f"{self.name} is powered off") from error
             try:
                 yield
             finally:

@@ -192,7 +192,7 @@ def run(argv: list[str], timeout_s: float) -> tuple[int, str]:
         except subprocess.TimeoutExpired:
             os.killpg(child.pid, signal.SIGKILL)
             child.wait()
-            raise OSError(f"{argv[0]} did not end within {timeout_s:g} s") from None
+            raise OSError(f"{argv[0]} timed out after {timeout_s:g} s") from None
         output.seek(max(0, output.seek(0, os.SEEK_END) - OUTPUT_BYTES))
         return code, " ".join(output.read().decode(errors="replace").split())
 
@@ -238,7 +238,7 @@ def _take(step: Step) -> None:
     elif not (step.get("unless") and processes(step["unless"])):
         code, output = run(step["run"], step["timeout_s"])
         if code:
-            raise OSError(f"{step['run'][0]} exited with {code}: {output}")
+            raise OSError(f"{step['run'][0]} exited with status {code}: {output}")
 
 
 class UndoJournal:
@@ -255,7 +255,7 @@ class UndoJournal:
                 self._open[key] = (undo, *self._write(folder, undo))
                 break
         else:
-            raise OSError(f"cannot write a journal in any of {', '.join(self._folders)}")
+            raise OSError(f"cannot write the undo journal in any of {', '.join(self._folders)}")
         for step in steps:
             _take(step)
 
@@ -299,7 +299,7 @@ class UndoJournal:
                 fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
                 os.close(handle)
-                raise OSError("another Outlast has a fault in force here") from None
+                raise OSError("another Outlast process has an active fault on this host") from None
             try:
                 steps = json.loads(os.read(handle, about.st_size))
             except ValueError:

@@ -34,7 +34,9 @@ class OutsideHost(AgentHost):
         self._refuse()
 
     def _no_switch(self) -> HostError:
-        return HostError(f"{self.name} is not ours, and there is no way into its machine")
+        return HostError(
+            f"{self.name} belongs to an attached cluster, and Outlast has no access to its machine"
+        )
 
     def _refuse(self) -> NoReturn:
         raise self._no_switch()

@@ -55,7 +55,7 @@ class AttachedLab:
 
     def lacks(self, ability: Ability) -> str | None:
         """Return why its hosts can't have something."""
-        return f"{self.name} is not ours: nothing is known of the {ability} of its machines"
+        return f"{self.name} is an attached cluster, so Outlast cannot control the {ability} of its machines"
 
     async def dial(self, address: str, port: int, timeout_s: float) -> socket.socket:
         """Return a non-blocking TCP connection, made from this machine. Raises OSError."""
@@ -94,4 +94,6 @@ class AttachedLab:
         await asyncio.to_thread(remove_tree, self.folder)
 
     def _refuse(self) -> NoReturn:
-        raise UnavailableError(f"{self.name} is not ours: no host can be made there, or changed")
+        raise UnavailableError(
+            f"{self.name} is an attached cluster, so Outlast cannot add or change its hosts"
+        )

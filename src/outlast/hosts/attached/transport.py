@@ -153,7 +153,7 @@ class CarriedAgent:
         finally:
             del self._replies[number]
         if not reply.done():
-            what = f"did not answer within {timeout_s:g} s" if self.is_connected else "is disconnected"
+            what = f"did not respond within {timeout_s:g} s" if self.is_connected else "is disconnected"
             self._input.close()  # no more heartbeats: if it lives, it undoes everything
             raise HostError(f"{self.name}: the agent {what}")
         error, result = reply.result()

@@ -100,8 +100,8 @@ class Tunnel:
                 self._listeners[host, port] = await asyncio.start_server(accept, address, port)
             except OSError as error:
                 raise HostError(
-                    f"clients of {self.name} need port {port} on a loopback address here: {error.strerror}",
-                    hint=f"have whatever listens on *:{port} on this machine listen on named addresses only",
+                    f"cannot listen on loopback port {port}, which clients of {self.name} need: {error.strerror}",
+                    hint=f"configure the local program that listens on *:{port} to listen on specific addresses only",
                 ) from error
         return str(self._listeners[host, port].sockets[0].getsockname()[0])
 

@@ -1,5 +1,5 @@
-# The image outlast:debian (outlast image build debian): the programs of every system and route, from Debian's packages.
-# Outlast itself is mounted into each container, with its Python, Patroni and etcd, so an update needs no new image.
+# The outlast:debian image (outlast image build debian) has the Debian packages for every system and route.
+# Outlast, with its Python, Patroni and etcd, is mounted into each container, so updating it needs no new image.
 ARG BASE=debian:bookworm-slim
 FROM $BASE
 RUN apt-get update \

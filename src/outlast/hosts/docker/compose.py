@@ -138,7 +138,7 @@ def _remove(resource: str) -> None:
 def project_of(file: Path) -> str:
     """Return the name that Compose gives a file's project. Raises ConfigError with what Compose says against it."""
     if not os.access(file, os.R_OK):
-        raise ConfigError("no such file, or it cannot be read", file=str(file))
+        raise ConfigError("the file does not exist or is not readable", file=str(file))
     if named := re.search(r"^name: \W?([\w-]+)", _compose(file, TIMEOUT_S, "config"), re.MULTILINE):
         return named[1]
     # Compose 1 does not print it.
@@ -156,7 +156,7 @@ def _compose(file: Path, timeout_s: float, *words: str) -> str:
     try:
         done = _run([*program(), f"--file={file.absolute()}", *words], timeout_s)
     except subprocess.TimeoutExpired as error:
-        raise HostError(f"Compose took over {error.timeout:g} s") from error
+        raise HostError(f"Docker Compose timed out after {error.timeout:g} s") from error
     if done.returncode:
         last_line = done.stderr.strip().rpartition("\n")[2]
         raise ConfigError(f"Compose failed: {last_line}", file=str(file))
@@ -169,7 +169,7 @@ def program() -> tuple[str, ...]:
     for command in (("docker", "compose"), ("docker-compose",)):
         if shutil.which(command[0]) and _run([*command, "version"], TIMEOUT_S).returncode == 0:
             return command
-    raise UnavailableError("Docker Compose is not installed", hint="install Docker's compose plugin")
+    raise UnavailableError("Docker Compose is not installed", hint="install the Docker Compose plugin")
 
 
 def _run(argv: list[str], timeout_s: float) -> subprocess.CompletedProcess[str]:

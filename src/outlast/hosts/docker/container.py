@@ -78,7 +78,7 @@ async def find(plan: ContainerPlan) -> str | None:
         "name": [f"^/{plan.name}$"],
         "label": [f"{name}={value}" for name, value in plan.labels.items()],
     }
-    found = await ask("looking for containers", lambda daemon: daemon.containers(all=True, filters=wanted))
+    found = await ask("listing containers", lambda daemon: daemon.containers(all=True, filters=wanted))
     return found[0]["Id"] if found else None
 
 
@@ -208,10 +208,11 @@ async def _answers(plan: ContainerPlan) -> None:
             if not container["State"]["Running"]:
                 said = await ask(plan.name, lambda daemon: daemon.logs(plan.name, tail=20))
                 last_words = said.decode(errors="replace").strip() or container["State"]["Error"]
-                raise HostError(f"container {plan.name} ended at once: {last_words[-2000:]}")
+                raise HostError(f"container {plan.name} exited immediately: {last_words[-2000:]}")
             if now_ns() > deadline:
                 raise UnavailableError(
-                    f"container {plan.name} runs, and its agent cannot be reached at {plan.folder / INIT_SOCKET}",
-                    hint="the daemon must share this machine's files: Docker Desktop and remote daemons do not",
+                    f"container {plan.name} is running, but its agent is unreachable at {plan.folder / INIT_SOCKET}",
+                    hint="use a Docker daemon that shares this machine's file system; Docker Desktop and remote "
+                    "daemons do not",
                 )
         await asyncio.sleep(0.01)

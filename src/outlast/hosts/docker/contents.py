@@ -48,7 +48,7 @@ def output(image: str, *argv: str) -> str:
         printed = ask_now(f"image {image} cannot run {argv[0]}", lambda daemon: _run(daemon, pinned, argv))
     except HostError as error:
         raise UnavailableError(
-            error.message, hint="an image needs a shell, coreutils and PostgreSQL"
+            error.message, hint="use an image that contains a shell, coreutils and PostgreSQL"
         ) from error
     if printed:
         answer.parent.mkdir(exist_ok=True)
@@ -69,6 +69,6 @@ def _run(daemon: Any, image: str, argv: tuple[str, ...]) -> str:
         except OSError:  # it is gone already, or it hangs
             with contextlib.suppress(MissingError):
                 ask_now(
-                    "ending a container", lambda _daemon: daemon.remove_container(made, force=True, v=True)
+                    "removing a container", lambda _daemon: daemon.remove_container(made, force=True, v=True)
                 )
         return b"".join(stream).decode(errors="replace")

@@ -46,13 +46,15 @@ def require_local() -> None:
     """Raise UnavailableError when the daemon's address is another machine's."""
     require("docker")
     if not endpoint.current().is_local():
-        raise _elsewhere("is not at a unix socket or TCP address of this machine")
+        raise _elsewhere("is not local to this machine")
 
 
 def _elsewhere(why: str) -> UnavailableError:
     return UnavailableError(
-        f"the Docker daemon at {endpoint.current()} {why}, and labs share files and sockets with their containers",
-        hint="choose a local daemon with DOCKER_HOST or docker context use; --runtime netns needs none",
+        f"the Docker daemon at {endpoint.current()} {why}, so labs cannot share files and sockets with their "
+        "containers",
+        hint="choose a local daemon with DOCKER_HOST or docker context use, or pass --runtime netns to run without "
+        "Docker",
     )
 
 
@@ -62,12 +64,12 @@ def require_daemon() -> None:
     daemon()
     if os.geteuid() != 0:
         raise UnavailableError(
-            "labs of containers need root: what containers write belongs to root",
-            hint="run as root; or --runtime netns, which needs neither root nor a daemon",
+            "the docker runtime requires root, because files that containers write are owned by root",
+            hint="run as root, or pass --runtime netns, which needs neither root nor Docker",
         )
-    info = ask_now("asking the daemon", lambda daemon: daemon.info())
+    info = ask_now("querying the Docker daemon", lambda daemon: daemon.info())
     if (kernel := info.get("KernelVersion")) and kernel != os.uname().release:
-        raise _elsewhere(f"runs on another kernel ({kernel}), as Docker Desktop's does")
+        raise _elsewhere(f"runs on a different kernel ({kernel}), as Docker Desktop does")
     # Asked first: a daemon that cannot store a new network leaves its bridge, and its route, on the machine.
     data = Path(info["DockerRootDir"])
     if data.is_dir() and shutil.disk_usage(data).free < FREE_BYTES_MIN:
@@ -87,7 +89,7 @@ def _daemon(where: endpoint.Endpoint) -> Any:
         raise _unreachable(str(error)) from error
     if version_lt(client.api_version, API_MIN):
         raise UnavailableError(
-            f"the Docker daemon speaks API {client.api_version}, and labs need {API_MIN}",
+            f"the Docker daemon supports API version {client.api_version}, but labs require {API_MIN}",
             hint="install Docker 19.03 or newer",
         )
     return client
@@ -112,13 +114,13 @@ def _unreachable(said: str) -> UnavailableError:
     where = endpoint.current()
     if "Permission" in said:
         return UnavailableError(
-            f"this user may not talk to the Docker daemon at {where}",
-            hint="join its group (usermod -aG docker USER, then log in again), or run as root",
+            f"permission denied while connecting to the Docker daemon at {where}",
+            hint="join the docker group (usermod -aG docker USER, then log in again), or run as root",
         )
     return UnavailableError(
-        f"no Docker daemon answers at {where}",
-        hint="start it (systemctl start docker), or choose another with DOCKER_HOST or docker context use; "
-        "--runtime netns needs none",
+        f"cannot connect to the Docker daemon at {where}",
+        hint="start it (systemctl start docker), choose another daemon with DOCKER_HOST or docker context use, or "
+        "pass --runtime netns to run without Docker",
     )
 
 
@@ -136,7 +138,8 @@ def ask_now(what: str, call: Callable[[Any], T]) -> T:
         raise refusal(what, _words(error)) from error
     except RequestException as error:
         raise UnavailableError(
-            f"{what}: the Docker daemon does not answer any more", hint="start it, then outlast down --all"
+            f"{what}: the Docker daemon stopped responding",
+            hint="start the daemon, then run outlast down --all",
         ) from error
 
 
@@ -153,19 +156,24 @@ def refusal(what: str, said: str) -> OutlastError:
     """Return the error for what the daemon refuses, with what to do about the refusals that people meet."""
     if "Pool overlaps" in said:
         return UnavailableError(
-            f"{what}: another network of the machine has these addresses",
-            hint="choose others, with --set subnet=… ; docker network ls shows who has them",
+            f"{what}: the subnet overlaps another network on this machine",
+            hint="choose another subnet with --set subnet=CIDR; docker network ls lists the existing networks",
         )
     if "is already in use by container" in said:
         return UnavailableError(
-            f"{what}: there is a container of that name, and it is not this lab's",
-            hint="outlast down removes one of another lab; docker ps -a shows it",
+            f"{what}: the name is already used by a container that does not belong to this lab",
+            hint="find it with docker ps -a; if it belongs to another lab, remove that lab with outlast down",
         )
     if port := _TAKEN_PORT.search(said):
-        holder = port_holder(int(port[1])) or "somebody else"
-        return UnavailableError(f"{what}: {holder} has port {port[1]}", hint="free it, and try again")
+        holder = port_holder(int(port[1])) or "another process"
+        return UnavailableError(
+            f"{what}: port {port[1]} is in use by {holder}", hint="free the port and try again"
+        )
     if "no space left" in said:
-        return UnavailableError(f"{what}: the disk of Docker's folder is full", hint="docker system df")
+        return UnavailableError(
+            f"{what}: no space left in Docker's data directory",
+            hint="free up space; docker system df shows what is using it",
+        )
     return HostError(f"{what}: {said}")
 
 

@@ -24,7 +24,7 @@ CONTEXT_VARIABLE: Final = "DOCKER_CONTEXT"
 DEFAULT_HOST: Final = "unix:///var/run/docker.sock"
 _CONTEXT: Final = "context:"
 _HINT: Final = (
-    "docker context ls lists the contexts; choose one with docker context use NAME or DOCKER_CONTEXT"
+    "list the contexts with docker context ls, and choose one with docker context use NAME or DOCKER_CONTEXT"
 )
 
 
@@ -81,13 +81,13 @@ def current() -> Endpoint:
     meta = _read(folder / "contexts/meta" / digest / "meta.json")
     if meta is None:
         raise UnavailableError(
-            f"{source} names the Docker context {name}, which is not in {folder}", hint=_HINT
+            f"{source} selects the Docker context {name}, which was not found in {folder}", hint=_HINT
         )
     tls = folder / "contexts/tls" / digest / "docker"
     match meta:
         case {"Endpoints": {"docker": {"Host": str(host), **others}}} if host:
             return Endpoint(host, name, tls if tls.is_dir() else None, bool(others.get("SkipTLSVerify")))
-    raise UnavailableError(f"the Docker context {name} names no Docker daemon", hint=_HINT)
+    raise UnavailableError(f"the Docker context {name} has no Docker endpoint", hint=_HINT)
 
 
 def select(reference: str) -> None:
@@ -121,7 +121,9 @@ def _read(file: Path) -> dict[str, Any] | None:
     except (FileNotFoundError, NotADirectoryError):
         return None
     except (OSError, ValueError) as error:
-        raise UnavailableError(f"Docker's {file} cannot be read: {error}", hint=hint) from error
+        raise UnavailableError(
+            f"cannot read the Docker configuration file {file}: {error}", hint=hint
+        ) from error
     if not isinstance(document, dict):
-        raise UnavailableError(f"Docker's {file} is not a JSON object", hint=hint)
+        raise UnavailableError(f"the Docker configuration file {file} is not a JSON object", hint=hint)
     return document

@@ -74,4 +74,6 @@ class DockerHost(AgentHost):
         wanted: Message = {"op": "link", "address": self.address, "up": plugged}
         reply = await ask_agent(self.lab_folder / WIRES_SOCKET, wanted)
         if plugged and not reply["found"]:
-            raise HostError(f"{self.name} has no cable: it is off, or was being switched on")
+            raise HostError(
+                f"cannot reconnect the network link of {self.name}: the host is powered off or still starting"
+            )

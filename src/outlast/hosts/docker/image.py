@@ -76,7 +76,8 @@ async def debian_image(base: str | None, progress: Callable[[str], None]) -> str
             if "error" in event:
                 raise UnavailableError(
                     refusal(f"building {DEBIAN}", event["error"].strip()).message,
-                    hint="it needs Debian's packages and a Debian 12 image; --base names one that the daemon has",
+                    hint="the build needs access to Debian packages and a Debian 12 base image; pass --base to use a "
+                    "local image",
                 )
             if line := event.get("stream", "").strip():
                 progress(line)
@@ -90,8 +91,8 @@ def image_id(name: str) -> str:
     try:
         return str(ask_now(f"image {name}", lambda daemon: daemon.inspect_image(name))["Id"])
     except MissingError as error:
-        hint = "outlast image build debian" if name == DEBIAN else f"docker pull {name}"
-        raise UnavailableError(f"the Docker daemon has no image {name}", hint=hint) from error
+        hint = "run outlast image build debian" if name == DEBIAN else f"run docker pull {name}"
+        raise UnavailableError(f"Docker image {name} not found locally", hint=hint) from error
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,8 +106,8 @@ class Image:
 
 async def images() -> list[Image]:
     """Return the images that were made here, by name."""
-    found = await ask("looking for images", lambda daemon: daemon.images(filters={"label": LABEL}))
-    containers = await ask("looking for containers", lambda daemon: daemon.containers(all=True))
+    found = await ask("listing images", lambda daemon: daemon.images(filters={"label": LABEL}))
+    containers = await ask("listing containers", lambda daemon: daemon.containers(all=True))
     used = {container["ImageID"] for container in containers}
     return sorted(
         (Image(name, each["Size"], each["Id"] in used) for each in found for name in each["RepoTags"] or ()),

@@ -167,7 +167,7 @@ class DockerLab(AgentLab[DockerHost]):
         await asyncio.to_thread(memory.free_all, self.folder)
         wanted = container.of_lab(self.folder)
         containers = await ask(
-            "looking for containers", lambda daemon: daemon.containers(all=True, filters=wanted)
+            "listing containers", lambda daemon: daemon.containers(all=True, filters=wanted)
         )
         await container.remove(*(each["Id"] for each in containers))
         await network.leave(self.folder, self._made_from["network"])
@@ -177,9 +177,9 @@ class DockerLab(AgentLab[DockerHost]):
     async def leftovers(self) -> list[str]:
         """Return what is left of it at the daemon, as words."""
         wanted = container.of_lab(self.folder)
-        containers = await ask("looking", lambda daemon: daemon.containers(all=True, filters=wanted))
+        containers = await ask("listing volumes", lambda daemon: daemon.containers(all=True, filters=wanted))
         name = self._made_from["network"]
-        volumes = await ask("looking", lambda daemon: daemon.volumes(filters=wanted))
+        volumes = await ask("listing volumes", lambda daemon: daemon.volumes(filters=wanted))
         return [
             *(f"container {each['Names'][0].lstrip('/')}" for each in containers),
             *([f"network {name}"] if await network.is_left(self.folder, name) else []),

@@ -33,8 +33,8 @@ async def join(lab_folder: Path, name: str, subnet: IPv4Network) -> str:
         await ask(f"network {name} {subnet}", make)
     elif not _is_ours(there, lab_folder) or there["IPAM"]["Config"][0]["Subnet"] != str(subnet):
         raise UnavailableError(
-            f"there is a network {name} already, and it is not this lab's",
-            hint="choose another name, with --set network=… ; docker network ls shows it",
+            f"Docker network {name} already exists and does not belong to this lab",
+            hint="choose another name with --set network=NAME; docker network ls lists the names in use",
         )
     taken = {one["IPv4Address"].partition("/")[0] for one in there["Containers"].values()} if there else set()
     return next(str(subnet[-at]) for at in range(2, len(taken) + 3) if str(subnet[-at]) not in taken)

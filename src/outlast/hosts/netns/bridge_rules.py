@@ -110,5 +110,5 @@ class BridgeRules(RuleTable):
 
     def _host(self, address: str) -> WiredHost:
         if address not in self._hosts:
-            raise ValueError(f"no host with the address {address} was ever switched on")
+            raise ValueError(f"no host with address {address} has been started")
         return self._hosts[address]

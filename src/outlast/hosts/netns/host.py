@@ -28,7 +28,7 @@ class NetnsDisk(LoopDisk):
             Program("mount", argv, "mount.log"), timeout_s=TIMEOUT_S
         )
         if done.code != 0:
-            raise HostError(f"{self._place.name}: its disk could not be mounted: {done.stderr.strip()}")
+            raise HostError(f"cannot mount the disk of {self._place.name}: {done.stderr.strip()}")
 
 
 class NetnsHost(AgentHost):
@@ -71,4 +71,6 @@ class NetnsHost(AgentHost):
         """Plug the cable in, or pull it, at the bridge's side: the host itself sees its link go."""
         reply = await ask(self.lab_folder / WIRES_SOCKET, {"op": "link", "host": self.name, "up": plugged})
         if plugged and not reply["found"]:
-            raise HostError(f"{self.name} has no cable: it is off, or was being switched on")
+            raise HostError(
+                f"cannot reconnect the network link of {self.name}: the host is powered off or still starting"
+            )

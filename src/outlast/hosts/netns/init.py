@@ -49,7 +49,7 @@ class Init(HostAgent):
     ) -> messages.Message:
         name, folder = str(message["name"]), Path(str(message["folder"]))
         if name in self._hosts:
-            raise ValueError(f"host {name} is on already")
+            raise ValueError(f"host {name} is already running")
         reader, writer = os.pipe2(os.O_CLOEXEC)
         gc.freeze()
         middle = os.fork()
@@ -61,7 +61,7 @@ class Init(HostAgent):
             said = pipe.read().decode(errors="replace")
         os.waitpid(middle, 0)
         if not said:
-            raise OSError(f"host {name} did not start; why stands in the lab's init.log")
+            raise OSError(f"host {name} did not start; see the lab's init.log for the reason")
         pid = int(said)
         self._hosts[name] = pid
         self.children[pid] = Child(f"host:{name}", None, True)

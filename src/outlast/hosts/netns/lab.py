@@ -181,16 +181,16 @@ class NetnsLab(AgentLab[NetnsHost]):
         except TimeoutError as error:
             launcher.kill()
             raise HostError(
-                f"lab {self.name}: its init was not ready in {scaled(LAUNCH_TIMEOUT_S):g} s"
+                f"lab {self.name}: the init process was not ready within {scaled(LAUNCH_TIMEOUT_S):g} s"
             ) from error
         said = out.decode().strip()
         if said == "ready":
             return
         if said.startswith("refused: "):
             raise UnavailableError(
-                f"the kernel refuses namespaces to this user: {said.removeprefix('refused: ')}",
-                hint="run as root, or allow them: sysctl -w kernel.unprivileged_userns_clone=1 (Debian), "
-                "sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu)",
+                f"the kernel does not allow this user to create namespaces: {said.removeprefix('refused: ')}",
+                hint="run as root, or allow user namespaces with sysctl -w kernel.unprivileged_userns_clone=1 "
+                "(Debian) or sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu)",
             )
         log = self.folder / "init.log"
         init_log = log.read_text(errors="replace") if log.exists() else ""
@@ -203,8 +203,8 @@ def _require_pidfds() -> None:
         os.close(syscalls.pidfd_open(os.getpid()))
     except OSError as error:
         raise UnavailableError(
-            f"labs need the system call pidfd_open, which fails here: {error.strerror}",
-            hint="use Linux 5.3 or newer; start a container with --privileged",
+            f"labs require the pidfd_open system call, which failed: {error.strerror}",
+            hint="use Linux 5.3 or newer; if Outlast runs in a container, start the container with --privileged",
         ) from error
 
 
@@ -219,7 +219,7 @@ def _hosts_on(folder: Path) -> frozenset[str]:
             reply, _fds = messages.receive(connection)
     except TimeoutError as error:
         raise HostError(
-            f"lab {folder.name}: its init did not answer in {scaled(LOOK_TIMEOUT_S):g} s"
+            f"lab {folder.name}: the init process did not respond within {scaled(LOOK_TIMEOUT_S):g} s"
         ) from error
     except OSError:
         return frozenset()
@@ -236,4 +236,4 @@ def _wait_for_end(handle: int, name: str) -> None:
     poll = select.poll()
     poll.register(handle, select.POLLIN)
     if not poll.poll(scaled(END_TIMEOUT_S) * 1000):
-        raise HostError(f"lab {name}: its processes did not end in {scaled(END_TIMEOUT_S):g} s after SIGKILL")
+        raise HostError(f"lab {name}: processes were still running {scaled(END_TIMEOUT_S):g} s after SIGKILL")

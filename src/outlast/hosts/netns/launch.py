@@ -88,7 +88,7 @@ def _launch(folder: Path, parent: int) -> int:
     os.write(go_writer, b"g")
     with open(ready_reader, "rb") as pipe:  # noqa: PTH123 - a descriptor, not a path
         said = pipe.read().decode(errors="replace")
-    print(said or "the lab's init ended at once; its own words are in init.log", flush=True)
+    print(said or "the lab's init process exited immediately; see init.log for its output", flush=True)
     return 0 if said == "ready" else 1
 
 

@@ -115,7 +115,7 @@ def _index(name: str) -> int:
     """Return the index of a device of this namespace. Raises OSError when there is none."""
     index = index_of(name)
     if index is None:
-        raise OSError(errno.ENODEV, f"there is no device {name}")
+        raise OSError(errno.ENODEV, f"network device {name} does not exist")
     return index
 
 
