@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 import traceback
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sized
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Protocol
@@ -56,7 +56,8 @@ class Finding:
     anomalies: counts by name, only those found (n > 0). evidence: worst first, bounded by the checker. elapsed_s:
     seconds the check took. consistency: the level of transactions that was asked for, "" where there is none.
     cause: why it does not pass; added after the check, for runs of a cluster. judged: False for a figure that was
-    measured and deliberately held to no limit; its verdict is then ``pass``.
+    measured and deliberately held to no limit; its verdict is then ``pass``. omitted: how many further cases were
+    left out of the evidence; None if each piece of evidence is one of the anomalies, so that their counts show it.
     """
 
     name: str
@@ -71,6 +72,7 @@ class Finding:
     consistency: str = ""
     cause: Cause | None = None
     judged: bool = True
+    omitted: int | None = None
 
     @property
     def margin(self) -> float | None:
@@ -81,6 +83,11 @@ class Finding:
             margin = float(self.limit) - float(self.value)
             return -margin if self.at_least and margin else margin
         return None
+
+
+def omitted_cases(stated: int | None, anomalies: Mapping[str, int], evidence: Sized) -> int:
+    """Return how many cases a finding has beyond those in its evidence. stated: its ``omitted``."""
+    return max(0, sum(anomalies.values()) - len(evidence) if stated is None else stated)
 
 
 class Checker(Protocol):

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from outlast.checkers.availability.requests import OnRequests
-from outlast.checkers.base import Checker, Finding, Verdict, worst
+from outlast.checkers.base import Checker, Finding, Verdict, omitted_cases, worst
 from outlast.history.history import History
 
 
@@ -38,6 +38,7 @@ class Combined:
             summary="; ".join(f"{label}: {finding.summary}" for label, finding in found.items()),
             anomalies=dict(sum((Counter(finding.anomalies) for finding in ordered), Counter[str]())),
             evidence=tuple(piece for finding in ordered for piece in finding.evidence),
+            omitted=sum(omitted_cases(one.omitted, one.anomalies, one.evidence) for one in ordered),
         )
         values = [finding.value for finding in ordered if isinstance(finding.value, int | float)]
         if not self.add_up or not values:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast.checkers.base import Evidence, Finding, Verdict
+from outlast.checkers.base import Evidence, Finding, Verdict, omitted_cases
 from outlast.checkers.causes.cause import Cause
 from outlast.checkers.transactions.glossary import meaning
 from outlast.history.documents import Documented, document_of
@@ -31,6 +31,11 @@ class CheckResult(Documented):
     consistency: str = ""
     cause: Cause | None = None
     judged: bool = True
+    omitted: int | None = None
+
+    def remainder(self, shown: int) -> int:
+        """Return how many cases follow the first few pieces of evidence, including those that were never stored."""
+        return len(self.evidence[shown:]) + omitted_cases(self.omitted, self.anomalies, self.evidence)
 
     @property
     def label(self) -> str:
@@ -70,6 +75,7 @@ class CheckResult(Documented):
             finding.consistency,
             finding.cause,
             finding.judged,
+            omitted_cases(finding.omitted, finding.anomalies, finding.evidence),
         )
 
     def to_document(self) -> dict[str, JSON]:
@@ -77,7 +83,7 @@ class CheckResult(Documented):
         return document_of(
             self,
             "name verdict summary value limit margin anomalies evidence elapsed_s consistency explained "
-            "cause judged",
+            "cause judged omitted",
         )
 
 

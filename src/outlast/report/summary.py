@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -9,7 +10,7 @@ from pathlib import PurePath
 from typing import Final
 
 from outlast.checkers.base import Verdict, worst
-from outlast.checkers.causes.cause import QuotedLine
+from outlast.checkers.causes.cause import Cause, QuotedLine
 from outlast.history.history import JSON
 from outlast.history.wording import joined, plural, rounded_seconds
 from outlast.report.findings import CheckResult
@@ -18,6 +19,7 @@ from outlast.report.run_report import RunReport
 NOT_MEASURED: Final = "not measured"
 _LOSS_CHECKS: Final = ("lost_writes", "restorable")
 _WORST_CHECKS_FIRST: Final = (*_LOSS_CHECKS, "split_brain")
+_DECIDED: Final = (Verdict.PASS, Verdict.FAIL)
 _OUTAGE_PHASES: Final = {"detect_s": "detection", "promote_s": "promotion", "route_s": "reconnection"}
 
 
@@ -251,9 +253,6 @@ def _split_brain(run: RunReport, check: CheckResult | None) -> Statement:
     return Statement(label, "none", detail, stated, check.verdict)
 
 
-_DECIDED: Final = (Verdict.PASS, Verdict.FAIL)
-
-
 def _unmeasured(label: str, check: CheckResult | None) -> Statement:
     if check is None:
         return Statement(label, NOT_MEASURED, "this run has no check for it")
@@ -276,8 +275,43 @@ def _explanation(run: RunReport, checks: Sequence[CheckResult]) -> Explanation:
     if cause is None or cause.rule is None:
         lines = next((check.cause.lines for check in checks if check.cause and check.cause.lines), ())
         return Explanation(names, _where_to_look(run, checks[0]), False, lines)
-    suggestions = (Suggestion(cause.remedy),) if cause.remedy else ()
-    return Explanation(names, cause.sentence, True, cause.lines, suggestions)
+    return Explanation(names, cause.sentence, True, cause.lines, _suggestions(run, cause))
+
+
+def _suggestions(run: RunReport, cause: Cause) -> tuple[Suggestion, ...]:
+    if cause.change is None:
+        return (Suggestion(cause.remedy),) if cause.remedy else ()
+    settings = [_assignment(key, value) for key, value in cause.change.settings.items()]
+    advice = f"Set {joined(settings)}."
+    if cause.remedy:
+        is_stated = all(setting in cause.remedy for setting in settings)
+        advice = cause.remedy if is_stated else f"{cause.remedy} For this cluster, set {joined(settings)}."
+    return (Suggestion(advice, cause.change.cost, _rerun(run.replay, settings)),)
+
+
+def _assignment(key: str, value: object) -> str:
+    """Return a setting as ``--set`` accepts it."""
+    if isinstance(value, bool):
+        return f"{key}={'on' if value and '.' not in key else json.dumps(value)}"
+    return f"{key}={value if isinstance(value, str) else json.dumps(value)}"
+
+
+def _rerun(replay: str, settings: Sequence[str]) -> str:
+    """Return the command that repeats a run with other settings; "" if its command cannot change the cluster."""
+    try:
+        arguments = shlex.split(replay)
+    except ValueError:
+        return ""
+    if arguments[1:2] not in (["drill"], ["chaos"]) or "--lab" in arguments:
+        return ""
+    replaced = tuple(f"{setting.partition('=')[0]}=" for setting in settings)
+    kept = ["outlast"]
+    for argument in arguments[1:]:
+        if kept[-1] == "--set" and argument.startswith(replaced):
+            kept.pop()
+        else:
+            kept.append(argument)
+    return shlex.join([*kept, *(part for setting in settings for part in ("--set", setting))])
 
 
 def _where_to_look(run: RunReport, check: CheckResult) -> str:

@@ -22,6 +22,7 @@ from outlast.history.history import JSON, FaultRecord, History, Said
 from outlast.history.store import RunDocument
 from outlast.report.findings import CheckResult
 from outlast.run.said import what_was_said
+from outlast.run.setting_changes import with_setting_change
 from outlast.systems.base import Cluster, Role
 from outlast.systems.registry import SYSTEMS
 from outlast.systems.service import SERVICES
@@ -32,8 +33,11 @@ def rules_of(system: str) -> tuple[CauseRule, ...]:
     """Return a system's rules in the order in which they are tried; none for a system that is not installed."""
     files = [_read(path) for path in SYSTEMS[system].log_rules()] if system in SYSTEMS else []
     remedies = ChainMap(*(dict(file.remedies) for file in files))
+    changes = ChainMap(*(dict(file.changes) for file in files))
     advised = (
-        replace(rule, remedy=remedies.get(rule.id, rule.remedy)) for file in files for rule in file.rules
+        replace(rule, remedy=remedies.get(rule.id, rule.remedy), changes=changes.get(rule.id, rule.changes))
+        for file in files
+        for rule in file.rules
     )
     return tuple(sorted(advised, key=lambda rule: rule.fallback))
 
@@ -42,7 +46,10 @@ def diagnostician_for(document: RunDocument) -> Diagnostician:
     """Return what names the causes of a run's findings."""
     settings = dict(_flattened(document.cluster)) | {"route": str(document.notes.get("route") or "")}
     return Diagnostician(
-        _rules_for(document.system, document.notes), settings, dict(_kinds(document.cluster))
+        _rules_for(document.system, document.notes),
+        settings,
+        dict(_kinds(document.cluster)),
+        lambda finding, rule: with_setting_change(finding, rule, document),
     )
 
 

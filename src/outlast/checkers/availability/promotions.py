@@ -45,7 +45,8 @@ class Promotions:
         if not first:
             return Finding(self.name, Verdict.UNKNOWN, "no primary was observed", limit=self.limit)
         later = [f"{node} at {seconds_in(history, at_ns):.3f} s" for (node, _), at_ns in first.items()][1:]
-        said = f"promoted: {', '.join(later[:EVIDENCE_MAX])}" if later else "nobody was promoted"
+        said = f"promoted: {', '.join(later[:EVIDENCE_MAX])}" if later else "no node was promoted"
+        said += f" and {len(later) - EVIDENCE_MAX:,} more" if len(later) > EVIDENCE_MAX else ""
         verdict = Verdict.FAIL if len(later) > self.limit else Verdict.PASS
         return Finding(self.name, verdict, said, value=len(later), limit=self.limit)
 
@@ -150,4 +151,5 @@ class LeaderChanges:
             limit=self.limit,
             evidence=evidence,
             at_least=at_least,
+            omitted=len(changes) - len(evidence),
         )

@@ -107,6 +107,7 @@ class NoMajority:
             value=len(writes),
             limit=self.limit,
             evidence=evidence,
+            omitted=len(writes) - len(evidence),
         )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
@@ -27,6 +28,14 @@ class QuotedLine:
 
 
 @dataclass(frozen=True, slots=True)
+class SettingChange:
+    """Keys of the cluster file with new values, as ``--set`` accepts them, and what the user gives up for them."""
+
+    settings: Mapping[str, object]
+    cost: str
+
+
+@dataclass(frozen=True, slots=True)
 class Cause(Documented):
     """Why a finding does not pass.
 
@@ -36,6 +45,7 @@ class Cause(Documented):
         lines: The decisive log lines in time order. Without a rule, the first notable lines of the finding's time.
         remedy: The setting that is known to help, None if there is none.
         permanent: Whether an overloaded machine cannot have produced this cause.
+        change: The remedy as settings of this run's cluster, None if it has no such form. No run has verified it.
     """
 
     rule: str | None = None
@@ -43,6 +53,7 @@ class Cause(Documented):
     lines: tuple[QuotedLine, ...] = ()
     remedy: str | None = None
     permanent: bool = False
+    change: SettingChange | None = None
 
     def text_lines(self) -> list[str]:
         """Return the sentence, the log lines and the remedy as lines of plain text."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
@@ -46,11 +46,13 @@ class Diagnostician:
         rules: In the order in which they are tried.
         settings: Those of the cluster by dotted name, and the run's ``route``, as text.
         kinds: What the members that are not nodes are, by name: ``dcs``, ``monitor``, ``proxy``, …
+        advise: Completes a finding that a rule has explained, with the change of settings to try.
     """
 
     rules: Sequence[CauseRule] = ()
     settings: Mapping[str, str] = field(default_factory=dict)
     kinds: Mapping[str, str] = field(default_factory=dict)
+    advise: Callable[[Finding, CauseRule], Finding] | None = None
 
     def explained(self, finding: Finding, history: History) -> Finding:
         """Return a finding with its cause, unless it passes."""
@@ -60,7 +62,9 @@ class Diagnostician:
             cause = self.cause_of(finding, history)
         except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to their explanation
             cause = Cause(sentence=f"{NOT_IDENTIFIED} (the search crashed: {type(error).__name__}: {error})")
-        return replace(finding, cause=cause)
+        finding = replace(finding, cause=cause)
+        rule = next((rule for rule in self.rules if rule.id == cause.rule), None)
+        return self.advise(finding, rule) if self.advise and rule else finding
 
     def cause_of(self, finding: Finding, history: History) -> Cause:
         """Return the cause of a finding that does not pass. O(rules · log lines + ops)."""

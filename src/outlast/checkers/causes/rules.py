@@ -74,6 +74,8 @@ class CauseRule:
         facts: At least one of these must hold.
         settings: Patterns for settings of the cluster, by dotted name, and for ``route``. An unset one is empty.
         remedy: The setting that is known to help.
+        changes: The settings that the remedy changes, each by the last part of its dotted name. The system's
+            ``remedies`` supplies their values for the run's cluster, and the cost.
         permanent: An overloaded machine cannot produce this cause, so overload does not excuse the finding.
         permanent_after_s: It is permanent only if the first line of ``when`` repeats for this long, because overload
             can produce a shorter wait.
@@ -94,6 +96,7 @@ class CauseRule:
     permanent: bool = False
     permanent_after_s: float = 0.0
     fallback: bool = False
+    changes: tuple[str, ...] = ()
 
     @property
     def patterns(self) -> tuple[LinePattern, ...]:
@@ -103,9 +106,15 @@ class CauseRule:
 
 @dataclass(frozen=True, slots=True)
 class CauseFile:
-    """A ``causes.yaml``. remedies: by rule id, this system's own advice for a rule of another file."""
+    """A ``causes.yaml``.
+
+    Attributes:
+        remedies: By rule id, this system's own advice for a rule of another file.
+        changes: By rule id, the ``changes`` of all rules with that id, in whichever file.
+    """
 
     __pydantic_config__: ClassVar = {"extra": "forbid"}
 
     rules: tuple[CauseRule, ...] = ()
     remedies: Mapping[str, str] = field(default_factory=dict)
+    changes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)

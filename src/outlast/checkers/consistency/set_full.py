@@ -79,6 +79,7 @@ class SetFull:
             finding,
             summary="; ".join([finding.summary, *map(str, nodes), "checks.stale_read_s allows an age"]),
             evidence=(*staleness_evidence(history, nodes), *finding.evidence),
+            omitted=sum(finding.anomalies.values()) - len(finding.evidence),
         )
 
     def _finding(self, elements: int, reads: int, wrong: dict[str, list[tuple[Hashable, int]]]) -> Finding:

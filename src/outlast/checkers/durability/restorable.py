@@ -89,6 +89,7 @@ class Restorable:
             limit=0,
             anomalies={name: count for name, count in counts.items() if count},
             evidence=tuple(evidence[: 2 * EVIDENCE_MAX]),
+            omitted=sum(counts.values()) - len(evidence[1 : 2 * EVIDENCE_MAX]),
         )
 
 

@@ -258,7 +258,10 @@ def _weigh(name: str, consistency: str, txns: Txns, found: _Found) -> Finding:
         said += f"; at best {' and '.join(holds) or 'nothing'}"
         levels: dict[str, JSON] = {"strongest": list(holds), "ruled_out": list(out)}
         evidence = (*evidence, Evidence(f"ruled out: {', '.join(out) or 'no level'}", details=levels))
-    return Finding(name, verdict, said, anomalies=counts, evidence=evidence, consistency=consistency)
+    omitted = sum(counts.values()) - len(found.evidence)
+    return Finding(
+        name, verdict, said, anomalies=counts, evidence=evidence, consistency=consistency, omitted=omitted
+    )
 
 
 def _listed(counts: dict[str, int], names: list[str]) -> str:

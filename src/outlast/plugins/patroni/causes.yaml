@@ -1,5 +1,20 @@
 # Rules that identify the cause of a failure from Patroni's log. The format is in checkers/causes/rules.py.
 # Source of the messages: Patroni, ha.py and postgresql/rewind.py.
+changes:
+  disk-full-restarted-in-place: [primary_start_timeout]
+  restarted-in-place: [primary_start_timeout]
+  lag-limit: [maximum_lag_on_failover]
+  demoted-on-dcs-loss: [failsafe_mode]
+  no-synchronous-candidate: [sync_standbys]
+  rewind-failed: [remove_data_directory_on_rewind_failure]
+  timeline-forked: [use_pg_rewind, wal_log_hints]
+  wal-removed: [use_slots, wal_keep_size]
+  manager-down-without-watchdog: [watchdog]
+  woke-as-primary: [sync, synchronous_commit]
+  back-within-ttl: [ttl]
+  leader-key-ttl: [ttl]
+  leader-key-expired: [ttl, retry_timeout]
+
 rules:
   - id: disk-full-restarted-in-place
     explains: [outage, no-failover]

@@ -1,6 +1,12 @@
 # Rules that identify the cause of a failure from the monitor and keeper logs. The format is in
 # checkers/causes/rules.py.
 # Source of the messages: pg_auto_failover, group_state_machine.c and service_keeper.c.
+changes:
+  lag-limit: [promote_wal_log_threshold]
+  monitor-timeouts: [node_considered_unhealthy_timeout, primary_demote_timeout]
+  health-check-failed: [node_considered_unhealthy_timeout]
+  not-fenced: [sync, synchronous_commit]
+
 rules:
   - id: monitor-down
     explains: [outage, no-failover]

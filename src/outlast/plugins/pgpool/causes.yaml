@@ -1,6 +1,12 @@
 # Rules that identify the cause of a failure from the logs of Pgpool-II and its failover command. The format is in
 # checkers/causes/rules.py.
 # Source of the messages: Pgpool-II, health_check.c, pgpool_main.c and pool_internal_comms.c.
+changes:
+  not-fenced: [sync, synchronous_commit]
+  standby-detached: [auto_failback]
+  standby-health-check-failed: [health_check_period, health_check_timeout, health_check_max_retries]
+  health-check-failed: [health_check_period, health_check_timeout, health_check_max_retries]
+
 rules:
   - id: no-watchdog-quorum
     explains: [outage, no-failover]

@@ -1,5 +1,13 @@
 # Rules that identify the cause of a failure from repmgrd's log. The format is in checkers/causes/rules.py.
 # Source of the messages: repmgr, repmgrd-physical.c.
+changes:
+  failover-disabled: [failover]
+  connection-check-hung: [connection_check_type]
+  not-fenced: [child_nodes_disconnect_command]
+  fenced-too-late: [sync, synchronous_commit]
+  reconnect-attempts: [reconnect_attempts]
+  health-check-failed: [reconnect_attempts, primary_visibility_consensus]
+
 rules:
   - id: failover-disabled
     explains: [outage, no-failover]

@@ -1,5 +1,10 @@
 # Causes that lie between the clients and a working primary. The format is in checkers/causes/rules.py.
 # HAProxy prints each change twice; only the line that begins with the message has a time.
+changes:
+  proxy-kept-sessions: [shutdown_sessions]
+  pooler-login-retry: [server_login_retry]
+  proxy-slow-to-switch: [inter]
+
 rules:
   - id: proxy-kept-sessions
     explains: [outage]

@@ -1,4 +1,14 @@
 # Causes that PostgreSQL itself shows, under any manager. The format is in checkers/causes/rules.py.
+changes:
+  slot-invalidated: [max_slot_wal_keep_size]
+  wal-removed: [wal_keep_size]
+  replay-blocked: [max_standby_streaming_delay]
+  synchronous-standby-wait: [sync, wal_sender_timeout]
+  asynchronous-replication: [sync, sync_strict]
+  asynchronous-commit: [synchronous_commit]
+  fsync-off: [fsync]
+  promoted-standby-lacked-commits: [sync_standbys]
+
 rules:
   - id: disk-full
     explains: [outage, no-failover, failover]

@@ -85,6 +85,7 @@ class ChangeStream:
             limit=0,
             anomalies=dict(Counter(row.anomaly for row in wrong)),
             evidence=evidence,
+            omitted=0,  # each piece of evidence covers all rows of its kind
         )
 
 

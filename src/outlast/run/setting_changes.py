@@ -1,0 +1,68 @@
+"""Finds the change of settings that may prevent a failure, in the same catalogue that ``outlast assess`` draws on."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import Final
+
+from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.causes.cause import Cause, SettingChange
+from outlast.checkers.causes.rules import CauseRule
+from outlast.checkers.definition import definition_of
+from outlast.config.loader import stored_drill
+from outlast.config.stored import stored_cluster
+from outlast.history.assessment import FindingKind
+from outlast.history.store import RunDocument
+from outlast.systems.assessment import ObservedSymptom
+from outlast.systems.registry import SYSTEMS
+
+_NO_PRIMARY: Final = (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY)
+_KINDS: Final[Mapping[str | None, tuple[FindingKind, ...]]] = {
+    "lost-writes": (FindingKind.LOST_WRITES,),
+    "two-writers": (FindingKind.TWO_WRITERS,),
+    "node-behind": (FindingKind.NO_REJOIN,),
+    "outage": _NO_PRIMARY,
+    "failover": (FindingKind.NEEDLESS_FAILOVER,),
+}
+
+
+def with_setting_change(finding: Finding, rule: CauseRule, document: RunDocument) -> Finding:
+    """Return a failed finding whose cause has the values and the cost of its remedy, if the system knows them.
+
+    Args:
+        finding: With its cause.
+        rule: The rule that identified the cause. It names the settings that are relevant; the catalogue offers others
+            too, which only a rerun could tell apart.
+        document: The run, for its cluster and its drill.
+    """
+    if finding.verdict is not Verdict.FAIL or finding.cause is None or document.system not in SYSTEMS:
+        return finding
+    try:
+        return replace(finding, cause=_advised(finding, finding.cause, rule, document))
+    except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to a suggestion
+        logging.getLogger(__name__).debug("cannot suggest a change for %s: %r", finding.name, error)
+        return finding
+
+
+def _advised(finding: Finding, cause: Cause, rule: CauseRule, document: RunDocument) -> Cause:
+    if cause.remedy and not rule.changes:
+        return cause
+    system, spec = SYSTEMS[document.system], stored_cluster(document.cluster, document.name)
+    symptoms = list(_symptoms(finding, rule, document))
+    for symptom in symptoms if rule.changes else ():
+        for remedy in system.remedies(spec, symptom):
+            if any(key.rpartition(".")[2] in rule.changes for key in remedy.settings):
+                return replace(cause, change=SettingChange(dict(remedy.settings), remedy.cost))
+    advice = next(filter(None, (system.advice(spec, symptom) for symptom in symptoms[-1:])), None)
+    return replace(cause, remedy=cause.remedy or advice)
+
+
+def _symptoms(finding: Finding, rule: CauseRule, document: RunDocument) -> Iterator[ObservedSymptom]:
+    route = document.notes.get("route") or document.drill.get("route")
+    drill = stored_drill({**document.drill, "route": route}, document.name, offline=True)
+    wanted_failover = finding.name == "leader_changes" and finding.limit
+    limit_s = finding.limit if finding.name == "outage" and isinstance(finding.limit, int | float) else None
+    for kind in _NO_PRIMARY if wanted_failover else _KINDS.get(definition_of(finding.name).symptom, ()):
+        yield ObservedSymptom(kind=kind, drill=drill, causes=(rule.id,), rto_s=limit_s)

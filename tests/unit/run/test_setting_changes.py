@@ -1,0 +1,48 @@
+"""The change that a failed run suggests fits both its cause and its cluster."""
+
+from __future__ import annotations
+
+import pytest
+
+from outlast.checkers.base import Finding, Verdict
+from outlast.checkers.causes.cause import Cause
+from outlast.config.loader import load_cluster, load_drill
+from outlast.config.serialise import to_document
+from outlast.history.store import RunDocument
+from outlast.run.cause_rules import rules_of
+from outlast.run.setting_changes import with_setting_change
+
+LOSS = Finding("lost_writes", Verdict.FAIL, "", 3, 0)
+OUTAGE = Finding("outage", Verdict.FAIL, "", 33.0, 28.0)
+
+
+def advised(system: str, finding: Finding, rule_id: str, *settings: str) -> Cause:
+    rule = next(rule for rule in rules_of(system) if rule.id == rule_id)
+    cluster, drill = to_document(load_cluster(system, settings)), to_document(load_drill("primary-power-off"))
+    document = RunDocument("x", system, "default", 7, "", "", cluster=cluster, drill=drill)
+    explained = Finding(finding.name, finding.verdict, "", limit=finding.limit, cause=Cause(rule.id, ""))
+    cause = with_setting_change(explained, rule, document).cause
+    assert cause is not None
+    return cause
+
+
+@pytest.mark.parametrize(
+    ("system", "now", "suggested"),
+    [("patroni", "off", "on"), ("patroni", "on", "strict"), ("repmgr", "off", "on")],
+)
+def test_a_loss_is_met_with_the_next_stricter_mode(system: str, now: str, suggested: str) -> None:
+    change = advised(system, LOSS, "asynchronous-replication", f"sync={now}").change
+    assert change is not None
+    assert change.settings == {"sync": suggested}
+    assert change.cost
+
+
+def test_a_slow_failover_gets_a_ttl_below_the_limit() -> None:
+    change = advised("patroni", OUTAGE, "leader-key-ttl").change
+    assert change is not None
+    assert 20 <= int(str(change.settings["patroni.ttl"])) < 28
+
+
+@pytest.mark.parametrize(("finding", "rule"), [(OUTAGE, "dcs-down"), (LOSS, "sync-wait-cancelled")])
+def test_no_setting_is_suggested_that_has_nothing_to_do_with_the_cause(finding: Finding, rule: str) -> None:
+    assert advised("patroni", finding, rule).change is None
