@@ -23,7 +23,7 @@ SAMPLES = Path(__file__).parents[2] / "examples"
 
 # A step is a command's name for both of its examples, or NAME:1 or NAME:2 for one of them.
 SESSIONS = {
-    "offline": "ls learn:1 doctor:1 examples validate dashboards:1 import clean serve:2",
+    "offline": "ls show learn:1 doctor:1 examples validate dashboards:1 import clean serve:2",
     "operate": "up:2 credentials psql exec logs status:1 doctor:2 export:2 notify:1 set switchover:2 failover:2 "
     "switchover:1 restart:2 add-node:2 pause:1 resume:1 pause:2 resume:2 down:1",
     "repair": "up:2 stop:1 start:1 reseed:1 maintenance inject:2 heal backup:1 backups restore:1 remove-node:1 "

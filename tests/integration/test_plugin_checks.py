@@ -79,7 +79,9 @@ def test_its_limit_is_listed_last_and_is_in_the_schema(outlast):
     last = json.loads(outlast("ls", "checks", "--json").stdout)["checks"][-1]
     assert (last["name"], last["kind"], last["checkers"]) == ("busy_for", "seconds", ["busy"])
     schema = json.loads(outlast("export", "schema", "drill").stdout)
-    assert schema["properties"]["checks"]["properties"]["busy_for"] == {"description": "time with operations"}
+    assert schema["properties"]["checks"]["properties"]["busy_for"] == {
+        "description": "time with operations (at most N seconds)"
+    }
 
 
 def test_its_limit_is_read_by_its_kind(outlast):

@@ -80,6 +80,14 @@ class LimitDefinition:
             return None
         return "at least" if self.at_least else "at most"
 
+    @property
+    def meaning(self) -> str:
+        """What a value means, with N for the value: ``at most N seconds``, ``at least N; 0 allows none``."""
+        if self.kind is LimitKind.FACT:
+            return "true or false"
+        unit = {LimitKind.SECONDS: " seconds", LimitKind.SHARE: " (0 to 1, or N%)"}.get(self.kind, "")
+        return f"{self.direction} N{unit}{'; 0 allows none' if self.zero_means_none else ''}"
+
     def describe(self, limit: Limit) -> str:
         """Return a limit with its direction and unit: ``at most 30 s``, ``at least 99.9%``, ``required``."""
         if self.kind is LimitKind.FACT:

@@ -35,6 +35,7 @@ _NAMED: Final[Mapping[tuple[str, str], str]] = {
     ("report", "stores"): "runs",
     ("shrink", "run"): "runs",
     ("check", "sources"): "runs",
+    ("show", "names"): "drills",
     ("", "lab"): "labs",
     ("", "system"): "presets",
 }

@@ -24,80 +24,85 @@ COLLECT_AFTER: Final = (20_000, 20, 20)
 """Allocations before the collector looks: imports make few cycles, and looking cost a tenth of a small command."""
 
 GROUPS: Final[Mapping[str, Mapping[str, tuple[str, str]]]] = {
-    "A cluster": {
-        "up": ("lab.up", "Start a cluster in a new lab"),
-        "status": ("lab.status", "Show roles, lags and ports; --dsn: of any PostgreSQL cluster"),
-        "psql": ("lab.psql", "Open psql on the primary, or on a node"),
-        "exec": ("lab.exec", "Run a program on a host"),
-        "logs": ("lab.logs", "Show the last lines of the nodes' logs; -f: follow them"),
-        "credentials": ("lab.credentials", "Show the generated passwords"),
-        "down": ("lab.down", "Remove a lab and prove that nothing is left"),
-        "attach": ("lab.attach", "Take a cluster of your own as a lab, only looking until you allow more"),
-        "detach": ("lab.attach", "Forget a cluster that was attached"),
+    "Test a cluster": {
+        "drill": ("experiments.drills", "Inject a failure under load; report data loss and downtime"),
+        "suite": ("experiments.suites", "Run a group of related drills"),
+        "assess": ("experiments.assess", "Find the weaknesses of your configuration and verify a fix"),
+        "chaos": ("experiments.chaos", "Inject random faults under load"),
+        "soak": ("experiments.soak", "Fail over repeatedly, for minutes or days"),
+        "campaign": ("experiments.campaigns", "Repeat a drill to measure how often it fails"),
+        "search": ("experiments.search", "Search for a sequence of faults that breaks a cluster"),
+        "shrink": ("experiments.shrink", "Reduce a failed run to the fewest faults that still fail"),
+        "tune": ("experiments.tune", "Find timeout settings that meet a downtime target"),
+        "matrix": ("experiments.matrices", "Compare several systems on the same drills"),
+        "load": ("experiments.load", "Run a recorded workload without faults"),
+        "inject": ("experiments.inject", "Inject one fault into a running lab"),
+        "heal": ("experiments.inject", "Undo all injected faults"),
     },
-    "Operate it": {
-        "switchover": ("operate.primary_operations", "Move the primary while it is healthy"),
-        "failover": ("operate.primary_operations", "Promote a standby, whether or not there is a primary"),
+    "Read the results": {
+        "report": ("results.stored_runs", "Show the full report of a run, as text or HTML"),
+        "check": ("results.histories", "Check a stored run or a history file"),
+        "export": ("results.exports", "Export a history, a cluster configuration or a schema"),
+        "serve": ("results.serve", "Serve the live status page on 127.0.0.1"),
+        "dashboards": ("results.dashboards", "Write the Grafana dashboards to a directory"),
+        "notify": ("results.notify", "Send a lab's failovers and alerts to a webhook"),
+    },
+    "Work with a lab": {
+        "up": ("lab.up", "Start a cluster in a new lab"),
+        "status": ("lab.status", "Show each node's role, lag and port"),
+        "psql": ("lab.psql", "Open psql on the primary or another node"),
+        "exec": ("lab.exec", "Run a command on a host"),
+        "logs": ("lab.logs", "Show or follow the logs of the nodes"),
+        "credentials": ("lab.credentials", "Show the generated passwords"),
+        "down": ("lab.down", "Stop and remove a lab"),
+        "attach": ("lab.attach", "Attach an existing cluster (read-only by default)"),
+        "detach": ("lab.attach", "Detach an attached cluster and leave it running"),
+    },
+    "Operate a cluster": {
+        "switchover": ("operate.primary_operations", "Perform a planned switchover to a standby"),
+        "failover": ("operate.primary_operations", "Promote a standby, even if the primary is down"),
         "restart": ("operate.primary_operations", "Restart servers, standbys first"),
-        "add-node": ("operate.node_operations", "Add a node while the cluster runs"),
-        "remove-node": ("operate.node_operations", "Remove a standby while the cluster runs"),
-        "reseed": ("operate.node_operations", "Copy the primary's data to a standby again"),
-        "stop": ("operate.stop_start", "Stop a node; it stays stopped"),
+        "add-node": ("operate.node_operations", "Add a node to a running cluster"),
+        "remove-node": ("operate.node_operations", "Remove a standby from a running cluster"),
+        "reseed": ("operate.node_operations", "Rebuild a standby from the primary"),
+        "stop": ("operate.stop_start", "Stop a node and keep it stopped"),
         "start": ("operate.stop_start", "Start a stopped node"),
-        "pause": ("operate.stop_start", "Pause the cluster manager: no automatic failover"),
+        "pause": ("operate.stop_start", "Pause automatic failover"),
         "resume": ("operate.stop_start", "Resume automatic failover"),
-        "maintenance": ("operate.node_operations", "Take a standby out of service, or put it back"),
-        "set": ("operate.node_operations", "Change PostgreSQL settings; restart only if needed"),
+        "maintenance": ("operate.node_operations", "Turn maintenance mode on or off for a standby"),
+        "set": ("operate.node_operations", "Change PostgreSQL settings, restarting only if needed"),
         "backup": ("operate.backups", "Back up the primary"),
         "backups": ("operate.backups", "List the backups and the archived WAL"),
         "restore": ("operate.backups", "Restore a backup to a new server, to any point in time"),
     },
-    "Break it and judge": {
-        "assess": ("experiments.assess", "Find what breaks your configuration, prove it, and verify a fix"),
-        "drill": ("experiments.drills", "Run an experiment under load, and say what was lost"),
-        "suite": ("experiments.suites", "Run drills and checks that belong together, for one verdict"),
-        "chaos": ("experiments.chaos", "Inject random faults under load, heal them, judge the result"),
-        "soak": ("experiments.soak", "Fail over for half an hour or for days, and compare every row"),
-        "campaign": (
-            "experiments.campaigns",
-            "Run a drill many times at once: how often does it fail, and why?",
-        ),
-        "search": ("experiments.search", "Look for a schedule of faults that breaks a cluster"),
-        "shrink": ("experiments.shrink", "Find the smallest schedule of faults that still fails"),
-        "tune": ("experiments.tune", "Measure what a manager's timing forgives, and what it costs"),
-        "matrix": ("experiments.matrices", "Run the same drills on several systems, side by side"),
-        "load": ("experiments.load", "Run a recorded workload, without faults"),
-        "inject": ("experiments.inject", "Inject one fault into a running lab"),
-        "heal": ("experiments.inject", "Heal all injected faults"),
-    },
-    "Read what happened": {
-        "report": ("results.stored_runs", "Show the report of a stored run; --html: as one page"),
-        "check": ("results.histories", "Judge a stored run again, or any other history"),
-        "export": ("results.exports", "Write a history for another checker, a cluster as patroni.yml, …"),
-        "serve": ("results.serve", "Serve the live page on 127.0.0.1"),
-        "dashboards": ("results.dashboards", "Write the Grafana dashboards"),
-        "notify": ("results.notify", "Post a lab's failovers and alerts to a URL"),
-    },
-    "Find your way": {
-        "learn": ("tools.learn", "Five lessons on high availability: predict, then watch a real cluster"),
-        "ls": ("tools.listing", "List drills, faults, presets, systems, settings, runs, …"),
-        "doctor": ("tools.doctor", "Check what this machine has and lacks; --lab: examine a cluster"),
+    "Explore and set up": {
+        "ls": ("tools.listing", "List drills, faults, presets, systems, runs and more"),
+        "show": ("tools.show", "Describe a drill or a fault, with its parameters and targets"),
+        "learn": ("tools.learn", "Take five hands-on lessons on high availability"),
+        "doctor": ("tools.doctor", "Check that this machine can run labs, or diagnose a lab"),
         "examples": ("tools.example_files", "Copy the example clusters, drills, applications and CI jobs"),
-        "validate": ("tools.validate", "Check a cluster or drill file"),
-        "import": (
-            "tools.imports",
-            "Make a cluster file from your patroni.yml, haproxy.cfg, compose file, …",
-        ),
-        "install": ("tools.install", "Fetch a PostgreSQL version that this machine lacks"),
-        "image": ("tools.images", "Build, list and remove the images of Docker labs"),
+        "validate": ("tools.validate", "Validate a cluster file or a drill file"),
+        "import": ("tools.imports", "Create a cluster file from your existing configuration"),
+        "install": ("tools.install", "Download and install a PostgreSQL version"),
+        "image": ("tools.images", "Build, list or remove the Docker images for labs"),
         "clean": ("tools.clean", "Show or remove stored runs and the cache"),
         "bench": ("tools.bench", "Benchmark Outlast against similar tools"),
     },
 }
-"""Commands by purpose: the module beside this one whose ``COMMANDS`` holds it, and what the list says of it."""
+"""Commands by purpose, each with the module whose ``COMMANDS`` holds it and a one-line summary."""
+
+COMMON: Final = ("drill", "suite", "assess", "report", "ls", "show", "up", "status", "psql", "down", "doctor")
+"""The commands that ``--help`` describes. It lists the others by name."""
+
+FIRST_STEPS: Final = (
+    ("outlast doctor", "Check this machine"),
+    ("outlast drill primary-power-off --profile fast", "Test a failover"),
+    ("outlast report last", "Read the full report"),
+    ("outlast ls drills", "Choose another drill"),
+)
 
 ALIASES: Final = {"list": "status", "ps": "status", "reinit": "reseed", "edit-config": "set"}
-"""Names that patronictl and compose have for a command of ours (docs/words.md)."""
+"""The names that patronictl and Docker Compose use for the same commands."""
 
 COMMANDS: Final = {
     name: module for group in GROUPS.values() for name, (module, _description) in group.items()
@@ -136,23 +141,32 @@ class LazyGroup(click.Group):
             from outlast.config.document import did_you_mean  # here: it takes long, and mistakes are rare
 
             hint = did_you_mean(name, [*COMMANDS, *ALIASES]) or ""
-            more = hint if hint.startswith("did") else "outlast --help lists them"
-            raise click.UsageError(f"There is no command {name!r}: {more}", ctx)
+            more = hint if hint.startswith("did") else "run 'outlast --help' to list the commands"
+            raise click.UsageError(f"Unknown command {name!r}: {more}", ctx)
         if command is not None and command.name and ctx.default_map and command.name in ctx.default_map:
             section = conventions.parameters(command, ctx.default_map[command.name])
             ctx.default_map = {**ctx.default_map, name: section}
         return super().resolve_command(ctx, args)
 
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write where to start and the commands, and only then the options."""
+        with formatter.section("Get started"):
+            formatter.write_dl(FIRST_STEPS, col_max=max(len(step) for step, _ in FIRST_STEPS))
+        self.format_commands(ctx, formatter)
+        click.Command.format_options(self, ctx, formatter)
+
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the commands by purpose, and import none of them."""
-        for purpose, group in GROUPS.items():
-            with formatter.section(purpose):
-                formatter.write_dl(
-                    [
-                        (name.ljust(len("remove-node")), description + _aliases(name))
-                        for name, (_module, description) in group.items()
-                    ]
-                )
+        """Describe the common commands and name the others, without importing any."""
+        summaries = {name: summary for group in GROUPS.values() for name, (_, summary) in group.items()}
+        with formatter.section("Common commands"):
+            formatter.write_dl([(name, summaries[name] + _aliases(name)) for name in COMMON])
+        with formatter.section("More commands"):
+            formatter.write_dl(
+                [
+                    (purpose, ", ".join(name + _aliases(name) for name in group if name not in COMMON))
+                    for purpose, group in GROUPS.items()
+                ]
+            )
 
 
 def _aliases(command: str) -> str:
@@ -163,14 +177,17 @@ def _aliases(command: str) -> str:
 
 @click.group(
     cls=LazyGroup,
+    epilog="Run 'outlast COMMAND --help' for a command's options and examples, or 'outlast ls commands' for a "
+    "summary of every command.",
     params=conventions.manner_options(hidden=False),
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110},
 )
 @click.version_option(outlast.__version__, package_name="outlast")
 def outlast_command() -> None:
-    """Prove that a database cluster survives.
+    """Test whether a high-availability PostgreSQL cluster survives failures.
 
-    Bring up a real cluster, drive a recorded workload through it, break it on purpose, judge the history.
+    Outlast starts a real cluster in an isolated lab on this machine, injects faults under load, and reports data
+    loss, downtime and split brain.
     """
 
 

@@ -8,7 +8,15 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from outlast.checkers.definition import CHECKS as DECLARED
-from outlast.checkers.definition import CONSISTENCY, LIMITS, CheckDefinition, Per, Terms, WorkloadTraits
+from outlast.checkers.definition import (
+    CONSISTENCY,
+    LIMITS,
+    CheckDefinition,
+    Limit,
+    Per,
+    Terms,
+    WorkloadTraits,
+)
 from outlast.config import DrillSpec
 from outlast.errors import ConfigError
 from outlast.extras import MissingExtraError, missing
@@ -24,6 +32,7 @@ __all__ = [
     "CheckDefinition",
     "Per",
     "Terms",
+    "applied_limits",
     "can_judge",
     "make_checkers",
     "measured_availability",
@@ -128,6 +137,13 @@ def make_checkers(terms: Terms) -> tuple[Checker, ...]:
     for (limit, _, _), each in parts.items():
         made += each.values() if len(each) == 1 else [Combined(each, LIMITS[limit].adds_up)]
     return tuple(made)
+
+
+def applied_limits(drill: DrillSpec) -> dict[str, Limit | None]:
+    """Return the limits that a drill is held to, stated or by default. None: the system's timing model decides."""
+    terms = Terms(drill, 0.0, 0, {})
+    applied = {check.key for check, _ in _chosen(terms)} | drill.checks.keys()
+    return {name: terms.limit(name) for name in LIMITS if name in applied}
 
 
 def measured_availability(drill: DrillSpec, history: History) -> float | None:

@@ -21,7 +21,7 @@ def test_an_alias_is_the_command_and_stands_beside_it_in_the_list(alias: str, na
     assert alias not in COMMANDS
     assert outlast_command.get_command(context, alias) is outlast_command.get_command(context, name)
     shown = " ".join(outlast_command.get_help(context).split())
-    assert re.search(rf" {name} [^()]+ \(or: [a-z, -]*{alias}[a-z, -]*\)", shown)
+    assert re.search(rf" {name} ([^(),]+(, [^(),]+)? )?\(or: [a-z, -]*{alias}[a-z, -]*\)", shown)
 
 
 async def test_a_system_without_a_pause_says_what_it_has_instead() -> None:

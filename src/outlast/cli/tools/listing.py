@@ -1,7 +1,8 @@
-"""``outlast ls``: what there is to choose from. Each kind imports the room it lists, so that no list waits for all."""
+"""``outlast ls``: lists drills, faults and other things by kind. Each kind imports only the modules that it needs."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
 from pathlib import Path
@@ -9,9 +10,16 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from outlast.cli.console import OUT, table
+from outlast.cli.console import ERR, OUT, table
 from outlast.cli.options import json_option
 from outlast.cli.output import print_json, run_async, warn
+from outlast.cli.tools.catalogue import (
+    ALERTS_DRILL,
+    ALERTS_TITLE,
+    first_sentence,
+    leading_comment,
+    workload_about,
+)
 from outlast.errors import ConfigError, HistoryError, PluginError, UnavailableError
 from outlast.history.assessment_store import FILE as ASSESSMENT_FILE
 from outlast.history.assessment_store import load_assessment
@@ -31,15 +39,21 @@ if TYPE_CHECKING:
 
 
 def _presets() -> list[dict[str, JSON]]:
-    from outlast.config import preset_names
+    from outlast.config.loader import PRESETS
 
-    return [{"name": name} for name in preset_names()]
+    rows: list[dict[str, JSON]] = []
+    for name, path in sorted(PRESETS.items()):
+        with PRESETS.skip_if_broken(name):
+            rows.append({"name": name, "about": first_sentence(leading_comment(path))})
+    return rows
 
 
 def _systems() -> list[dict[str, JSON]]:
-    from outlast.systems.registry import system_names
+    from outlast.systems.registry import SYSTEMS
 
-    return [{"name": name} for name in system_names()]
+    return [
+        {"name": name, "about": first_sentence(type(each).__doc__ or "")} for name, each in SYSTEMS.items()
+    ]
 
 
 def _routes() -> list[dict[str, JSON]]:
@@ -49,12 +63,15 @@ def _routes() -> list[dict[str, JSON]]:
 
 
 def _drills() -> list[dict[str, JSON]]:
-    from outlast.config import drill_suites
+    from outlast.config.loader import DRILLS, drill_document, drill_suites
 
-    drills: list[dict[str, JSON]] = [
-        {"name": name, "suite": suite} for suite, names in drill_suites().items() for name in names
-    ]
-    return [*drills, {"name": "alerts", "suite": None}]
+    rows: list[dict[str, JSON]] = []
+    for suite, names in drill_suites().items():
+        for name in names:
+            with DRILLS.skip_if_broken(name):
+                title = drill_document(name).data.get("title")
+                rows.append({"name": name, "suite": suite, "title": str(title or "")})
+    return [*rows, {"name": ALERTS_DRILL, "suite": None, "title": ALERTS_TITLE}]
 
 
 def _suites() -> list[dict[str, JSON]]:
@@ -110,19 +127,12 @@ def _fault(fault: Fault, reason: str | None) -> dict[str, JSON]:
 
 
 def _workloads() -> list[dict[str, JSON]]:
-    """Say of each workload what it does and needs, as its own file begins."""
-    import inspect
-
     from outlast.workloads import WORKLOADS
 
     return [
         {
             "name": name,
-            "about": " ".join(
-                (inspect.getdoc(inspect.getmodule(workload)) or type(workload).__doc__ or "")
-                .split("\n\n")[0]
-                .split()
-            ),
+            "about": workload_about(workload),
             "params": dict(workload.params),
             "checkers": list(workload.checkers),
         }
@@ -143,6 +153,8 @@ def _checks() -> list[dict[str, JSON]]:
         {
             "name": limit.name,
             "kind": limit.kind.value,
+            "direction": limit.direction,
+            "meaning": limit.meaning,
             "default": limit.default,
             "about": limit.about,
             "checkers": [check.name for check in CHECKS.values() if check.key == limit.name],
@@ -164,6 +176,16 @@ def _alerts() -> list[dict[str, JSON]]:
     from outlast.plugins.monitoring.prometheus import alerts
 
     return [asdict(alert) for alert in alerts()]
+
+
+def _commands() -> list[dict[str, JSON]]:
+    from outlast.cli.main import GROUPS
+
+    return [
+        {"name": name, "group": purpose, "about": summary}
+        for purpose, group in GROUPS.items()
+        for name, (_module, summary) in group.items()
+    ]
 
 
 def _folders(parent: Path) -> list[dict[str, JSON]]:
@@ -220,9 +242,24 @@ KINDS: Final[Mapping[str, Callable[[], list[dict[str, JSON]]]]] = {
     "checks": _checks,
     "dashboards": _dashboards,
     "alerts": _alerts,
+    "commands": _commands,
     "labs": lambda: _folders(labs_folder()),
     "runs": _runs,
 }
+
+
+_COLUMNS: Final[Mapping[str, tuple[str, ...]]] = {
+    "faults": ("name", "about"),
+    "workloads": ("name", "about"),
+    "checks": ("name", "meaning", "default", "about"),
+    "commands": ("name", "about"),
+    "dashboards": ("name", "title", "about"),
+}
+"""The fields that the table shows, where that is not all of them."""
+
+_HEADINGS: Final = {"about": "description", "meaning": "limit"}
+_SHOWN: Final = ("drills", "faults", "suites", "presets", "workloads", "checks")
+"""The kinds that ``outlast show`` describes."""
 
 
 @click.command(name="ls")
@@ -231,18 +268,35 @@ KINDS: Final[Mapping[str, Callable[[], list[dict[str, JSON]]]]] = {
 def ls(kind: str, as_json: bool) -> None:
     """List the available drills, faults, presets and more.
 
-    KIND: alerts, checks, dashboards, drills, faults, labs, presets, routes, runs, settings, suites, systems or
-    workloads.
+    KIND is one of alerts, checks, commands, dashboards, drills, faults, labs, presets, routes, runs, settings, suites,
+    systems or workloads. Use 'outlast show NAME' for the details of one entry.
     """
     items = KINDS[kind]()
     if as_json:
         print_json({kind: list(items)})
         return
-    columns = list(dict.fromkeys(key for item in items for key in item if not isinstance(item[key], list)))
-    shown = table(*columns)
+    if not items:
+        ERR.print(f"No {kind} found.")
+        return
+    every = (key for item in items for key in item if not isinstance(item[key], list))
+    columns = _COLUMNS.get(kind) or tuple(dict.fromkeys(every))
+    headings = _HEADINGS | ({} if "about" in columns else {"title": "description"})
+    shown = table(*(headings.get(key, key) for key in columns))
+    shown.columns[0].no_wrap = True  # a name must stay in one piece, to be copied
     for item in items:
-        shown.add_row(*(literal_text("" if item.get(key) is None else str(item[key])) for key in columns))
+        shown.add_row(*(literal_text(_cell(item, key)) for key in columns))
     OUT.print(shown)
+    if kind in _SHOWN and OUT.is_terminal:
+        ERR.print(f"\nRun 'outlast show {kind[:-1]} NAME' for details.")
+
+
+def _cell(item: Mapping[str, JSON], key: str) -> str:
+    value = item.get(key)
+    if key == "about" and isinstance(reason := item.get("available"), str):
+        return f"{value} [unavailable: {reason}]"
+    if (key, value) == ("verdict", "runs"):
+        return "running"
+    return "" if value is None else value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
 
 
 COMMANDS: Final = (ls,)

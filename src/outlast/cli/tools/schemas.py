@@ -27,13 +27,19 @@ def schema(kind: str) -> dict[str, JSON]:
         del parts["NodeSpec"]["required"]  # a node without a name is given one
     else:
         step = parts["TimelineEntry"]["properties"]
-        step["fault"] = {"enum": [fault.name for fault in faults()], "description": "what is broken"}
+        step["fault"] = {"enum": [fault.name for fault in faults()], "description": "the fault to inject"}
         loads = next(form for form in properties["workload"]["anyOf"] if form["type"] == "object")
         loads["properties"] = dict.fromkeys(WORKLOADS, loads.pop("additionalProperties"))
         loads["additionalProperties"] = False
         properties["checks"] |= {
             "type": "object",
-            "properties": {name: {"description": limit.about} for name, limit in LIMITS.items()},
+            "properties": {
+                name: {"description": f"{limit.about} ({limit.meaning})"} for name, limit in LIMITS.items()
+            },
             "additionalProperties": False,
         }
-    return {"$schema": "https://json-schema.org/draft/2020-12/schema", **made, "title": f"Outlast: a {kind}"}
+    return {
+        "$schema": "https://json-schema.org/draft/2020-12/schema",
+        **made,
+        "title": f"Outlast {kind} file",
+    }

@@ -1,0 +1,115 @@
+"""``outlast show``: finds what a name refers to, and prints its description."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterable, Mapping
+from difflib import get_close_matches
+from typing import Final, NamedTuple
+
+import click
+
+from outlast.checkers.definition import LIMITS
+from outlast.cli.options import json_option
+from outlast.cli.output import print_json, say
+from outlast.cli.tools import descriptions
+from outlast.cli.tools.catalogue import ALERTS_DRILL
+from outlast.cli.tools.description_text import as_text
+from outlast.config import DrillSpec, drill_names, load_any, preset_names
+from outlast.errors import ConfigError
+from outlast.experiments.drill_formats import format_of
+from outlast.experiments.suites.definition import suite_names
+from outlast.faults.registry import FAULTS
+from outlast.history.wording import joined
+from outlast.run.by_hand import BY_HAND
+from outlast.workloads import WORKLOADS
+
+
+class Showable(NamedTuple):
+    """A kind of thing that ``show`` describes: its names, and the function that describes one."""
+
+    names: Callable[[], Iterable[str]]
+    describe: Callable[[str], descriptions.Description]
+
+
+SHOWABLE: Final[Mapping[str, Showable]] = {
+    "drill": Showable(lambda: (*drill_names(), ALERTS_DRILL, BY_HAND), descriptions.describe_drill),
+    "fault": Showable(lambda: FAULTS, descriptions.describe_fault),
+    "suite": Showable(suite_names, descriptions.describe_suite),
+    "preset": Showable(preset_names, descriptions.describe_preset),
+    "workload": Showable(lambda: WORKLOADS, descriptions.describe_workload),
+    "check": Showable(lambda: LIMITS, descriptions.describe_check),
+}
+
+
+@click.command()
+@click.argument("names", nargs=-1, required=True, metavar="[KIND] NAME|FILE")
+@json_option
+def show(names: tuple[str, ...], as_json: bool) -> None:
+    """Describe a drill, a fault, a suite, a preset, a workload or a check. Nothing is started.
+
+    For a drill, this shows its cluster, workload, faults and limits. For a fault, it shows the parameters and the
+    valid targets. FILE is a drill file or a cluster file.
+
+    KIND is drill, fault, suite, preset, workload or check. It is needed only if the name is ambiguous.
+    """
+    if len(names) > 2:
+        raise click.UsageError(f"expected NAME or KIND NAME, got {len(names)} arguments")
+    wanted = names[0].removesuffix("s") if len(names) == 2 else None
+    if wanted is not None and wanted not in SHOWABLE:
+        raise ConfigError(f"unknown kind {names[0]!r}", hint=f"choose one of: {', '.join(SHOWABLE)}")
+    kind = _kind_of(names[-1], wanted)
+    described = SHOWABLE[kind].describe(names[-1])
+    if as_json:
+        print_json({"kind": kind, **described})
+    else:
+        say(as_text(kind, described))
+
+
+def _kind_of(name: str, wanted: str | None) -> str:
+    """Return the kind that a name or a file refers to. Raises ConfigError if there is none, or several."""
+    kinds = [kind for kind, showable in SHOWABLE.items() if name in showable.names()]
+    is_file = os.path.isfile(name)  # noqa: PTH113 - Path.is_file raises for a name that is too long
+    if wanted is not None and wanted in kinds:
+        return wanted
+    if wanted is None and len(kinds) == 1:
+        return kinds[0]
+    if kinds and not (wanted and is_file):
+        found = joined([f"a {kind}" for kind in kinds])
+        raise ConfigError(
+            f"{name!r} is {found}, not a {wanted}" if wanted else f"{name!r} is ambiguous: it is {found}",
+            hint="run " + " or ".join(f"'outlast show {kind} {name}'" for kind in kinds),
+        )
+    if is_file or "." in name or "/" in name:
+        return _kind_of_file(name, wanted)
+    raise _unknown(name, wanted)
+
+
+def _kind_of_file(path: str, wanted: str | None) -> str:
+    if suffix := format_of(path):
+        raise ConfigError(
+            f"{suffix} files cannot be shown", file=path, hint="run it with 'outlast drill FILE'"
+        )
+    if wanted in ("drill", "preset"):
+        return wanted
+    if wanted is not None:
+        raise _unknown(path, wanted)
+    return "drill" if isinstance(load_any(path), DrillSpec) else "preset"
+
+
+def _unknown(name: str, wanted: str | None) -> ConfigError:
+    if wanted is None and (kind := name.removesuffix("s")) in SHOWABLE:
+        return ConfigError(f"missing the name of the {kind}", hint=f"run 'outlast ls {kind}s' to list them")
+    known = [
+        each for kind, showable in SHOWABLE.items() if wanted in (None, kind) for each in showable.names()
+    ]
+    close = get_close_matches(name, known, n=1)
+    return ConfigError(
+        f"unknown {wanted or 'drill, fault, suite, preset, workload or check'} {name!r}",
+        hint=f"did you mean {close[0]!r}?"
+        if close
+        else f"run 'outlast ls {wanted or 'drill'}s' to list the {wanted or 'drill'}s",
+    )
+
+
+COMMANDS: Final = (show,)
