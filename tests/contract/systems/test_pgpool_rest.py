@@ -105,7 +105,8 @@ async def test_a_promotion_leaves_exactly_one_writable_node_and_bad_requests_cha
 
 async def test_a_stopped_pgpool_is_told_and_started_again(cluster: PgpoolCluster, api: httpx.Client) -> None:
     await wait_until_ready(cluster, 60)
-    assert api.post("/control/stop").status_code == 200
+    stopped = api.post("/control/stop")
+    assert stopped.status_code == 200, stopped.text
     assert await cluster.process_ids("pgpool", "pgpool") == []
     assert api.get("/status").json()["running"] is False
     for answer in (api.get("/nodes"), api.post("/nodes/1/promote"), api.post("/control/stop")):
@@ -191,7 +192,8 @@ async def test_it_keeps_to_its_own_description_whatever_is_asked(
     explore(api, tmp_path, "--exclude-path", "/api/v1/control/stop")
     await back(cluster)
     assert len(await writable(cluster)) == 1
-    assert api.post("/control/stop").status_code == 200
+    stopped = api.post("/control/stop")
+    assert stopped.status_code == 200, stopped.text
     explore(api, tmp_path)
     await back(cluster)
     assert len(await writable(cluster)) == 1

@@ -125,6 +125,27 @@ async def test_a_refusal_is_told_in_pgpools_own_words() -> None:
         await Pcp(host).attach(1)
 
 
+class DroppingHost(ToolHost):
+    """Drops the first connection, as Pgpool-II may while it restarts its PCP process."""
+
+    async def run(self, program, **options):
+        answer = await super().run(program, **options)
+        return DROPPED if len(self.asked) == 1 else answer
+
+
+DROPPED = Completed(1, "", "ERROR: unable to read data from socket.\n")
+
+
+async def test_a_dropped_connection_is_opened_once_more_unless_the_call_could_start_a_failover() -> None:
+    assert len(await Pcp(DroppingHost(Completed(0, TWO_NODES, ""))).nodes()) == 2
+    with pytest.raises(PcpError, match="pcp_promote_node failed: ERROR: unable to read"):
+        await Pcp(DroppingHost(Completed(0, "", ""))).promote(1, switchover=True)
+    broken = ToolHost(DROPPED)
+    with pytest.raises(PcpError, match="unable to read"):
+        await Pcp(broken).stop()
+    assert len(broken.asked) == 2
+
+
 def test_a_cluster_without_a_balancer_is_no_pgpool_cluster() -> None:
     spec = ClusterSpec(system="pgpool")
     assert PgpoolSystem().unavailable_reason(spec) == "the cluster has no service of kind pgpool"

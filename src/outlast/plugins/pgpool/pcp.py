@@ -11,13 +11,16 @@ from dataclasses import dataclass
 from typing import Final
 
 from outlast.errors import ClusterError, HostError
-from outlast.hosts.base import Host, Program
+from outlast.hosts.base import Completed, Host, Program
 from outlast.plugins.pgpool.settings import PCP_PASSFILE, PCP_PORT, PCP_USER
 from outlast.plugins.postgres.servers.seed import POSTGRES_UID
 from outlast.systems.programs import program
 
 CALL_TIMEOUT_S: Final = 10.0
 LONG_TIMEOUT_S: Final = 90.0
+_DROPPED: Final = "unable to read data from socket"
+_NOT_REPEATABLE: Final = ("pcp_detach_node", "pcp_promote_node", "pcp_recovery_node")
+"""A second call of these could start a second failover or recovery."""
 _FIELD: Final = re.compile(r"^\s*([A-Za-z][^:]*?)\s*:\s*(.*?)\s*$")
 
 
@@ -132,6 +135,17 @@ class Pcp:
         await self._call("pcp_stop_pgpool", "-m", mode)
 
     async def _call(self, tool: str, *arguments: str, timeout_s: float = CALL_TIMEOUT_S) -> str:
+        done = await self._run(tool, arguments, timeout_s)
+        if done.code != 0 and _DROPPED in done.stderr + done.stdout and tool not in _NOT_REPEATABLE:
+            # Pgpool-II restarts its PCP process a second after each failover or attach, and drops a connection
+            # that it has only just accepted.
+            done = await self._run(tool, arguments, timeout_s)
+        if done.code != 0:
+            lines = (done.stderr or done.stdout).strip().splitlines()
+            raise PcpError(f"{tool} failed: {lines[-1] if lines else f'exit code {done.code}'}")
+        return done.stdout
+
+    async def _run(self, tool: str, arguments: tuple[str, ...], timeout_s: float) -> Completed:
         argv = [
             program(tool, self._host.image),
             "-h",
@@ -145,16 +159,13 @@ class Pcp:
         ]
         env = {"PCPPASSFILE": str(self._host.folder / PCP_PASSFILE)}
         try:
-            done = await self._host.run(
+            return await self._host.run(
                 Program(tool, argv, "log/pcp.log", env=env, uid=POSTGRES_UID), timeout_s=timeout_s
             )
         except TimeoutError as error:
             raise PcpError(str(error)) from error
         except HostError as error:
-            raise PcpError(f"the host of {self._host.name} is off: {error.message}") from error
-        if done.code != 0:
-            raise PcpError(f"{tool}: {(done.stderr or done.stdout).strip().splitlines()[-1:]}")
-        return done.stdout
+            raise PcpError(f"host {self._host.name} is down: {error.message}") from error
 
 
 def setting_values(text: str) -> dict[str, str]:
