@@ -19,7 +19,7 @@ __version__ = "0.6.0"
 _OFFERED = {
     "assess": "outlast.api.assessing",
     "Assessment": "outlast.history.assessment",
-    "check": "outlast.checkers.offline",
+    "check": "outlast.run.check_stored",
     "Checked": "outlast.checkers.offline",
     "Evidence": "outlast.checkers.base",
     "Finding": "outlast.checkers.base",

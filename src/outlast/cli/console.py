@@ -8,16 +8,41 @@ from __future__ import annotations
 import sys
 from typing import Any, Final
 
-from rich.console import Console, Group, RenderableType
+from rich.console import Console, ConsoleOptions, Group, RenderableType, RenderResult
 from rich.live import Live
+from rich.segment import Segment
 from rich.table import Table
 
 from outlast.cli.output import MANNER, log_line, say
 from outlast.plugins.postgres.builds.fetch_consent import CONFIRM
 from outlast.report.literal import literal_text
 
-PLAIN_WIDTH: Final = 160
-"""Columns of a table that goes to a file or a pipe, where nothing wraps."""
+PLAIN_WIDTH: Final = 10_000
+"""The width of output that goes to a file or a pipe: so wide that no table cell is wrapped."""
+
+
+class _Unpadded:
+    """A table without the spaces that fill its lines up to the width of the widest."""
+
+    def __init__(self, padded: Table) -> None:
+        self._padded = padded
+
+    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
+        for line in console.render_lines(self._padded, options, pad=False):
+            while line and not line[-1].text.strip(" "):
+                line.pop()
+            if line:
+                line[-1] = Segment(line[-1].text.rstrip(" "), line[-1].style)
+            yield from line
+            yield Segment.line()
+
+
+class DataConsole(Console):
+    """stdout. No line of a table ends in spaces."""
+
+    def print(self, *objects: Any, **style: Any) -> None:
+        """Print objects as Rich does, but tables without padding at the end of their lines."""
+        super().print(*(_Unpadded(one) if isinstance(one, Table) else one for one in objects), **style)
 
 
 class LogConsole(Console):
@@ -34,7 +59,7 @@ class LogConsole(Console):
             super().print(*objects, **style)
 
 
-OUT: Final = Console(highlight=False, soft_wrap=True, width=None if sys.stdout.isatty() else PLAIN_WIDTH)
+OUT: Final = DataConsole(highlight=False, soft_wrap=True, width=None if sys.stdout.isatty() else PLAIN_WIDTH)
 ERR: Final = LogConsole(stderr=True, highlight=False, soft_wrap=True)
 
 

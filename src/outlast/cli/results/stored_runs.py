@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
@@ -35,28 +34,17 @@ from outlast.report.matrix import print_matrix
 from outlast.report.matrix_report import MatrixReport
 from outlast.report.run_report import run_report
 from outlast.report.terminal import print_run
+from outlast.run.lookup import directory_with, find_run, resolve_last
 
 
 def find_store(text: str) -> Path:
-    """Return the folder of a stored run, by its path or by its name. Raises ConfigError."""
-    place = _holding("run.json", text)
-    if place is None:
-        raise ConfigError(f"{text[:200]} is not a stored run", hint="outlast ls runs lists them")
-    return place
+    """Return the directory of a finished run, given its path, its name or ``last``. Raises ConfigError."""
+    return find_run(text)
 
 
 def find_matrix(text: str) -> Path | None:
-    """Return the folder of a stored matrix, by its path or by its name; None when it is none."""
-    return _holding(MATRIX_FILE, text)
-
-
-def _holding(file: str, text: str) -> Path | None:
-    """Return the folder of that path or that name below runs that holds a file; None without one."""
-    for place in (Path(text), run_folder(text)):
-        with contextlib.suppress(OSError, ValueError):  # a name too long, a folder closed to us, a NUL
-            if (place / file).is_file():
-                return place
-    return None
+    """Return the directory of a stored matrix, given its path or its name; None if it is not a matrix."""
+    return directory_with(MATRIX_FILE, text)
 
 
 def write_matrix(html_file: str, matrix: MatrixReport) -> None:
@@ -93,7 +81,7 @@ def _report_campaign(folder: Path, html_file: str | None, as_json: bool) -> int:
 
 
 @click.command()
-@click.argument("stores", nargs=-1, required=True, metavar="STORE…")
+@click.argument("stores", nargs=-1, required=True, metavar="RUN…")
 @click.option(
     "--html",
     "html_file",
@@ -103,12 +91,14 @@ def _report_campaign(folder: Path, html_file: str | None, as_json: bool) -> int:
 @junit_option
 @json_option
 def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_file: str | None = None) -> int:
-    """Show the report of stored runs, a matrix, a campaign or an assessment.
+    """Show the full report of a stored run, matrix, campaign or assessment.
 
-    For an assessment, -v adds timelines and details.
+    RUN is a name from ``outlast ls runs``, a directory, or ``last`` for the run that started most recently. For an
+    assessment, -v adds timelines and details.
     """
+    stores = [resolve_last(store) for store in stores]
     for store in stores:
-        if (folder := _holding(ASSESSMENT_FILE, store)) is None:
+        if (folder := directory_with(ASSESSMENT_FILE, store)) is None:
             continue
         if len(stores) > 1:
             raise ConfigError(f"{store} is an assessment, which cannot be compared", hint="report it alone")
@@ -119,13 +109,13 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
             as_json=as_json,
             as_text=html_file is None,
         )
-    if junit_file is not None and (other := next((s for s in stores if not _holding("run.json", s)), None)):
+    if junit_file is not None and (other := next((s for s in stores if not directory_with("run.json", s)), None)):
         raise ConfigError(
             f"{other[:200]} is neither a finished run nor an assessment",
             key="--junit",
             hint="outlast ls runs lists them",
         )
-    if len(stores) == 1 and (folder := _holding(CAMPAIGN_FILE, stores[0])) is not None:
+    if len(stores) == 1 and (folder := directory_with(CAMPAIGN_FILE, stores[0])) is not None:
         return _report_campaign(folder, html_file, as_json)
     if len(stores) == 1 and (matrix := find_matrix(stores[0])) is not None:
         loaded = _load_matrix(matrix)
@@ -136,8 +126,8 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
         elif html_file is None:
             print_matrix(OUT, loaded)
         return EXIT_CODES[loaded.verdict]
-    if len(stores) == 1 and _holding("run.json", stores[0]) is None:
-        begun = _holding(LIVE_FILE, stores[0])
+    if len(stores) == 1 and directory_with("run.json", stores[0]) is None:
+        begun = directory_with(LIVE_FILE, stores[0])
         if begun is not None and (live := read_live(begun)) is not None:
             return report_unfinished(begun, live, as_json)
     folders = [find_store(store) for store in stores]

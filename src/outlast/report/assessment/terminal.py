@@ -1,4 +1,4 @@
-"""An assessment for a terminal. Prose is wrapped; commands and diffs never are, so that they can be copied."""
+"""An assessment for a terminal. Prose is wrapped on a terminal; commands and diffs never are, so that they can be copied."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def _wrap(text: str, width: int) -> list[str]:
 
 def print_assessment(console: Console, assessment: Assessment, *, verbose: bool = False) -> None:
     """Print an assessment. ``verbose`` adds timelines, each fix's own diff, and the commands that rerun it."""
-    out = _Lines(min(console.width, WIDTH_MAX))
+    out = _Lines(min(console.width, WIDTH_MAX) if console.is_terminal else console.width)
     verdict = (f"{assessment.verdict.upper()}  ", _VERDICT_STYLES[assessment.verdict])
     indent = (" " * len(verdict[0]), "")
     out.prose(answer(assessment), "bold", verdict)

@@ -1,0 +1,24 @@
+"""``outlast.check``: checks a history as ``checkers.offline.check`` does, and finds stored runs by name."""
+
+from __future__ import annotations
+
+import functools
+import os
+from typing import Any
+
+from outlast.checkers import offline
+from outlast.run.lookup import LAST, RUN_FILE, directory_with, find_run
+
+
+@functools.wraps(offline.check)
+def check(path_or_text: str | os.PathLike[str], *args: Any, **kwargs: Any) -> offline.Checked:
+    """Check a history. A string that is not an existing path may be ``last`` or the name of a stored run."""
+    if isinstance(path_or_text, str) and _names_a_run(path_or_text):
+        path_or_text = find_run(path_or_text)
+    return offline.check(path_or_text, *args, **kwargs)
+
+
+def _names_a_run(text: str) -> bool:
+    if not (text == LAST or text[:8].isdecimal()) or "\n" in text or os.path.lexists(text):
+        return False  # without touching the state directory, which a plain check does not need
+    return text == LAST or directory_with(RUN_FILE, text) is not None
