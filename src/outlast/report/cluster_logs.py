@@ -6,6 +6,7 @@ import re
 from typing import Final
 
 from outlast.history.cluster_logs import ClusterLogs, RunLogEntry
+from outlast.history.wording import plural
 
 SHOWN_MAX: Final = 8
 """Of events, and of log lines."""
@@ -22,8 +23,8 @@ def log_lines(logs: ClusterLogs | None) -> list[str]:
     events = sorted(logs.events, key=lambda event: not event.source.startswith("Warning"))[:SHOWN_MAX]
     lines = [line for line in logs.lines if _ROLE_CHANGE.search(line.text)][:SHOWN_MAX]
     return [
-        f"  logs   {len(logs.lines)} lines of {len(logs.nodes)} nodes and {len(logs.events)} events; "
-        "see --json, the HTML report, or logs/ in the store",
+        f"  Collected {plural(len(logs.lines), 'log line')} from {plural(len(logs.nodes), 'node')} and "
+        f"{plural(len(logs.events), 'event')}. --json and --html list them all.",
         *map(_brief, sorted([*events, *lines], key=lambda entry: entry.at_s)),
     ]
 
@@ -31,4 +32,4 @@ def log_lines(logs: ClusterLogs | None) -> list[str]:
 def _brief(entry: RunLogEntry) -> str:
     text = entry.counted_text
     text = text if len(text) <= _CHARS_MAX else f"{text[: _CHARS_MAX - 1]}…"
-    return f"         {entry.at_s:6.1f} s {entry.node} {entry.source}: {text}"
+    return f"  {entry.at_s:6.1f} s {entry.node} {entry.source}: {text}"

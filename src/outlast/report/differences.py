@@ -7,6 +7,7 @@ from itertools import groupby
 from typing import Final
 
 from outlast.history.differences import SettingDifference
+from outlast.history.wording import plural
 
 SHOWN_MAX: Final = 3
 """For each program."""
@@ -19,14 +20,14 @@ def difference_lines(differences: Sequence[SettingDifference]) -> list[str]:
         return []
     stated = sum(found.stated for found in differences)
     lines = [
-        f"  config {len(differences)} settings differ from the programs' defaults, {stated} of them stated by you; "
-        "see --json or the HTML report"
+        f"  {plural(len(differences), 'setting differs', 'settings differ')} from the programs' defaults; "
+        f"you set {stated:,}. --json and --html list them all."
     ]
     unstated = (found for found in differences if found.affects_failover and not found.stated)
     for program, group in groupby(unstated, key=lambda found: found.program):
         settings = [_brief(found) for found in group]
         more = f" and {len(settings) - SHOWN_MAX} more" if len(settings) > SHOWN_MAX else ""
-        lines.append(f"           {program}: {', '.join(settings[:SHOWN_MAX])}{more}")
+        lines.append(f"  {program}: {', '.join(settings[:SHOWN_MAX])}{more}")
     return lines
 
 

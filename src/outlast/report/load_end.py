@@ -50,5 +50,5 @@ class LoadEnd(Documented):
                 f"ended at {self.at_s:.1f} s of at most {self.duration_s:g} s, once the cluster had recovered"
             )
         if self.missing:
-            return f"ended at {self.at_s:.1f} s, before recovery was shown: {self.missing}"
+            return f"ended at {self.at_s:.1f} s, before recovery was confirmed: {self.missing}"
         return ""

@@ -20,14 +20,16 @@ from outlast.report.nodes import node_names, stretches
 WIDTH: Final = 64
 SIGNS: Final = {"primary": "P", "standby": "s"}
 UNSEEN: Final = "."
-LEGEND: Final = "P primary  s standby  . silent  = broken  # kept  ! lost"
+LEGEND: Final = "P primary  s standby  . unreachable  = fault  # committed  ! lost"
+_LEADER_SIGNS: Final = {"primary": "L", "standby": "f"}
+_LEADER_LEGEND: Final = LEGEND.replace("P primary  s standby", "L leader  f follower")
 
 
-def picture(history: History, width: int = WIDTH) -> tuple[str, ...]:
+def picture(history: History, width: int = WIDTH, *, has_leader: bool = False) -> tuple[str, ...]:
     """Return the lines of the picture, each of width columns behind its name; () for a run without an answer.
 
     It spans the load, even if the clients hang. A column shows what held at its end, and a lost write rather
-    than a kept one. O(ops + observations).
+    than a kept one. With has_leader, the roles are leader and follower. O(ops + observations).
     """
     ops = history.ops
     done = ops.complete_ns != NEVER
@@ -47,14 +49,15 @@ def picture(history: History, width: int = WIDTH) -> tuple[str, ...]:
         first, last = columns(np.array([fault.started_ns, fault.end_ns or end_ns]))
         faults[first : last + 1] = "="
     end_s = seconds_in(history, end_ns)
-    lanes = {name: _roles(history, name, end_s, width) for name in node_names(history)}
+    signs, legend = (_LEADER_SIGNS, _LEADER_LEGEND) if has_leader else (SIGNS, LEGEND)
+    lanes = {name: _roles(history, name, end_s, width, signs) for name in node_names(history)}
     lanes |= {"faults": "".join(faults), "writes": "".join(writes), "": f"0 s{f'{end_s:.0f} s':>{width - 3}}"}
     wide = max(map(len, lanes))
-    return (*(f"{name:<{wide}}  {lane}".rstrip() for name, lane in lanes.items()), f"{'':<{wide}}  {LEGEND}")
+    return (*(f"{name:<{wide}}  {lane}".rstrip() for name, lane in lanes.items()), f"{'':<{wide}}  {legend}")
 
 
-def _roles(history: History, node: str, end_s: float, width: int) -> str:
+def _roles(history: History, node: str, end_s: float, width: int, signs: dict[str, str]) -> str:
     story = stretches(history, node, end_s)
     ends = ((column + 1) * end_s / width for column in range(width))
     roles = (next((part.role for part in story if part.start_s < at_s <= part.end_s), "") for at_s in ends)
-    return "".join(SIGNS.get(role, UNSEEN) for role in roles)
+    return "".join(signs.get(role, UNSEEN) for role in roles)

@@ -17,7 +17,7 @@ REASONS_MAX: Final = 12
 """Rarer reasons than the first so many are one line together."""
 
 CHARS_MAX: Final = 160
-_NO_ANSWER: Final = "no answer before the load ended"
+_NO_ANSWER: Final = "no response before the workload ended"
 _LIBPQ_GUESS: Final = " This probably means"
 _LOOPBACK: Final = 'connection to server at "127.0.0.1", port … failed'
 """Without its port it names no server, and often it is only our end of a tunnel."""

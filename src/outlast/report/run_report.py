@@ -1,6 +1,6 @@
 """A run as reports show it: one typed value, from which the terminal, pages, JUnit and JSON are made.
 
-``to_document`` is the one place where a run becomes the JSON that ``drill --json`` prints (docs/json.md).
+``to_document`` is the one place where a run becomes the JSON that ``drill --json`` prints (docs/reference/json.md).
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from outlast.checkers.base import Verdict
 from outlast.checkers.fast_forward import flattered_limit
 from outlast.checkers.too_busy import figures as lateness_figures
 from outlast.checkers.too_busy import unsent_share
+from outlast.config.traits import traits_of
 from outlast.history.access import writes
 from outlast.history.cluster_logs import ClusterLogs, stored_logs
 from outlast.history.differences import SettingDifference, stored_differences
@@ -23,12 +24,13 @@ from outlast.history.fast_forward import is_fast_forwarded
 from outlast.history.history import JSON, FaultRecord, History
 from outlast.history.op import Outcome
 from outlast.history.store import RunDocument
+from outlast.history.wording import rounded_seconds
 from outlast.report.fault_report import ending_note, span
 from outlast.report.findings import CheckResult
 from outlast.report.load_end import LoadEnd
 from outlast.report.operator_actions import OperatorReport
 from outlast.report.picture import picture
-from outlast.report.postgresql_version import PostgresqlVersion
+from outlast.report.postgresql_version import RAN, PostgresqlVersion
 from outlast.report.refusals import Refusal, refusals
 from outlast.report.transitions import transitions
 from outlast.report.two_primaries import TwoPrimaries, two_primaries
@@ -196,7 +198,7 @@ class RunReport:
             return ""
         unjudged = (flattered_limit(check.name) or check.name for check in self.checks if not check.judged)
         names = dict.fromkeys(("outage_s", "availability", *unjudged))
-        return f"fast-forward: detection was skipped; not judged: {', '.join(names)}"
+        return f"Fast-forward skipped failure detection, so these were not judged: {', '.join(names)}"
 
     def check(self, name: str) -> CheckResult | None:
         """Return a check's result, None when there was no such check."""
@@ -266,7 +268,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         transitions=transitions(history),
         differences=stored_differences(notes),
         logs=stored_logs(notes),
-        picture=picture(history),
+        picture=picture(history, has_leader=_has_leader(document)),
         postgresql=PostgresqlVersion.of(document.versions, document.cluster),
         load_s=round((history.end_ns - history.start_ns) / NS_PER_S, 3) if history.end_ns else None,
         load_end=LoadEnd.stored(notes),
@@ -277,14 +279,23 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
 
 
 def lateness_words(lateness: Mapping[str, JSON]) -> str:
-    """Return how late the tool and its machine were, in words; its figures are those of ``checkers.too_busy``."""
-    said = (
-        "share of the time that programs waited for a core; "
-        f"{lateness['stolen']} stolen, own loop {lateness['lag_s']} s late at most, "
-        f"faults {lateness['fault_late_s']} s, looks took {lateness['look_s']} s"
+    """Return the text that follows the figure for CPU pressure. Its figures are those of ``checkers.too_busy``."""
+    lag, late, probe = (
+        rounded_seconds(_number(lateness[key]) or 0) for key in ("lag_s", "fault_late_s", "look_s")
+    )
+    text = (
+        f"share of time that processes waited for a CPU. Steal time: {_number(lateness['stolen']) or 0:.1%}. "
+        f"Outlast's longest delays: event loop {lag}, fault injection {late}, health probe {probe}."
     )
     unsent = _number(lateness["unsent"])
-    return said if unsent is None else f"{said}; {unsent:.3f} of ops found no client free"
+    return (
+        f"{text} {unsent:.1%} of operations were not sent because all clients were busy." if unsent else text
+    )
+
+
+def _has_leader(document: RunDocument) -> bool:
+    """Return whether the system is a consensus group, with a leader and followers."""
+    return not (traits_of(document.system).has_servers or RAN in document.versions)
 
 
 def _fault(fault: FaultRecord, history: History) -> FaultReport:

@@ -51,7 +51,9 @@ def resolve_last(text: str) -> str:
         if latest and started != latest[0][0]:
             break
         if (marker := _marker(str(folder))) is not None:
-            latest.append((started, (folder / marker).stat().st_mtime_ns, folder))  # names count whole seconds
+            latest.append(
+                (started, (folder / marker).stat().st_mtime_ns, folder)
+            )  # names count whole seconds
     if not latest:
         raise ConfigError(
             f"cannot find the last run: no runs are stored in {runs_folder()}",

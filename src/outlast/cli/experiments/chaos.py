@@ -9,7 +9,8 @@ from typing import Final, TextIO
 
 import click
 
-from outlast.cli.console import OUT, Reporter
+from outlast.cli.console import Reporter
+from outlast.cli.experiments.verdict import show_run
 from outlast.cli.options import (
     Duration,
     RunOptions,
@@ -28,14 +29,13 @@ from outlast.cli.options import (
     set_option,
     webhook_option,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast.cli.output import EXIT_CODES, asynchronous, print_json, write_file
 from outlast.clock import timestamp
 from outlast.clusters import lookup
 from outlast.config import ClusterSpec, load_cluster
 from outlast.errors import ConfigError
 from outlast.experiments.campaigns.chaos import ALIASES, SCENARIOS, chaos_drill
 from outlast.report.junit import junit
-from outlast.report.terminal import print_run
 from outlast.routes.registry import with_route
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
@@ -134,8 +134,7 @@ async def chaos(scenario: str, options: ChaosOptions) -> int:
             }
         )
     else:
-        print_run(OUT, report)
-        say(f"  log    {log.name}")
+        show_run(report, ("Log", log.name))
     return EXIT_CODES[result.verdict]
 
 

@@ -12,6 +12,7 @@ import click
 from outlast.checkers.base import worst
 from outlast.cli.console import OUT, Reporter
 from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
+from outlast.cli.experiments.verdict import show_run
 from outlast.cli.lab import live_view
 from outlast.cli.options import (
     RunOptions,
@@ -47,7 +48,7 @@ from outlast.report.junit import junit
 from outlast.report.run_report import RunReport
 from outlast.report.suite_report import CodeCheckReport
 from outlast.report.tap import tap
-from outlast.report.terminal import print_brief, print_run
+from outlast.report.terminal import print_brief
 from outlast.run.by_hand import BY_HAND, by_hand_drill
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
@@ -138,7 +139,9 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
             result = await _run(ready, spec, options.request(replay, progress, overrides), progress)
         reports.append(result.report())
         if options.is_for_people:
-            print_run(OUT, reports[-1])
+            if len(reports) > 1:
+                say("")
+            show_run(reports[-1])
     return _conclude(reports, options)
 
 

@@ -9,8 +9,9 @@ from typing import Final
 
 import click
 
-from outlast.cli.console import OUT, Reporter
+from outlast.cli.console import Reporter
 from outlast.cli.experiments.by_dsn import attaching, dsn_option
+from outlast.cli.experiments.verdict import show_run
 from outlast.cli.options import (
     Duration,
     RunOptions,
@@ -21,12 +22,11 @@ from outlast.cli.options import (
     route_option,
     seed_option,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say
+from outlast.cli.output import EXIT_CODES, asynchronous, print_json
 from outlast.clusters import lookup
 from outlast.config import DrillSpec, WorkloadSpec
 from outlast.config.document import did_you_mean
 from outlast.errors import ConfigError
-from outlast.report.terminal import print_run
 from outlast.run.conclude import RunResult
 from outlast.run.drill import run_drill
 from outlast.run.external_load import DEFAULT_PROTOCOL, PROTOCOLS, ExternalEndpoint, load_external
@@ -135,10 +135,8 @@ async def load(workload: str, argv: Sequence[str], options: LoadOptions) -> int:
     if options.as_json:
         print_json(report.to_document())
     else:
-        print_run(OUT, report)
-        say(
-            f"  {report.acked / options.duration:.0f} acknowledged operations a second, over {options.duration:g} s"
-        )
+        rate = f"{report.acked / options.duration:,.0f} successful operations per second"
+        show_run(report, ("Throughput", f"{rate} over {options.duration:g} s"))
     return EXIT_CODES[result.verdict]
 
 

@@ -11,8 +11,9 @@ from typing import Final
 import click
 
 from outlast.checkers.base import Verdict
-from outlast.cli.console import ERR, OUT
+from outlast.cli.console import ERR
 from outlast.cli.experiments.by_dsn import allow_option, attaching, dsn_option
+from outlast.cli.experiments.verdict import show_run
 from outlast.cli.options import (
     Duration,
     RunOptions,
@@ -30,7 +31,7 @@ from outlast.cli.options import (
     seed_option,
     set_option,
 )
-from outlast.cli.output import EXIT_CODES, asynchronous, print_json, say, write_file
+from outlast.cli.output import EXIT_CODES, asynchronous, print_json, write_file
 from outlast.clusters import lifecycle, lookup
 from outlast.config import ClusterSpec, load_cluster, split_overrides
 from outlast.errors import ClusterError, HistoryError, UnavailableError
@@ -41,7 +42,6 @@ from outlast.plugins.postgres.soak.plan import NAME, SoakTimes, check_settings
 from outlast.report.junit import junit
 from outlast.report.literal import literal_text
 from outlast.report.run_report import RunReport
-from outlast.report.terminal import print_run
 from outlast.systems.base import Cluster, HasPrimary, HasServers, Switchable
 
 PLAIN_EVERY: Final = 10
@@ -145,9 +145,7 @@ async def soak(options: SoakOptions) -> int:
     if options.as_json:
         print_json(_document(report))
     else:
-        print_run(OUT, report)
-        for kind, path in diary.files.items():
-            say(f"  {kind:<10} {path}")
+        show_run(report, *((kind.capitalize(), str(path)) for kind, path in diary.files.items()))
     return EXIT_CODES[result.verdict]
 
 

@@ -109,7 +109,9 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
             as_json=as_json,
             as_text=html_file is None,
         )
-    if junit_file is not None and (other := next((s for s in stores if not directory_with("run.json", s)), None)):
+    if junit_file is not None and (
+        other := next((s for s in stores if not directory_with("run.json", s)), None)
+    ):
         raise ConfigError(
             f"{other[:200]} is neither a finished run nor an assessment",
             key="--junit",

@@ -1,17 +1,13 @@
-"""An assessment for a terminal. Prose is wrapped on a terminal; commands and diffs never are, so that they can be copied."""
+"""An assessment for a terminal."""
 
 from __future__ import annotations
 
-import re
 import shlex
-import textwrap
 from collections.abc import Sequence
 from itertools import accumulate
 from typing import Final
 
 from rich.console import Console
-from rich.segment import Segment, Segments
-from rich.style import Style
 
 from outlast.history.assessment import Assessment, ConfigChange, TriedRemedy
 from outlast.report.assessment.changes import diff_lines, same_edits, steps_of
@@ -25,69 +21,20 @@ from outlast.report.assessment.recovery import (
 )
 from outlast.report.assessment.summary import answer, early_end, simulation_note, untested_by_reason
 from outlast.report.assessment.wording import assignments, listed, sentence
-from outlast.report.literal import literal
+from outlast.report.lines import Lines, Span, wrap
 
-WIDTH_MAX: Final = 100
-_TEXT_WIDTH_MIN: Final = 24
 _LABEL_WIDTH: Final = 11
 _LIST_CHARS_MAX: Final = 130
 _REASON_CHARS_MAX: Final = 45
-_NO_BREAK: Final = "\N{NO-BREAK SPACE}"
 _BULLET: Final = ("   - ", "dim")
-_VERDICT_STYLES: Final = {"pass": "bold green", "fail": "bold red", "unknown": "bold yellow"}
 _DIFF_STYLES: Final = {"file": "bold", "hunk": "cyan", "added": "green", "removed": "red", "context": ""}
-
-Span = tuple[str, str]
-"""A piece of text and its style."""
-
-
-class _Lines:
-    """Collects styled lines. They become segments, because Rich's Text would expand the tabs of a diff."""
-
-    def __init__(self, width: int) -> None:
-        self.width = width
-        self.segments: list[Segment] = []
-
-    def line(self, *spans: Span) -> None:
-        self.segments += [Segment(literal(text), Style.parse(style or "none")) for text, style in spans]
-        self.segments.append(Segment.line())
-
-    def prose(self, text: str, style: str = "", lead: Span = ("", "")) -> None:
-        """Add wrapped text after a lead, under which the following lines are indented. Empty text adds nothing."""
-        for row in _wrap(text, self.width - len(lead[0])):
-            self.line(lead, (row, style))
-            lead = (" " * len(lead[0]), "")
-
-    def field(self, label: str, text: str, style: str = "") -> None:
-        self.prose(text, style, _label(label))
-
-    def command(self, label: str, text: str) -> None:
-        if text:
-            self.line(_label(label), (text, ""))
-
-    def heading(self, text: str) -> None:
-        self.line()
-        self.prose(text, "bold")
-
-
-def _label(text: str) -> Span:
-    return f"   {text:<{_LABEL_WIDTH}}", "dim"
-
-
-def _wrap(text: str, width: int) -> list[str]:
-    text = re.sub(r"(?<=\d) (?=s\b)", _NO_BREAK, literal(" ".join(text.split())))  # "5.7 s" stays on one line
-    rows = textwrap.wrap(text, max(width, _TEXT_WIDTH_MIN), break_long_words=False, break_on_hyphens=False)
-    return [row.replace(_NO_BREAK, " ") for row in rows]
 
 
 def print_assessment(console: Console, assessment: Assessment, *, verbose: bool = False) -> None:
     """Print an assessment. ``verbose`` adds timelines, each fix's own diff, and the commands that rerun it."""
-    out = _Lines(min(console.width, WIDTH_MAX) if console.is_terminal else console.width)
-    verdict = (f"{assessment.verdict.upper()}  ", _VERDICT_STYLES[assessment.verdict])
-    indent = (" " * len(verdict[0]), "")
-    out.prose(answer(assessment), "bold", verdict)
-    out.prose(early_end(assessment), "bold yellow", indent)
-    out.prose(assessment.cluster, "dim", indent)
+    out = Lines(console, 3, _LABEL_WIDTH)
+    below = (early_end(assessment), "bold yellow"), (assessment.cluster, "dim")
+    out.verdict(assessment.verdict, answer(assessment), *below)
     _recovery_table(out, assessment, verbose)
     entries = finding_entries(assessment)
     for entry in entries:
@@ -102,10 +49,10 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
     if assessment.store:
         label, command = ("Stored: ", "") if verbose else ("Details: ", "outlast report -v ")
         out.line((label, "dim"), (command + shlex.quote(assessment.store), ""))
-    console.print(Segments(out.segments), soft_wrap=True, end="")
+    out.print()
 
 
-def _recovery_table(out: _Lines, assessment: Assessment, verbose: bool) -> None:
+def _recovery_table(out: Lines, assessment: Assessment, verbose: bool) -> None:
     objectives = assessment.objectives
     rows = recovery_rows(assessment, windows=verbose or objectives.rpo_s is not None)
     if not rows:
@@ -118,7 +65,7 @@ def _recovery_table(out: _Lines, assessment: Assessment, verbose: bool) -> None:
         title = row.title + (" (two writers)" if row.two_writers else "")
         table.append([(title, ""), _cell(row.rpo), _cell(row.rto, row.footnote)])
     rpo_width, rto_width = (max(len(cells[column][0]) for cells in table) for column in (1, 2))
-    titles = [_wrap(cells[0][0], out.width - rpo_width - rto_width - 6) or [""] for cells in table]
+    titles = [wrap(cells[0][0], out.width - rpo_width - rto_width - 6) or [""] for cells in table]
     title_width = max(len(line) for title in titles for line in title) + 2
     out.line()
     for (first, *rest), ((_, style), rpo, rto) in zip(titles, table, strict=True):
@@ -136,7 +83,7 @@ def _cell(measured: RecoveryCell, footnote: str = "") -> Span:
     return text, "green" if measured.met else ""
 
 
-def _finding(out: _Lines, entry: FindingEntry, verbose: bool) -> None:
+def _finding(out: Lines, entry: FindingEntry, verbose: bool) -> None:
     finding = entry.finding
     style = "bold red" if entry.fails else "bold yellow"
     out.line()
@@ -160,15 +107,15 @@ def _finding(out: _Lines, entry: FindingEntry, verbose: bool) -> None:
         out.command("Stored run", finding.store)
 
 
-def _timeline(out: _Lines, entry: FindingEntry) -> None:
+def _timeline(out: Lines, entry: FindingEntry) -> None:
     label = "Timeline" if entry.finding.status == "confirmed" else "Simulated"
     for event in sorted(entry.finding.timeline, key=lambda event: event.at_s):
         text = event.text if event.node in event.text else f"{event.node}: {event.text}"
-        out.prose(text, lead=(f"{_label(label)[0]}{event.at_s:5.1f} s  ", "dim"))
+        out.prose(text, lead=(f"{out.label(label)[0]}{event.at_s:5.1f} s  ", "dim"))
         label = ""
 
 
-def _fix(out: _Lines, entry: FindingEntry, remedy: TriedRemedy, verbose: bool) -> None:
+def _fix(out: Lines, entry: FindingEntry, remedy: TriedRemedy, verbose: bool) -> None:
     _settings(out, "Fix", remedy)
     if entry.same_fix_as is None and not entry.is_recommendation:
         out.field("Cost", sentence(remedy.cost))
@@ -178,13 +125,13 @@ def _fix(out: _Lines, entry: FindingEntry, remedy: TriedRemedy, verbose: bool) -
         out.command("Rerun", remedy.replay)
 
 
-def _settings(out: _Lines, label: str, remedy: TriedRemedy, unverified: str = "NOT verified") -> None:
+def _settings(out: Lines, label: str, remedy: TriedRemedy, unverified: str = "NOT verified") -> None:
     proof = "verified" if remedy.verified else unverified
     text = f"{', '.join(assignments(remedy.settings))} ({proof}). {rerun_result(remedy)}"
     out.field(label, text, "green" if remedy.verified else "yellow")
 
 
-def _recommendation(out: _Lines, remedy: TriedRemedy, entries: Sequence[FindingEntry], verbose: bool) -> None:
+def _recommendation(out: Lines, remedy: TriedRemedy, entries: Sequence[FindingEntry], verbose: bool) -> None:
     out.heading("Recommended change")
     _settings(out, "Settings", remedy, "NOT verified as a whole")
     out.field("Cost", _combined_cost(remedy, entries))
@@ -206,7 +153,7 @@ def _combined_cost(remedy: TriedRemedy, entries: Sequence[FindingEntry]) -> str:
     return f"See finding{'s' if len(numbers) > 1 else ''} {listed(numbers)}."
 
 
-def _changes(out: _Lines, changes: Sequence[ConfigChange], verbose: bool) -> None:
+def _changes(out: Lines, changes: Sequence[ConfigChange], verbose: bool) -> None:
     groups = same_edits(changes)
     for group in groups:
         for change in group if verbose else group[:1]:
@@ -230,7 +177,7 @@ def _several(items: Sequence[str], verbose: bool) -> str:
     return "; ".join([*items[:shown], *more])
 
 
-def _limits(out: _Lines, assessment: Assessment, verbose: bool) -> None:
+def _limits(out: Lines, assessment: Assessment, verbose: bool) -> None:
     if assessment.warnings:
         out.heading("Warnings")
     for warning in assessment.warnings:

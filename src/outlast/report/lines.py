@@ -1,0 +1,95 @@
+"""Styled lines for a terminal. Prose is wrapped only on a terminal; commands and diffs never are."""
+
+from __future__ import annotations
+
+import re
+import sys
+import textwrap
+from typing import Final
+
+from rich.console import Console
+from rich.segment import Segment, Segments
+from rich.style import Style
+
+from outlast.report.literal import literal
+
+WIDTH_MAX: Final = 100
+VERDICT_STYLES: Final = {
+    "pass": "bold green",
+    "fail": "bold red",
+    "unknown": "bold yellow",
+    "invalid": "bold magenta",
+}
+_TEXT_WIDTH_MIN: Final = 24
+_NO_BREAK: Final = "\N{NO-BREAK SPACE}"
+
+Span = tuple[str, str]
+"""A piece of text and its style."""
+
+
+class Lines:
+    """Collects styled lines and prints their text literally, without markup.
+
+    They become segments, because Rich's Text would expand the tabs of a diff.
+
+    Args:
+        console: Where they are printed.
+        indent: The columns before a label.
+        label_width: The columns from the start of a label to its text.
+    """
+
+    def __init__(self, console: Console, indent: int = 2, label_width: int = 17) -> None:
+        self._console, self._indent, self._label_width = console, indent, label_width
+        self._segments: list[Segment] = []
+        self.width = min(console.width, WIDTH_MAX) if console.is_terminal else sys.maxsize
+
+    def line(self, *spans: Span) -> None:
+        """Add one line as it is."""
+        self._segments += [Segment(literal(text), Style.parse(style or "none")) for text, style in spans]
+        self._segments.append(Segment.line())
+
+    def prose(self, text: str, style: str = "", lead: Span = ("", "")) -> None:
+        """Add wrapped text after a lead, under which the following lines are indented. Empty text adds nothing."""
+        for row in wrap(text, self.width - len(lead[0])):
+            self.line(lead, (row, style))
+            lead = (" " * len(lead[0]), "")
+
+    def verdict(self, verdict: str, headline: str, *below: Span) -> None:
+        """Add a verdict in capitals with its sentence, and further lines indented under that sentence."""
+        lead = f"{verdict.upper()}  "
+        self.prose(headline, "bold", (lead, VERDICT_STYLES.get(verdict, "dim")))
+        for text, style in below:
+            self.prose(text, style, (" " * len(lead), ""))
+
+    def label(self, text: str) -> Span:
+        """Return a label, filled up to the column of its text."""
+        return f"{' ' * self._indent}{text:<{self._label_width - 1}} ", "dim"
+
+    def field(self, label: str, text: str, style: str = "") -> None:
+        """Add prose after a label. Empty text adds nothing."""
+        self.prose(text, style, self.label(label))
+
+    def command(self, label: str, text: str) -> None:
+        """Add a command, a path or a quotation after a label, unwrapped. Empty text adds nothing."""
+        for row in filter(None, map(str.rstrip, text.split("\n"))):
+            self.line(self.label(label), (row, ""))
+            label = ""
+
+    def heading(self, text: str) -> None:
+        """Add an empty line and a heading."""
+        self.line()
+        self.prose(text, "bold")
+
+    def print(self) -> None:
+        """Print the lines collected so far, and forget them."""
+        self._console.print(Segments(self._segments), soft_wrap=True, end="")
+        self._segments = []
+
+
+def wrap(text: str, width: int) -> list[str]:
+    """Return text as lines of at most width columns, broken only at spaces."""
+    text = re.sub(
+        r"(?<=\d) (?=m?s\b)", _NO_BREAK, literal(" ".join(text.split()))
+    )  # "5.7 s" stays on one line
+    rows = textwrap.wrap(text, max(width, _TEXT_WIDTH_MIN), break_long_words=False, break_on_hyphens=False)
+    return [row.replace(_NO_BREAK, " ") for row in rows]
