@@ -90,6 +90,8 @@ async def test_a_logical_upgrade_refuses_what_it_would_lose_survives_a_cut_and_c
 def test_debians_patroni_is_replaced_node_by_node() -> None:
     old = Path("/usr/bin/patroni")
     require(None if old.exists() else "Debian's patroni is not installed")
-    done = outlast("drill", "minor-upgrade", "--bin", f"patroni={old}", "--set", "version=15", timeout_s=400)
+    done = outlast(
+        "drill", "minor-upgrade", "-v", "--bin", f"patroni={old}", "--set", "version=15", timeout_s=400
+    )
     assert done.code == 0, done.out + done.err
     assert "Patroni 3." in done.out and "Patroni 4." in done.out

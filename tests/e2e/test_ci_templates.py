@@ -52,7 +52,7 @@ def test_the_action_runs_step_by_step(tmp_path: Path) -> None:
             environment["PATH"] = f"{paths.read_text().strip()}:{os.environ['PATH']}"
             environment |= dict(line.split("=", 1) for line in variables.read_text().splitlines())
     assert_kept(tmp_path / "reports")
-    assert "PASS  postgres-kill" in summary.read_text()
+    assert re.search(r"^PASS  .*\n +postgres-kill on ", summary.read_text(), re.M)
 
 
 def test_the_component_runs_step_by_step(tmp_path: Path) -> None:

@@ -54,6 +54,4 @@ def test_a_one_liner_gives_a_verdict(program: str, package: str, tmp_path: Path,
     for variable in ("UV_CACHE_DIR", "PIPX_HOME"):
         monkeypatch.setenv(variable, str(tmp_path / variable))
     subprocess.run([sys.executable, "-m", "venv", tmp_path / "tools"], check=True)
-    assert "PASS  postgres-kill" in shell(
-        f"pip install -q {package}\n{line}", tmp_path, tmp_path / "tools/bin"
-    )
+    assert shell(f"pip install -q {package}\n{line}", tmp_path, tmp_path / "tools/bin").startswith("PASS  ")

@@ -91,7 +91,7 @@ def test_a_drill_prints_its_verdict_and_can_be_reported_and_judged_again(user: s
         key: document[key] for key in ("acked", "outage_s", "faults")
     }
     told = outlast("report", store, user=user)
-    assert told.out.startswith("PASS  quick on patroni")
+    assert told.out.startswith("PASS  ") and "quick on patroni" in told.out
     assert outlast("ls", "labs", "--json", user=user).json == {"labs": []}
 
 

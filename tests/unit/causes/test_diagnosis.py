@@ -160,7 +160,8 @@ def test_every_report_of_a_stored_run_has_the_cause_then_the_lines_then_the_reme
         (tmp_path / "run.html").read_text().partition('<section id="checks">')[2].partition("</section>")[0]
     )
     failure = ElementTree.fromstring(junit([report])).findtext(".//failure")
-    for text in (terminal.getvalue(), page, str(failure), json.dumps(report.to_document()["checks"])):
+    checks = terminal.getvalue().partition("\nChecks\n")[2]
+    for text in (checks, page, str(failure), json.dumps(report.to_document()["checks"])):
         places = [text.index(part) for part in ("was full", "PANIC", RESTART, "primary_start_timeout")]
         assert places == sorted(places)
     assert "<b>0001" not in page

@@ -41,7 +41,8 @@ ACCEPTED = replace(LOSS, accepted=True)
 
 def text(assessment: Assessment, *, verbose: bool = False) -> str:
     out = io.StringIO()
-    print_assessment(Console(file=out, width=80, force_terminal=False), assessment, verbose=verbose)
+    terminal = Console(file=out, width=80, height=25, force_terminal=True, color_system=None)
+    print_assessment(terminal, assessment, verbose=verbose)
     return out.getvalue()
 
 

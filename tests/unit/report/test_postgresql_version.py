@@ -15,7 +15,7 @@ from outlast.report.html.page import run_page
 from outlast.report.junit import junit
 from outlast.report.postgresql_version import RAN, UPGRADED_FROM, PostgresqlVersion, version_lines
 from outlast.report.run_report import run_report
-from outlast.report.terminal import print_brief, print_run
+from outlast.report.terminal import print_brief, print_run, print_verdict
 
 WARNING = "Different major version: this ran on PostgreSQL 15.8, but your cluster has 17."
 
@@ -48,12 +48,12 @@ def test_every_form_of_a_verdict_has_the_version_and_the_warning() -> None:
         versions={RAN: "15.8 (Debian 15.8-0+deb12u1)"},
     )
     run = run_report(history, document, Path("store"))
-    for show in (print_run, print_brief):
+    for show in (print_verdict, print_run, print_brief):
         out = io.StringIO()
         show(Console(file=out, width=200), run)
-        first, second = out.getvalue().splitlines()[:2]
-        assert "PostgreSQL 15.8" in first
-        assert second.strip() == WARNING
+        top, warning, _ = "\n".join(out.getvalue().splitlines()[:3]).partition(WARNING)
+        assert "PostgreSQL 15.8" in top
+        assert warning
     assert (run.to_document()["postgresql_version"], run.to_document()["version_warning"]) == (
         "15.8",
         WARNING,

@@ -59,8 +59,11 @@ def test_the_terminal_the_page_and_the_json_say_so() -> None:
     run = run_report(MANAGER_KILLED, DOCUMENT, Path("store"))
     out = io.StringIO()
     print_run(Console(file=out, width=200), run)
-    assert f"refused 3 fail, 1.0 s to 9.0 s: {READ_ONLY}" in out.getvalue()
-    assert "refused 2 unknown, 3.0 s to 4.0 s: connection lost: server closed port …" in out.getvalue()
+    assert f"3 operations failed (1.0–9.0 s): {READ_ONLY}" in out.getvalue()
+    assert (
+        "2 operations had an unknown outcome (3.0–4.0 s): connection lost: server closed port …"
+        in out.getvalue()
+    )
     assert READ_ONLY in run_page(MANAGER_KILLED, DOCUMENT, Path("store"))
     assert len(run.to_document()["refused"]) == 2  # type: ignore[arg-type]
 
@@ -69,7 +72,7 @@ def test_an_op_that_was_never_answered_has_that_for_a_reason() -> None:
     asked = history((0.1, Outcome.OK, ""), (1.0, Outcome.INFO, ""))
     open_ops = replace(asked.ops, complete_ns=np.array([asked.ops.complete_ns[0], NEVER]))
     (found,) = refusals(replace(asked, ops=open_ops))
-    assert found.reason == "no answer before the load ended"
+    assert found.reason == "no response before the workload ended"
 
 
 def test_a_loopback_address_is_left_out() -> None:

@@ -74,5 +74,5 @@ def test_the_end_of_the_load_is_stored_with_its_reason() -> None:
     early, late = LoadEnd("recovered", 28.14, 45.0), LoadEnd("duration", 45.0, 45.0, "a had not rejoined")
     assert [LoadEnd.stored({LOAD_END: end.to_document()}) for end in (early, late)] == [early, late]
     assert early.summary == "ended at 28.1 s of at most 45 s, once the cluster had recovered"
-    assert late.summary.endswith("before recovery was shown: a had not rejoined")
+    assert late.summary.endswith("before recovery was confirmed: a had not rejoined")
     assert LoadEnd.stored({}) is None

@@ -1,0 +1,54 @@
+"""Output that goes to a pipe is neither padded nor wrapped."""
+
+from __future__ import annotations
+
+import io
+from pathlib import Path
+
+import pytest
+from assessments import failing_assessment
+from pages import partition_history
+from program import outlast, outlast_in_process
+
+from outlast.cli.console import DataConsole, table
+from outlast.cli.tools.listing import KINDS
+from outlast.history.assessment_store import save_assessment
+from outlast.history.store import RunDocument, save_run
+
+
+def padded(text: str) -> list[str]:
+    assert text
+    return [line for line in text.splitlines() if line != line.rstrip()]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_no_listing_has_padded_lines(kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("OUTLAST_STATE", str(tmp_path))
+    done = outlast_in_process("ls", kind)
+    assert done.code == 0, done.err
+    assert not padded(done.out or done.err or "nothing is listed")
+
+
+def test_no_report_has_padded_lines(tmp_path: Path) -> None:
+    save_run(tmp_path / "run", partition_history(), RunDocument("d", "patroni", "fast", 1, "", "", "pass"))
+    save_assessment(tmp_path, failing_assessment())
+    for store in (tmp_path / "run", tmp_path):
+        assert not padded(outlast_in_process("report", "-v", str(store)).out)
+
+
+def test_a_pipe_gets_one_line_for_each_row_whatever_the_terminals_width(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setenv("COLUMNS", "40")
+    rows = outlast("ls", "checks").out.splitlines()
+    assert max(map(len, rows)) > 80
+    assert not [row for row in rows if row.startswith(" ")]
+
+
+def test_a_table_that_a_terminal_wraps_is_not_padded_either() -> None:
+    shown, out = table("name", "about"), io.StringIO()
+    shown.add_row("a", "many words " * 10)
+    shown.add_row("b", "")
+    DataConsole(file=out, width=40).print(shown)
+    assert len(out.getvalue().splitlines()) > 3
+    assert not padded(out.getvalue())
