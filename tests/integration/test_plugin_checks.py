@@ -80,7 +80,7 @@ def test_its_limit_is_listed_last_and_is_in_the_schema(outlast):
     assert (last["name"], last["kind"], last["checkers"]) == ("busy_for", "seconds", ["busy"])
     schema = json.loads(outlast("export", "schema", "drill").stdout)
     assert schema["properties"]["checks"]["properties"]["busy_for"] == {
-        "description": "time with operations (at most N seconds)"
+        "description": "time with operations (at least N seconds)"
     }
 
 
