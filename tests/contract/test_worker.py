@@ -339,8 +339,8 @@ def test_a_config_that_cannot_work_is_one_clear_error(tmp_path: Path) -> None:
         "clients": 1,
     }
     for wrong, said in (
-        ({"workload": "nope"}, "workload: no such workload: nope"),
-        ({"colour": 1}, "c.json: colour: is no key of a worker config"),
+        ({"workload": "nope"}, "workload: unknown workload nope"),
+        ({"colour": 1}, "c.json: colour: unknown key in the worker configuration"),
         ({"dsn": "host=a password=secret"}, "hint: put it into a 0600 file"),
         ({"dsn": "what?"}, "dsn: is not a connection string"),
     ):

@@ -201,4 +201,4 @@ def psql(port: int, database: str, passfile: str) -> Any:
 def test_a_route_that_a_lab_lacks_is_refused_before_anything_is_touched() -> None:
     done = outlast("drill", "switchover", "--lab", LAB, "--route", "pgpool")
     assert done.code == 64
-    assert "no route pgpool" in done.err
+    assert "no pgpool route" in done.err

@@ -37,5 +37,5 @@ async def test_a_paused_process_is_seen_to_be_stopped_and_goes_on(run: Any) -> N
     outcome = await run(text)
     assert outcome.verdict is Verdict.PASS, outcome.document.findings
     (record,) = outcome.history.faults
-    assert "stopped" in record.evidence
+    assert "suspended" in record.evidence
     assert fault("process_pause").name == record.fault

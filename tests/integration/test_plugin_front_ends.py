@@ -112,7 +112,7 @@ def test_its_names_are_completed(outlast, words, names):
         ("up acme --set backup=on", "requires PostgreSQL"),
         ("tune acme --rto 30s", "acme has no manager to tune"),
         ("chaos acme-chaos --system acme", "acme has no workload of its own"),
-        ("drill acme-drill --route acme-route", "takes the route log-primary, not acme-route"),
+        ("drill acme-drill --route acme-route", "uses the route log-primary, not acme-route"),
     ],
 )
 def test_a_command_that_cannot_work_on_its_system_refuses(outlast, words, reason):

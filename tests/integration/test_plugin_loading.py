@@ -162,11 +162,15 @@ DURATION = sdk.ClusterSection("duration", int, "", annotation=int)
         (
             "workloads={'mine': '.parts:NoGenerator'}",
             "ls workloads",
-            "workload mine lacks checkers, generator",
+            "workload mine is missing checkers, generator",
         ),
         ("faults={'mine': '.parts:RaisingFault'}", "ls faults", "fault mine is skipped: KeyError"),
         ("routes={'mine': '.parts:NoViews'}", "validate switchover", "route mine lacks views"),
-        ("routes={'mine': '.parts:NoService'}", "validate switchover", "route mine needs the service absent"),
+        (
+            "routes={'mine': '.parts:NoService'}",
+            "validate switchover",
+            "route mine requires the service absent",
+        ),
         ("routes={'mine': '.parts:LibpqRoute'}", "validate switchover", "route mine calls itself libpq"),
         ("routes={'mine': '.parts:Raises'}", "validate switchover", "route mine is skipped: KeyError"),
         ("routes={'pgpool': '.parts:Raises'}", "validate pgpool", "route pgpool is skipped: Outlast has"),

@@ -42,7 +42,7 @@ def test_asynchronous_replication_loses_what_a_cut_off_primary_acknowledged() ->
     lost = next(check for check in run["checks"] if check["name"] == "lost_writes")
     assert lost["verdict"] == "fail"
     assert lost["evidence"][0]["details"]["node"] == "pg-node-1"
-    assert "datagrams vanished" in run["faults"][0]["evidence"]
+    assert "probe packets were dropped" in run["faults"][0]["evidence"]
 
 
 def test_a_primary_without_manager_or_watchdog_makes_two_writers() -> None:

@@ -63,17 +63,19 @@ def check_injection(
         UnsuitableError: The target or a parameter does not fit; its key is ``on`` or ``params``.
     """
     if (reason := kind.unavailable_reason(cluster)) is not None:
-        raise UnavailableError(f"the fault {kind.name} cannot be injected here: {reason}")
+        raise UnavailableError(f"cannot inject the fault {kind.name}: {reason}")
     found = [_candidates(target, cluster, primary) for target in split_targets(on)]
     selections = list(_selections(found))
     if not selections:
         raise UnsuitableError(
-            f"the cluster has too few hosts for {on}", key="on", hint="add nodes, or name fewer"
+            f"the cluster has too few hosts for the target {on}",
+            key="on",
+            hint="add nodes, or target fewer hosts",
         )
     if on != params.get("to"):  # a switchover may be written as aimed at its new primary
         _check_scope(kind, found, cluster)
     if primary is not None and params.get("to") == primary:
-        raise UnsuitableError(f"to: {primary} is the primary already", key="params", hint="name a standby")
+        raise UnsuitableError(f"to: {primary} is already the primary", key="params", hint="specify a standby")
     refusals = []
     for hosts in selections:
         try:
@@ -93,12 +95,15 @@ def _check_scope(kind: Fault, found: Sequence[Candidates], cluster: Cluster) -> 
             is_dcs_disk = wrong is Scope.DCS and kind.mechanism is Mechanism.DISK
             verb = "is" if len(candidates.kinds) == 1 else "can include"
             raise UnsuitableError(
-                f"{kind.name} applies to {scope.describe()}, and {candidates.target} {verb} {wrong.describe()}",
+                f"{kind.name} applies only to {scope.describe()}, but {candidates.target} {verb} {wrong.describe()}",
                 key="on",
-                hint=(is_dcs_disk and system(cluster.spec.system).dcs_disk_hint) or f"aim it at {example}",
+                hint=(is_dcs_disk and system(cluster.spec.system).dcs_disk_hint)
+                or f"use a target such as {example}",
             )
     if scope is Scope.PRIMARY and sum(candidates.count for candidates in found) > 1:
-        raise UnsuitableError(f"{kind.name} applies to the primary alone", key="on", hint="aim it at primary")
+        raise UnsuitableError(
+            f"{kind.name} applies only to the primary", key="on", hint="use the target primary"
+        )
 
 
 def _selections(found: Sequence[Candidates]) -> Iterator[tuple[str, ...]]:
@@ -125,7 +130,7 @@ def _candidates(target: str, cluster: Cluster, primary: str | None) -> Candidate
             raise UnsuitableError(
                 f"this {spec.system} cluster has no {target}",
                 key="on",
-                hint=f"it needs {needs or _needs(target)}",
+                hint=f"this target requires {needs or _needs(target)}",
             )
         return found
     if target.startswith((ZONE, LINK)):
@@ -139,10 +144,12 @@ def _candidates(target: str, cluster: Cluster, primary: str | None) -> Candidate
     if not hosts:
         if target.startswith((ZONE, LINK)) or any(member.name == target for member in spec.members()):
             raise UnsuitableError(
-                f"{target} does not run in this lab", key="on", hint="outlast doctor says why"
+                f"{target} is not running in this lab", key="on", hint="run `outlast doctor` to see why"
             )
         hint = did_you_mean(target, (*SYMBOLIC_TARGETS, *cluster.lab.hosts, *zone_targets(spec.zones)))
-        raise UnsuitableError(f"{target} is neither a node nor a symbolic target", key="on", hint=hint)
+        raise UnsuitableError(
+            f"unknown target {target}: not a node or a symbolic target", key="on", hint=hint
+        )
     return Candidates(target, hosts, len(hosts), tuple(_kind_of(host, spec, primary) for host in hosts))
 
 
@@ -160,16 +167,16 @@ def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
         case "primary":
             return Candidates(target, nodes, 1, (Scope.PRIMARY,)), "a node"
         case "one-standby":
-            return standby, "two nodes or more: --set nodes=3"
+            return standby, "at least two nodes: use --set nodes=3"
         case "sync-standby":
             may_have = system(spec.system).may_be_synchronous(spec)
             found = standby if may_have else replace(standby, hosts=())
-            return found, "a standby and synchronous replication: --set sync=on"
+            return found, "a standby and synchronous replication: use --set sync=on"
         case "minority" | "majority" | "all":
             count = {"minority": (len(nodes) - 1) // 2, "majority": len(nodes) // 2 + 1}.get(
                 target, len(nodes)
             )
-            return Candidates(target, nodes, count, roles), "three nodes or more: --set nodes=3"
+            return Candidates(target, nodes, count, roles), "at least three nodes: use --set nodes=3"
         case "dcs-leader" if not dcs and isinstance(cluster, HasConsensus) and not is_external(spec):
             return Candidates(target, nodes, 1, (Scope.PRIMARY,)), "a node"  # the nodes are the store
         case "dcs-leader" | "dcs-member" | "dcs-majority" | "dcs-all":
@@ -180,7 +187,9 @@ def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
             return Candidates(target, monitor, 1, (Scope.MONITOR,)), ""
         case "client":
             clients = tuple(name for name in cluster.lab.hosts if name.startswith(CLIENT_PREFIX))
-            return Candidates(target, clients, len(clients), (Scope.CLIENT,)), "a load that runs in the lab"
+            return Candidates(
+                target, clients, len(clients), (Scope.CLIENT,)
+            ), "a workload that runs inside the lab"
     hosts = system(spec.system).target_hosts(spec, target)
     return Candidates(target, hosts, 1, (Scope.SERVICE,)), ""
 
@@ -188,7 +197,7 @@ def _symbolic(target: str, cluster: Cluster) -> tuple[Candidates, str]:
 def _needs(target: str) -> str:
     """Return what a cluster needs in order to have a target, as the first system that offers it puts that."""
     offers = (kind.target_needs.get(target) for kind in SYSTEMS.values())
-    return next(filter(None, offers), "another system")
+    return next(filter(None, offers), "a different system")
 
 
 def _kind_of(host: str, spec: ClusterSpec, primary: str | None) -> Scope:

@@ -203,7 +203,7 @@ def with_defaults(fault: Fault, given: Mapping[str, JSON]) -> dict[str, JSON]:
         if name not in known:
             raise ConfigError(
                 f"the fault {fault.name} has no parameter {name}",
-                hint=f"it has: {', '.join(known) or 'none'}",
+                hint=f"valid parameters: {', '.join(known) or 'none'}",
             )
     params = known | {
         param.name: param.parse(given[param.name]) for param in fault.params if param.name in given
@@ -216,7 +216,7 @@ def number(params: Mapping[str, JSON], name: str, least: float = 0.0) -> float:
     """Return a parameter that is a number. Raises ConfigError for anything else, and below least."""
     value = params[name]
     if isinstance(value, bool) or not isinstance(value, int | float) or not least <= value < float("inf"):
-        raise ConfigError(f"{name} must be a number from {least:g} on, got {value!r}")
+        raise ConfigError(f"{name} must be a number of at least {least:g}, got {value!r}")
     return float(value)
 
 

@@ -23,8 +23,7 @@ from outlast.systems.base import Cluster
 from outlast.systems.probes import TellsTime
 
 NO_CLOCKS: Final = (
-    "the wall clock belongs to the whole machine: Linux has no namespace for it. "
-    "A cluster brought up with --set clocks=on has one for each node"
+    "the nodes share this machine's wall clock; start the lab with --set clocks=on to give each node its own"
 )
 FAR_S: Final = 1e9
 LEAST_S: Final = 0.2
@@ -39,7 +38,8 @@ def the_clock(cluster: Cluster, host: str) -> Clock:
     clock = cluster.lab.hosts[host].clock
     if clock is None:
         raise UnavailableError(
-            f"{host} keeps the machine's time; the nodes {', '.join(n.name for n in cluster.spec.nodes)} have clocks"
+            f"{host} uses this machine's clock; only these nodes have their own: "
+            f"{', '.join(n.name for n in cluster.spec.nodes)}"
         )
     return clock
 
@@ -62,7 +62,7 @@ class WallClock(Fault):
         if not cluster.spec.clocks:
             return NO_CLOCKS
         asked = isinstance(cluster, TellsTime)
-        return None if asked else f"{cluster.spec.system} has no server that tells the time"
+        return None if asked else f"{cluster.spec.system} has no server that reports its current time"
 
     @abstractmethod
     def checked(self, params: Mapping[str, JSON]) -> float:
@@ -83,7 +83,7 @@ class WallClock(Fault):
         """The clock must not be back where it was."""
         (target,) = injection.targets
         is_back = abs(the_clock(cluster, target).offset_s - was_s(injection, target)) < LEAST_S / 100
-        return End(Ending.LEAKED, f"the clock of {target} has been set back") if is_back else None
+        return End(Ending.LEAKED, f"the clock of {target} was reset") if is_back else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Set them to what they were."""
@@ -100,14 +100,16 @@ class ClockJump(WallClock):
     """It took effect when the server's own time is off by about as much as it was moved."""
 
     name = "clock_jump"
-    about = "a node's wall clock jumps"
-    params = (Param("by_s", 60.0, "s", "forward; back when below 0"),)
+    about = "step a node's wall clock forward or backward"
+    params = (Param("by_s", 60.0, "s", "size of the jump; a negative value moves the clock backward"),)
 
     def checked(self, params: Mapping[str, JSON]) -> float:
         """Any number of seconds that shows."""
         by_s = number(params, "by_s", -FAR_S)
         if not LEAST_S <= abs(by_s) <= FAR_S:
-            raise ConfigError(f"by_s must be {LEAST_S:g} to {FAR_S:g} s, forward or back, got {by_s:g}")
+            raise ConfigError(
+                f"by_s must be between {LEAST_S:g} and {FAR_S:g} s, positive or negative, got {by_s:g}"
+            )
         return by_s
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
@@ -123,7 +125,7 @@ class ClockJump(WallClock):
                 moved_s = await ahead_s(cluster, target) - was_s(injection, target)
             except HostError as error:
                 return Effect(None, error.message)
-            evidence.append(f"{target}: its server's clock is {moved_s:+.2f} s off")
+            evidence.append(f"{target}: the server clock is off by {moved_s:+.2f} s")
             if abs(moved_s - by_s) > abs(by_s) / 2:
                 return Effect(False, evidence[-1])
         return Effect(True, "; ".join(evidence))
@@ -133,14 +135,14 @@ class ClockDrift(WallClock):
     """It took effect when the server's clock gains or loses about as much as it should while we look."""
 
     name = "clock_drift"
-    about = "a node's wall clock runs fast or slow"
-    params = (Param("pace", 1.5, "", "1.5 gains half a second each second, 0.9 loses a tenth"),)
+    about = "make a node's wall clock run fast or slow"
+    params = (Param("pace", 1.5, "", "clock speed relative to real time: 1.5 is 50% fast, 0.9 is 10% slow"),)
 
     def checked(self, params: Mapping[str, JSON]) -> float:
         """A pace that a short look can tell from an even one."""
         pace = number(params, "pace")
         if not 0.05 <= abs(pace - 1) <= 100:
-            raise ConfigError(f"pace must be off 1 by 0.05 to 100, got {pace:g}")
+            raise ConfigError(f"pace must differ from 1 by at least 0.05 and at most 100, got {pace:g}")
         return pace
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
@@ -161,7 +163,7 @@ class ClockDrift(WallClock):
         looked_s = time.monotonic() - began
         for target in injection.targets:
             gained_s = after[target] - before[target]
-            evidence.append(f"{target}: its server's clock gained {gained_s:+.3f} s in {looked_s:.2f} s")
+            evidence.append(f"{target}: the server clock drifted by {gained_s:+.3f} s in {looked_s:.2f} s")
             if abs(gained_s - wanted * looked_s) > abs(wanted) * looked_s / 2:
                 return Effect(False, evidence[-1])
         return Effect(True, "; ".join(evidence))

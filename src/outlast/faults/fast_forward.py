@@ -30,9 +30,7 @@ _NODE_TARGETS: Final = ("primary", "one-standby", "sync-standby", "minority", "m
 def unsupported_reason(spec: ClusterSpec) -> str | None:
     """Return why no fault on such a cluster can be fast-forwarded, or None."""
     if is_external(spec):
-        return (
-            "fast-forward is never used on an attached cluster: Outlast cannot prove that a host there is off"
-        )
+        return "fast-forward is not supported on an attached cluster: Outlast cannot verify that a host is powered off"
     if not issubclass(system(spec.system).cluster_type, SkipsDetection):
         return f"fast-forward is not supported by {spec.system}: it has no lease that Outlast can revoke"
     return None
@@ -45,8 +43,8 @@ def unavailable_reason(spec: ClusterSpec, faults: Iterable[tuple[Fault, str]]) -
     if any(kind.keeps_power_off and _has_node(on, spec) for kind, on in faults):
         return None
     return (
-        "fast-forward needs a fault that leaves a database node powered off, such as host_power_off: "
-        "a live node needs its timeout to step down"
+        "fast-forward requires a fault that keeps a database node powered off, such as host_power_off, because a "
+        "running node needs the full timeout to step down"
     )
 
 

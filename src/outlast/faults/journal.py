@@ -80,7 +80,7 @@ def entries(lab: Lab) -> tuple[Entry, ...]:
         try:
             entries_read.append(Entry(path, Injection.from_document(json.loads(path.read_text()))))
         except (OSError, ValueError, KeyError, TypeError) as error:
-            raise HostError(f"the injection in {path} cannot be read: {error}") from error
+            raise HostError(f"cannot read the fault record {path}: {error}") from error
     return tuple(entries_read)
 
 
@@ -107,7 +107,7 @@ async def inject(
             await kind.heal(cluster, entry.injection)
         except (OutlastError, OSError) as worse:
             failure = NotHealedError(
-                f"{error}; nor could it be healed: {worse}", hint="outlast heal tries again"
+                f"{error}; healing the fault also failed: {worse}", hint="run `outlast heal` to try again"
             )
             if isinstance(worse, TargetError):
                 failure.exit_code = worse.exit_code

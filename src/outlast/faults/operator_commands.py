@@ -31,7 +31,7 @@ class Operation(Fault):
 class MovePrimary(Operation):
     """The manager is asked to move the primary; it goes to the manager's choice unless ``to`` names a node."""
 
-    params = (Param("to", None, "", "the node to lead; the manager's choice by default"),)
+    params = (Param("to", None, "", "node to promote (by default, the cluster manager chooses)"),)
     scope = Scope.PRIMARY
 
     def __init__(self, name: str, about: str) -> None:
@@ -41,13 +41,15 @@ class MovePrimary(Operation):
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a manager that moves the primary on demand."""
         able = isinstance(cluster, Switchable) and isinstance(cluster, HasPrimary)
-        return None if able else f"{cluster.spec.system} cannot move its primary on demand"
+        return None if able else f"{cluster.spec.system} does not support manual switchover or failover"
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
         """Refuse a move to a node that can never be the primary, or with no node to move to."""
         candidates = [node.name for node in cluster.spec.nodes if node.role != "read-only"]
         if len(candidates) < 2:
-            raise ConfigError(f"{self.name} needs a standby that can be promoted", hint="--set nodes=3")
+            raise ConfigError(
+                f"{self.name} requires a standby that can be promoted", hint="add standbys with --set nodes=3"
+            )
         if params["to"] is not None and params["to"] not in candidates:
             raise ConfigError(
                 f"to: {params['to']!r} is not a node that can be promoted",
@@ -61,14 +63,15 @@ class MovePrimary(Operation):
         old = await _primary(cluster)
         if old is not None and old not in targets and params.get("to") not in targets:
             raise HostError(
-                f"{', '.join(targets)} is not the primary: {old} is", hint="name the new one with to"
+                f"{', '.join(targets)} is not the primary; the current primary is {old}",
+                hint="use the `to` parameter to choose the new primary",
             )
         return Injection(self.name, targets, params, {"old": old})
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Ask, and wait until another node leads."""
         if not isinstance(cluster, Switchable):
-            raise HostError(f"{cluster.spec.system} cannot move its primary")
+            raise HostError(f"{cluster.spec.system} does not support manual switchover or failover")
         to = injection.params.get("to")
         move = cluster.switchover if self.name == "switchover" else cluster.failover
         try:
@@ -79,21 +82,21 @@ class MovePrimary(Operation):
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Another node takes writes."""
         old, primary = injection.details.get("old"), await _primary(cluster)
-        return Effect(primary not in (None, old), f"the primary was {old} and is {primary}")
+        return Effect(primary not in (None, old), f"the primary was {old} and is now {primary or 'unknown'}")
 
 
 class Restart(Operation):
     """The manager restarts the servers of its targets in order."""
 
     name = "restart"
-    about = "the manager restarts a node's server in order"
+    about = "restart a node's server cleanly through the cluster manager"
     on = "one-standby"
     scope = Scope.NODES
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a manager that restarts servers."""
         able = isinstance(cluster, Restartable)
-        return None if able else f"{cluster.spec.system} cannot restart a server on demand"
+        return None if able else f"{cluster.spec.system} does not support restarting a server on demand"
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -105,7 +108,7 @@ class Restart(Operation):
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Restart one target after another."""
         if not isinstance(cluster, Restartable):
-            raise HostError(f"{cluster.spec.system} cannot restart a server")
+            raise HostError(f"{cluster.spec.system} does not support restarting a server on demand")
         for target in injection.targets:
             try:
                 await cluster.restart(target)
@@ -117,14 +120,14 @@ class Restart(Operation):
         for target in injection.targets:
             now = await _started_at(cluster, target)
             if now is None or now == of_target(injection, "since", target):
-                return Effect(False, f"{target} has run since {now}")
-        return Effect(True, f"{', '.join(injection.targets)} started again")
+                return Effect(False, f"{target} did not restart (start time: {now or 'unknown'})")
+        return Effect(True, f"{', '.join(injection.targets)} restarted")
 
 
 def _failure(error: ClusterError | TimeoutError) -> StalledError | HostError:
     """Return the error to raise: an operation that stalled counts against the cluster, and a refusal does not."""
     if isinstance(error, TimeoutError):  # a command on a host ran and did not end
-        return StalledError(str(error) or "its command timed out")
+        return StalledError(str(error) or "the command timed out")
     cause: BaseException | None = error
     while isinstance(cause, ClusterError) and not isinstance(cause, StalledError):
         cause = cause.__cause__
@@ -140,7 +143,7 @@ async def _started_at(cluster: Cluster, node: str) -> str | None:
 
 
 FAULTS: Final[tuple[Fault, ...]] = (
-    MovePrimary("switchover", "an operator moves a healthy primary"),
-    MovePrimary("failover", "an operator has a standby promoted, with or without a primary"),
+    MovePrimary("switchover", "perform a planned switchover from a healthy primary to a standby"),
+    MovePrimary("failover", "promote a standby through the cluster manager, even if the primary is down"),
     Restart(),
 )

@@ -36,4 +36,4 @@ async def pause_ended(host: Host, pids: Collection[int], what: str) -> End | Non
 
 def power_ended(host: Host) -> End | None:
     """Return a leak for a host that should be off and is on."""
-    return End(Ending.LEAKED, f"{host.name} is on again") if host.is_on else None
+    return End(Ending.LEAKED, f"{host.name} is powered on again") if host.is_on else None

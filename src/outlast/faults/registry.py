@@ -20,5 +20,5 @@ def faults() -> tuple[Fault, ...]:
 def fault(name: str) -> Fault:
     """Return a fault by name. Raises ConfigError with the closest name."""
     if name not in FAULTS:
-        raise ConfigError(f"there is no fault {name}", hint=did_you_mean(name, sorted(FAULTS)))
+        raise ConfigError(f"unknown fault {name}", hint=did_you_mean(name, sorted(FAULTS)))
     return FAULTS[name]

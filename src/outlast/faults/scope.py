@@ -31,12 +31,12 @@ class Scope(Flag):
 
 
 _NAMES = {
-    Scope.MEMBERS: "a member of the cluster",
+    Scope.MEMBERS: "a cluster member",
     Scope.NODES: "a node",
     Scope.PRIMARY: "the primary",
     Scope.STANDBY: "a standby",
     Scope.MONITOR: "a monitor or witness",
-    Scope.DCS: "a member of the DCS",
-    Scope.SERVICE: "a proxy or another service",
-    Scope.CLIENT: "the clients' host",
+    Scope.DCS: "a DCS member",
+    Scope.SERVICE: "a proxy or other service",
+    Scope.CLIENT: "the client host",
 }

@@ -36,8 +36,9 @@ async def _resolve_one(
     if target not in SYMBOLIC_TARGETS:
         if target not in cluster.lab.hosts:
             raise ConfigError(
-                f"{target} is neither a node nor a symbolic target",
-                hint=f"nodes: {', '.join(cluster.lab.hosts)}; symbolic: {', '.join(SYMBOLIC_TARGETS)}",
+                f"unknown target {target}: not a node or a symbolic target",
+                hint=f"use a host ({', '.join(cluster.lab.hosts)}) or a symbolic target "
+                f"({', '.join(SYMBOLIC_TARGETS)})",
             )
         return (target,)
     names = [node.name for node in cluster.spec.nodes]
@@ -91,10 +92,12 @@ def check_link_target(target: str, params: Mapping[str, JSON]) -> None:
         return
     if "peers" not in params:
         raise ConfigError(
-            f"only network faults apply to {target}", hint="zone:NAME targets the hosts of a zone"
+            f"only network faults apply to {target}", hint="use zone:NAME to target the hosts in a zone"
         )
     if params["peers"] != "all":
-        raise ConfigError(f"{target} already names both ends", hint="leave peers out")
+        raise ConfigError(
+            f"{target} already specifies both ends of the link", hint="remove the peers parameter"
+        )
 
 
 def aimed_params(target: str, params: Mapping[str, JSON], cluster: Cluster) -> Mapping[str, JSON]:
@@ -107,5 +110,5 @@ def aimed_params(target: str, params: Mapping[str, JSON], cluster: Cluster) -> M
 
 def _some(nodes: tuple[str, ...], target: str) -> tuple[str, ...]:
     if not nodes:
-        raise ClusterError(f"there is no {target} now")
+        raise ClusterError(f"the cluster currently has no {target}")
     return nodes

@@ -30,7 +30,11 @@ class DnsService(Service):
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
         """Return why no member would ask it, None when they do."""
-        return "members go by addresses: --set hostnames=dns" if spec.hostnames == "off" else None
+        return (
+            "cluster members connect by IP address; use --set hostnames=dns"
+            if spec.hostnames == "off"
+            else None
+        )
 
     async def start(self, cluster: Cluster, service: ServiceSpec) -> None:
         """Start it unless it runs, and wait until it listens. Raises ClusterError."""

@@ -20,7 +20,7 @@ class _Routes(Registry[Route]):
         if defect := super()._defect(name, part):
             return defect
         unknown = [kind for kind in part.services if SERVICES.get(kind) is None]
-        return f"needs the service {unknown[0]}, which no plugin has" if unknown else None
+        return f"requires the service {unknown[0]}, which no plugin provides" if unknown else None
 
     def _is_reserved(self, name: str) -> bool:
         return any(name in traits.routes for traits in TRAITS.built_in())
@@ -67,7 +67,7 @@ def with_route(spec: ClusterSpec, kind: str | None) -> ClusterSpec:
     spec = replace(spec, services=(*spec.services, *added)) if added else spec
     for service in ROUTES[kind].services:
         if reason := SERVICES[service].unavailable_reason(spec):
-            raise UnavailableError(f"the route {kind} cannot be had here: {reason}")
+            raise UnavailableError(f"the route {kind} is not available: {reason}")
     return spec
 
 
@@ -96,8 +96,8 @@ def route(cluster: Cluster, kind: str, role: Role) -> RouteView:
             return view
     there = ", ".join(dict.fromkeys(view.kind for view in views)) or "none"
     raise UnavailableError(
-        f"there is no route {kind} to a {role} of {cluster.spec.name}",
-        hint=f"its routes: {there}; a fresh lab gets what a route leads through, without --lab",
+        f"{cluster.spec.name} has no {kind} route to a {role}",
+        hint=f"use an available route ({there}), or omit --lab to start a new lab with the required proxy",
     )
 
 

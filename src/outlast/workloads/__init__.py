@@ -27,8 +27,8 @@ class _Workloads(Registry[Workload]):
         if not has_generator and not isinstance(part, OwnProgram):
             missing.append("generator")
         if is_workload and type(part).worker is Workload.worker and not hasattr(part, "statement"):
-            return "lacks worker: extend SqlWorkload or RoutedWorkload"
-        return f"lacks {', '.join(missing)}" if missing else super()._defect(name, part)
+            return "has no worker method: subclass SqlWorkload or RoutedWorkload"
+        return f"is missing {', '.join(missing)}" if missing else super()._defect(name, part)
 
 
 WORKLOADS: Registry[Workload] = _Workloads("workloads")

@@ -126,15 +126,15 @@ class WorkerConfig:
         try:
             stored = json.loads(path.read_text(encoding="utf-8"))
         except (OSError, ValueError) as error:
-            raise ConfigError(f"cannot be read: {error}", file=str(path)) from error
+            raise ConfigError(f"cannot read the file: {error}", file=str(path)) from error
         if not isinstance(stored, dict):
-            raise ConfigError("is no worker config", file=str(path))
+            raise ConfigError("not a worker configuration file", file=str(path))
         known = {field.name for field in fields(cls)}
         for key in stored.keys() - known:
-            raise ConfigError("is no key of a worker config", file=str(path), key=key)
+            raise ConfigError("unknown key in the worker configuration", file=str(path), key=key)
         for key in ("name", "ops_folder", "dsn", "clients"):
             if key not in stored:
-                raise ConfigError("is missing", file=str(path), key=key)
+                raise ConfigError("required key is missing", file=str(path), key=key)
         return cls(**{**stored, "argv": tuple(stored.get("argv", ()))})
 
 

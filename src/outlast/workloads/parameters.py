@@ -14,7 +14,7 @@ COMMON_SETTINGS: Final = ("clients", "rate", "timeouts")
 """The keys that every workload has in a drill. No parameter can have one of these names."""
 
 _KINDS: Final = {
-    "int": "a whole number",
+    "int": "an integer",
     "float": "a number",
     "bool": "true or false",
     "string": "a string",
@@ -61,7 +61,7 @@ class Parameter:
         unit = " s" if self.kind == "duration" else ""
         kind = _KINDS[self.kind]
         if self.choices:
-            return f"{'a list of any' if self.kind == 'list' else 'one'} of {', '.join(self.choices)}"
+            return f"{'a list of values from' if self.kind == 'list' else 'one of'} {', '.join(self.choices)}"
         if self.minimum is not None and self.maximum is not None:
             return f"{kind} from {self.minimum}{unit} to {self.maximum}{unit}"
         if self.minimum is not None:
@@ -75,7 +75,7 @@ class Parameter:
             return parsed
         key = f"workload.{workload}.{self.name}"
         if self.kind == "list":
-            raise ConfigError(f"must be {self.expected}", key=key, hint="write it as [a, b]")
+            raise ConfigError(f"must be {self.expected}", key=key, hint="use list syntax, such as [a, b]")
         raise ConfigError(f"must be {self.expected}, got {value!r}", key=key)
 
     def _accepted(self, value: Any) -> Any:
@@ -128,7 +128,7 @@ def parse_all(workload: str, parameters: Sequence[Parameter], given: Mapping[str
         if name not in declared:
             hint = f"choose one of: {', '.join((*COMMON_SETTINGS, *declared))}"
             raise ConfigError(
-                "is not a setting of this workload", key=f"workload.{workload}.{name}", hint=hint
+                "unknown setting for this workload", key=f"workload.{workload}.{name}", hint=hint
             )
         values[name] = declared[name].parse(value, workload)
     return values

@@ -109,6 +109,6 @@ def addresses_of(dsn: str) -> list[tuple[str, int]]:
     for part in dsn.split(","):
         host, colon, port = part.strip().rpartition(":")
         if not colon or not host or not port.isdigit() or not 0 < int(port) < 65536:
-            raise ValueError(f"{part.strip()!r} is not HOST:PORT")
+            raise ValueError(f"expected HOST:PORT, got {part.strip()!r}")
         addresses.append((host.strip("[]"), int(port)))
     return addresses

@@ -30,7 +30,7 @@ def client_for(config: WorkerConfig, number: int) -> ProtocolClient:
     factory = factory_of(config.workload, config.transport)
     if factory is None:
         raise ConfigError(
-            f"the workload {config.workload} does not speak {config.transport}",
+            f"the workload {config.workload} does not support the {config.transport} protocol",
             hint=", ".join(f"{workload} over {kind}" for workload, kind in spoken()),
         )
     try:

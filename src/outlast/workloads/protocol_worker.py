@@ -141,7 +141,7 @@ class ProtocolWorker:
         try:
             call = next(self._calls[number])
             self._invoke(number, call, now_ns())
-            reply = Reply(Outcome.INFO, error="still open when the load had ended", keep=False)
+            reply = Reply(Outcome.INFO, error="still in progress when the workload stopped", keep=False)
             try:
                 async with asyncio.timeout(self._config.query_timeout_s):
                     reply = await client.call(call)

@@ -47,9 +47,9 @@ class ExternalFinalRead:
                 async with asyncio.timeout(scaled(READ_TIMEOUT_S)):
                     return FinalRead("", 0, 0, now_ns(), await read_back(config), ())
             except (OSError, TimeoutError) as error:
-                trouble = str(error) or "no answer in time"
+                trouble = str(error) or "the request timed out"
                 await asyncio.sleep(PAUSE_S)
-        raise ClusterError(f"{config.target} cannot be read back: {trouble}")
+        raise ClusterError(f"cannot read the data back from {config.target}: {trouble}")
 
 
 def main(arguments: list[str]) -> int:

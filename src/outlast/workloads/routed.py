@@ -44,8 +44,8 @@ class RoutedWorkload(Workload):
         taken = load_route(cluster, self)
         if route not in (taken.kind, own_route(cluster)) and not isinstance(cluster, HasServers):
             raise UnavailableError(
-                f"the workload {self.name} takes the route {taken.name}, not {route}",
-                hint="leave the route out",
+                f"the workload {self.name} uses the route {taken.name}, not {route}",
+                hint="remove the route setting",
             )
 
     async def configs(
@@ -81,12 +81,12 @@ def load_route(cluster: Cluster, workload: Routed) -> RouteView:
     if taken is None:
         names = ", ".join(route.name for route in routes) or "none"
         raise UnavailableError(
-            f"{cluster.spec.system} has no route {workload.route}, which this load takes",
-            hint=f"its own routes: {names}",
+            f"this workload requires the route {workload.route}, which {cluster.spec.system} does not provide",
+            hint=f"available routes: {names}",
         )
     if factory_of(workload.name, taken.kind) is None:
         raise UnavailableError(
-            f"the workload {workload.name} does not speak {taken.kind}, as {cluster.spec.system} does"
+            f"the workload {workload.name} does not support the {taken.kind} protocol that {cluster.spec.system} uses"
         )
     return taken
 
@@ -108,7 +108,7 @@ def routed_configs(
     addresses = dict(part.rpartition(":")[::2] for part in taken.dsn.split(","))
     if absent := [node.name for node in cluster.spec.nodes if node.address not in addresses]:
         raise UnavailableError(
-            f"no client can be pinned to {absent[0]}: the route {taken.name} does not list it",
+            f"cannot pin a client to {absent[0]}: the route {taken.name} does not include that node",
             hint=f"remove workload.{workload.name}.clients.pinned",
         )
     rate = None if spec.rate_per_s is None else spec.rate_per_s / max(1, spec.clients.follow)

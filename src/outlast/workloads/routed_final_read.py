@@ -62,7 +62,7 @@ class RoutedFinalRead:
                 values |= await self._values(config)
         primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
         if primary is None:
-            raise ClusterError("no member leads after everything was healed")
+            raise ClusterError("the cluster has no leader after all faults were healed")
         if not isinstance(cluster, HasContents):
             return FinalRead(primary, 0, 0, now_ns(), values, ())
         position = await cluster.position()
@@ -99,7 +99,7 @@ class RoutedFinalRead:
                 out.unlink()
                 return values
             trouble = done.stderr.strip()
-        raise ClusterError(f"what {config.name} wrote cannot be read back: {trouble}")
+        raise ClusterError(f"cannot read back the data that {config.name} wrote: {trouble}")
 
 
 async def read_contents(

@@ -19,7 +19,7 @@ from outlast.workloads.config import WorkerConfig
 def make_worker(config: WorkerConfig) -> Worker:
     """Return the worker that a configuration's workload makes for it. Raises ConfigError."""
     if config.workload not in WORKLOADS:
-        raise ConfigError(f"no such workload: {config.workload}", key="workload")
+        raise ConfigError(f"unknown workload {config.workload}", key="workload")
     return WORKLOADS[config.workload].worker(config)
 
 

@@ -251,7 +251,7 @@ async def test_refused_rules_change_nothing(make_cluster) -> None:
             await cluster.lab.net.plan([Rule((ONE,), ("nobody",))])
         with pytest.raises(HostError, match="ids"):
             await cluster.lab.net.apply([Rule((ONE,), (TWO,))])
-        with pytest.raises(ConfigError, match="change nothing"):
+        with pytest.raises(ConfigError, match="would have no effect"):
             await cluster.inject(NetDelay(), ONE, delay_ms=0)
         with pytest.raises(ConfigError, match="must be from 0 to 100"):
             await cluster.inject(NetLoss(), ONE, loss_percent=140)

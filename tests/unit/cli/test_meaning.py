@@ -19,8 +19,8 @@ DRILL = "duration: 3s\nworkload: {append: {}}\n"
     ("text", "words"),
     [
         ("duration: 3s\nworkload: {none: {}}\n", "there is no workload none"),
-        ("duration: 3s\nworkload: {append: {clints: 2}}\n", "clints: is not a setting of this workload"),
-        (DRILL + "timeline: [{at: 1s, fault: none, on: primary}]\n", "there is no fault none"),
+        ("duration: 3s\nworkload: {append: {clints: 2}}\n", "clints: unknown setting for this workload"),
+        (DRILL + "timeline: [{at: 1s, fault: none, on: primary}]\n", "unknown fault none"),
         (DRILL + "timeline: [{at: 1s, fault: host_frozen, on: primary, params: {x: 1}}]\n", "x"),
         (DRILL + "checks: {none: 1}\n", "there is no check none"),
         (DRILL + "needs: [none]\n", "there is no capability none"),

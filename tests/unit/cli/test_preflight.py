@@ -54,30 +54,34 @@ def write(entry: str, more: str = "") -> str:
         (f"{KILL} sync-standby", "cluster: {sync: off}", "--set sync=on"),
         (f"{KILL} minority", "cluster: {nodes: 2}", "has no minority"),
         (f"{KILL} dcs-leader", "", "timeline.0.params: etcd-node-1 has no process postgres"),
-        (f"{KILL} primary, params: {{process: walwriter}}", "", "it has: patroni, postgres, postmaster"),
-        (f"{KILL} primary, params: {{process: manager}}", "cluster: streaming", "has no manager"),
+        (
+            f"{KILL} primary, params: {{process: walwriter}}",
+            "",
+            "choose one of: patroni, postgres, postmaster",
+        ),
+        (f"{KILL} primary, params: {{process: manager}}", "cluster: streaming", "has no cluster manager"),
         ("fault: process_stop, on: primary, params: {process: postmaster}", "", "would not stop"),
         ("fault: disk_full, on: dcs-all", "cluster: {disks: on}", "quota-backend-bytes"),
-        ("fault: disk_full, on: primary", "", "timeline.0.fault: the fault disk_full cannot be injected"),
-        ("fault: replay_pause, on: pg-node-1", "", "applies to a standby, and pg-node-1 is the primary"),
+        ("fault: disk_full, on: primary", "", "timeline.0.fault: cannot inject the fault disk_full"),
+        ("fault: replay_pause, on: pg-node-1", "", "applies only to a standby, but pg-node-1 is the primary"),
         ("fault: net_delay, on: primary, params: {delay_ms: soon}", "", "delay_ms must be a number"),
         ("fault: net_delay, on: primary, params: {peers: nobody}", "", "nobody is not a host"),
         (
             "fault: net_partition, on: primary, params: {kind: dcs-only}",
             "cluster: repmgr",
-            "would cut nothing",
+            "would not block any traffic",
         ),
-        ("fault: net_partition, on: primary, params: {kind: half}", "", "has no kind half"),
-        ("action: switchover, on: one-standby", "", "switchover applies to the primary"),
+        ("fault: net_partition, on: primary, params: {kind: half}", "", "unknown net_partition kind half"),
+        ("action: switchover, on: one-standby", "", "switchover applies only to the primary"),
         ("action: switchover, params: {to: pg-node-9}", "", "not a node that can be promoted"),
-        ("action: switchover, params: {to: pg-node-1}", "", "pg-node-1 is the primary already"),
+        ("action: switchover, params: {to: pg-node-1}", "", "pg-node-1 is already the primary"),
         ("action: switchover, heal: 5s", "", "d.yaml:2: timeline.0.heal: the action switchover has nothing"),
         (f"{KILL} primary, heal: 30s", "", "timeline.0.heal: the fault would be healed at 31 s"),
         (f"{KILL} one-standby, heal: after_failover", "", "would be healed at once"),
         (f"{KILL} all, heal: after_failover", "", "no other node is left"),
         (f"{KILL} primary", "needs: [has-monitor]", "needs has-monitor, which patroni lacks"),
-        (f"{KILL} primary", "route: pgpool", "there is no route pgpool"),
-        (f"{KILL} primary", "workload: log", "patroni has no route log-primary"),
+        (f"{KILL} primary", "route: pgpool", "has no pgpool route"),
+        (f"{KILL} primary", "workload: log", "route log-primary, which patroni does not provide"),
         (f"{KILL} primary", "checks: {restorable: true}", "keeps none"),
         (f"{KILL} primary", "cluster: {preset: repmgr, repmgr: {no_such: 1}}", "no_such"),
         (f"{KILL} primary", "cluster: {patroni: {ttl: 5}}", "d.yaml:5: cluster: Patroni wants"),
@@ -130,7 +134,7 @@ def test_a_matrix_skips_what_a_system_lacks_and_refuses_what_none_has() -> None:
 def test_a_suite_skips_a_drill_that_the_system_cannot_run() -> None:
     done = outlast_in_process("suite", "manager", "--only", "manager-kill", "--system", "streaming", "--json")
     assert done.json["verdict"] == "invalid"
-    assert "has no manager" in done.out
+    assert "has no cluster manager" in done.out
 
 
 @pytest.mark.parametrize(

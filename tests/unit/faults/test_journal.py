@@ -89,7 +89,7 @@ async def test_one_that_fails_half_way_is_healed_and_forgotten(tmp_path: Path, h
 
 async def test_one_that_cannot_be_healed_stays_and_says_so(tmp_path: Path) -> None:
     kind = Scripted(act=HostError("half-way"), heal=HostError("stuck"))
-    with pytest.raises(NotHealedError, match="half-way; nor could it be healed: stuck"):
+    with pytest.raises(NotHealedError, match="half-way; healing the fault also failed: stuck"):
         await inject(kind, tmp_path)
     assert len(journal.entries(Lab(tmp_path))) == 1  # type: ignore[arg-type]
 
@@ -99,5 +99,5 @@ async def test_the_newest_comes_first_and_a_torn_file_is_an_error(tmp_path: Path
     paths = [one.path for one in journal.entries(Lab(tmp_path))]  # type: ignore[arg-type]
     assert paths == [second.path, first.path]
     first.path.write_text("{")
-    with pytest.raises(HostError, match="cannot be read"):
+    with pytest.raises(HostError, match="cannot read the fault record"):
         journal.entries(Lab(tmp_path))  # type: ignore[arg-type]

@@ -148,7 +148,7 @@ def test_effects_join_to_the_worst_that_is_known() -> None:
     assert joined([good, unknown]) == Effect(True, "good")
     assert joined([unknown]) == Effect(None, "unknown")
     assert joined([]).bit is None
-    assert joined([good] * 9).words.endswith("5 links more alike")
+    assert joined([good] * 9).words.endswith("5 more links")
 
 
 def test_of_too_many_things_some_are_taken_from_first_to_last() -> None:

@@ -84,11 +84,11 @@ def test_by_port_kinds_name_their_ports() -> None:
 @pytest.mark.parametrize(
     ("hosts", "kind", "clients", "message"),
     [
-        (HOSTS, "sideways", "none", "no kind sideways"),
-        (HOSTS, "isolate", "left", "cannot place clients"),
-        (HOSTS, "dcs-only", "cut", "no two sides"),
-        (Hosts(NODES, (), (), ()), "dcs-only", "none", "would cut nothing"),
-        (Hosts(("n1",), (), (), ()), "isolate", "none", "would cut nothing"),
+        (HOSTS, "sideways", "none", "unknown net_partition kind sideways"),
+        (HOSTS, "isolate", "left", "invalid value 'left'"),
+        (HOSTS, "dcs-only", "cut", "cannot place clients on one side"),
+        (Hosts(NODES, (), (), ()), "dcs-only", "none", "would not block any traffic"),
+        (Hosts(("n1",), (), (), ()), "isolate", "none", "would not block any traffic"),
     ],
 )
 def test_what_makes_no_sense_is_refused(hosts: Hosts, kind: str, clients: str, message: str) -> None:

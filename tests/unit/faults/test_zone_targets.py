@@ -53,7 +53,7 @@ async def test_only_the_link_is_cut_and_healing_leaves_its_delay(
     injection = await inject(cluster, "net_partition", "link:eu-1-us", kind=kind)
     assert {pair for pair in pairs if not (await net.probe(*pair)).reaches} == cut
     effect = await fault("net_partition").effective(cluster, injection)
-    assert ("still reaches" in effect.words) == (kind != "isolate")
+    assert ("is still open" in effect.words) == (kind != "isolate")
     await fault("net_partition").heal(cluster, injection)
     assert {pair for pair in pairs if (await net.probe(*pair)).delay_ms >= 20} == OUT | BACK
 

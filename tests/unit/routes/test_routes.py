@@ -73,7 +73,7 @@ def test_a_drill_names_a_route_that_exists() -> None:
 def test_a_cluster_whose_lab_lacks_the_balancer_has_no_route_through_it(tmp_path: Path) -> None:
     cluster = patroni(load_cluster("patroni-3dcs"), tmp_path)
     assert {one.kind for one in registry.routes(cluster)} == {"libpq"}
-    with pytest.raises(UnavailableError, match="no route haproxy"):
+    with pytest.raises(UnavailableError, match="no haproxy route"):
         registry.check_route(cluster, "haproxy")
     registry.check_route(cluster, "libpq")
 

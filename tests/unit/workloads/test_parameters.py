@@ -49,9 +49,9 @@ def test_a_stated_value_reaches_the_workload_in_its_type(name: str, given: objec
 @pytest.mark.parametrize(
     ("name", "given", "reason"),
     [
-        ("size", 0, "must be a whole number of at least 1, got 0"),
-        ("size", True, "must be a whole number of at least 1, got True"),
-        ("size", None, "must be a whole number of at least 1, got None"),
+        ("size", 0, "must be an integer of at least 1, got 0"),
+        ("size", True, "must be an integer of at least 1, got True"),
+        ("size", None, "must be an integer of at least 1, got None"),
         ("share", float("nan"), "must be a number from 0 to 1, got nan"),
         ("share", "0,5", "must be a number from 0 to 1, got '0,5'"),
         ("wait", 1, "must be true or false, got 1"),
@@ -60,7 +60,7 @@ def test_a_stated_value_reaches_the_workload_in_its_type(name: str, given: objec
         ("pause", [1], "must be a duration of at most 60 s, got [1]"),
         ("tags", "a", "must be a list of strings"),
         ("tags", [1], "must be a list of strings"),
-        ("colour", 1, "is not a setting of this workload"),
+        ("colour", 1, "unknown setting for this workload"),
     ],
 )
 def test_any_other_value_is_refused_under_its_key(name: str, given: object, reason: str) -> None:

@@ -109,9 +109,9 @@ def test_each_key_of_a_long_fork_is_written_once() -> None:
 
 
 def test_a_setting_that_a_workload_does_not_know_is_named() -> None:
-    with pytest.raises(ConfigError, match=r"workload\.bank\.colour: is not a setting"):
+    with pytest.raises(ConfigError, match=r"workload\.bank\.colour: unknown setting"):
         with_defaults(WORKLOADS["bank"], {"colour": 1})
-    with pytest.raises(ConfigError, match="whole number"):
+    with pytest.raises(ConfigError, match="must be an integer"):
         with_defaults(WORKLOADS["bank"], {"readers": "many"})
     assert with_defaults(WORKLOADS["bank"], {"readers": 3})["readers"] == 3
 

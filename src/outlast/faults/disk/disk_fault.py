@@ -32,7 +32,7 @@ class DiskFault(Fault):
             return reason
         if cluster.spec.disks:
             return None
-        return "the nodes have no disks of their own; bring the lab up with --set disks=on"
+        return "the nodes have no dedicated disks; start the lab with --set disks=on"
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -49,7 +49,7 @@ async def mount_again(cluster: Cluster, targets: Sequence[str]) -> None:
     One healing at a time: two faults of one disk may end at the same moment.
     """
     async with exclusive_lock(
-        cluster.lab.folder / LOCK, MOUNT_S, "another process still mounts disks of this lab"
+        cluster.lab.folder / LOCK, MOUNT_S, "another process is still mounting this lab's disks"
     ):
         for target in targets:
             if stopped := [disk for disk in disks_of(cluster, target) if disk.is_stopped]:
@@ -63,7 +63,7 @@ def disk_of(cluster: Cluster, target: str) -> Disk:
     """Return a host's disk. Raises HostError for one that has none."""
     disk = cluster.lab.hosts[target].disk
     if disk is None:
-        raise HostError(f"{target} has no disk of its own")
+        raise HostError(f"{target} has no dedicated disk")
     return disk
 
 

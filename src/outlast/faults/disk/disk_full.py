@@ -25,10 +25,10 @@ class DiskFull(DiskFault):
     """One file takes all the room. Data and pg_wal share a disk, unless the cluster has ``wal_disks``."""
 
     name = "disk_full"
-    about = "the disk that holds a node's data, or its WAL, has no room left"
+    about = "fill a node's data or WAL disk"
     params: tuple[Param, ...] = (
-        Param("left_bytes", 0, "bytes", "room that stays"),
-        Param("disk", "data", "", "data, or wal: the one that holds pg_wal"),
+        Param("left_bytes", 0, "bytes", "free space to leave on the disk"),
+        Param("disk", "data", "", "disk to fill: data, or wal for the disk that holds pg_wal"),
     )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
@@ -49,7 +49,7 @@ class DiskFull(DiskFault):
         evidence = []
         for target in injection.targets:
             free = free_bytes(_folder(cluster, injection, target))
-            evidence.append(f"{target}: {free} bytes free")
+            evidence.append(f"{target}: {free:,} bytes free")
             if free > left + 1024 * 1024:
                 return Effect(False, evidence[-1])
         return Effect(True, "; ".join(evidence))
@@ -61,7 +61,7 @@ class DiskFull(DiskFault):
         if disk_of(cluster, target).is_stopped:
             return None
         if not (folder / BALLAST).exists():
-            return End(Ending.LEAKED, f"the file that filled the disk of {target} is gone")
+            return End(Ending.LEAKED, f"the file that filled the disk of {target} was deleted")
         if not injection.params["left_bytes"] and (free := free_bytes(folder)) > ROOM_BYTES:
             return End(Ending.RECOVERED, f"{target} deleted files and has {free / 2**20:.0f} MiB free")
         return None

@@ -17,7 +17,7 @@ class DiskReadOnly(DiskFault):
     """What is on the disk can be read; nothing can be written, and what was not synced is lost."""
 
     name = "disk_read_only"
-    about = "a disk reports an error and takes no more writes; what is on it can be read"
+    about = "make a node's disk read-only, as after an I/O error"
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Report an error."""
@@ -28,15 +28,15 @@ class DiskReadOnly(DiskFault):
         """Try to write, and to read."""
         for target in injection.targets:
             if not disk_of(cluster, target).is_stopped:
-                return Effect(False, f"{target}: its disk takes writes")
+                return Effect(False, f"{target}: the disk still accepts writes")
             try:
                 held = [path for path in cluster.lab.hosts[target].folder.iterdir() if path.is_file()]
                 read = any(path.read_bytes() for path in held) or not held
             except OSError as error:
-                return Effect(False, f"{target}: its disk cannot be read: {error}")
+                return Effect(False, f"{target}: cannot read from the disk: {error}")
             if not read:
-                return Effect(False, f"{target}: its disk reads as empty")
-        return Effect(True, f"{', '.join(injection.targets)}: the disk can be read and not written")
+                return Effect(False, f"{target}: reading from the disk returned no data")
+        return Effect(True, f"{', '.join(injection.targets)}: the disk is read-only")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """The disk must not have been mounted again."""
@@ -44,7 +44,7 @@ class DiskReadOnly(DiskFault):
         return (
             None
             if disk_of(cluster, target).is_stopped
-            else End(Ending.LEAKED, f"the disk of {target} takes writes again")
+            else End(Ending.LEAKED, f"the disk of {target} accepts writes again")
         )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:

@@ -36,13 +36,13 @@ class DiskSlow(DiskFault):
     """The pace stays with the disk through a loss of power; healing lets it do what it can."""
 
     name = "disk_slow"
-    about = "the disk that holds data and WAL does only so much a second: a commit waits for it"
+    about = "throttle the disk that holds a node's data and WAL"
     mechanism = Mechanism.CGROUP
     params = (
-        Param("write_iops", 20, "1/s", "writes a second, a flush counted as one; 0: no limit"),
-        Param("write_bps", 0, "bytes/s", "that are written; 0: no limit"),
-        Param("read_iops", 0, "1/s", "reads a second that the page cache does not answer; 0: no limit"),
-        Param("read_bps", 0, "bytes/s", "that are read past the page cache; 0: no limit"),
+        Param("write_iops", 20, "1/s", "maximum writes per second, including flushes (0 for no limit)"),
+        Param("write_bps", 0, "bytes/s", "maximum write throughput (0 for no limit)"),
+        Param("read_iops", 0, "1/s", "maximum uncached reads per second (0 for no limit)"),
+        Param("read_bps", 0, "bytes/s", "maximum uncached read throughput (0 for no limit)"),
     )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
@@ -65,8 +65,8 @@ class DiskSlow(DiskFault):
             for what, ms in times_ms.items():
                 if ms >= SHOWN_SHARE * expected_ms(pace, what):
                     raise HostError(
-                        f"{target}: a {what} takes {ms:.1f} ms as it is, so the pace would not show",
-                        hint="ask for a slower one",
+                        f"{target}: a {what} already takes {ms:.1f} ms, so this limit would have no measurable effect",
+                        hint="set a lower limit",
                     )
             before[target] = {what: round(ms, 3) for what, ms in times_ms.items()}
         means: list[JSON] = list({disk_of(cluster, target).pace_means for target in targets})
@@ -88,9 +88,10 @@ class DiskSlow(DiskFault):
                 except HostError as error:
                     return Effect(None, error.message)
                 was = before.get(what) if isinstance(before, Mapping) else None
-                how = "fdatasync" if what == "write" else "read past the cache"
+                how = "fdatasync" if what == "write" else "uncached read"
                 evidence.append(
-                    f"{target}: {how} of {probe_bytes(pace, what)} bytes takes {ms:.1f} ms, was {was} ms"
+                    f"{target}: {how} of {probe_bytes(pace, what):,} bytes took {ms:.1f} ms ({was} ms before the "
+                    "fault)"
                 )
                 if ms < SHOWN_SHARE * expected_ms(pace, what):
                     return Effect(False, evidence[-1])
@@ -100,7 +101,7 @@ class DiskSlow(DiskFault):
         """The limit must still be set. Timing the disk again would use up its operations."""
         (target,) = injection.targets
         return (
-            End(Ending.LEAKED, f"the disk of {target} is no longer limited")
+            End(Ending.LEAKED, f"the disk of {target} is no longer throttled")
             if disk_of(cluster, target).pace is None
             else None
         )
@@ -118,11 +119,11 @@ def checked(params: Mapping[str, JSON]) -> DiskPace:
         value = number(params, name)
         if value and not (value == int(value) and least <= value <= MOST):
             raise ConfigError(
-                f"{name} must be 0, for no limit, or a whole number of {least} to {MOST}, got {value:g}"
+                f"{name} must be 0 (no limit) or an integer from {least} to {MOST}, got {value:g}"
             )
         limits[name] = int(value)
     if not any(limits.values()):
-        raise ConfigError(f"disk_slow needs a limit: {', '.join(LEAST)} are all 0")
+        raise ConfigError(f"disk_slow requires at least one limit, but {', '.join(LEAST)} are all 0")
     return DiskPace(**limits)
 
 
@@ -160,14 +161,14 @@ async def took_ms(cluster: Cluster, target: str, pace: DiskPace, what: str) -> f
     )
     host = cluster.lab.hosts[target]
     if not host.is_on:
-        raise HostError(f"{target} is off, and its disk cannot be timed")
+        raise HostError(f"cannot measure disk latency on {target}: the host is powered off")
     patience_s = 10 + 2 * (TIMES[0] + 2) * max(expected_ms(pace, what) for what in ("write", "read")) / 1000
     try:
         done = await host.run(program, timeout_s=patience_s)
     except TimeoutError as error:
-        raise HostError(f"{target}: its disk did not answer in {patience_s:g} s") from error
+        raise HostError(f"{target}: the disk did not respond within {patience_s:g} s") from error
     if done.code != 0:
-        raise HostError(f"{target}: its disk cannot be timed: {done.stderr.strip()}")
+        raise HostError(f"cannot measure disk latency on {target}: {done.stderr.strip()}")
     return statistics.median(float(word) for word in done.stdout.split()[1:])
 
 

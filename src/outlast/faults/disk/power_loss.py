@@ -22,7 +22,7 @@ class PowerLoss(DiskFault):
     """All targets at once. Healing mounts the disks, whose journals are replayed, and boots the hosts."""
 
     name = POWER_LOSS
-    about = "hosts lose their power, and every write that was not fsynced"
+    about = "power off a host and discard all writes that were not fsynced"
     on = "one-standby"
     keeps_power_off = True
 
@@ -41,8 +41,8 @@ class PowerLoss(DiskFault):
             if how := await answers(cluster, target):
                 return Effect(False, f"{target} {how}")
             if not all(disk.is_stopped for disk in disks_of(cluster, target)):
-                return Effect(False, f"{target}: its disk still takes writes")
-        return Effect(True, f"{', '.join(injection.targets)}: silent, and nothing reaches their disks")
+                return Effect(False, f"{target}: the disk still accepts writes")
+        return Effect(True, f"{', '.join(injection.targets)}: unreachable, and all disk writes have stopped")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """The host must stay off."""

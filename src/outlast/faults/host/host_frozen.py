@@ -15,6 +15,7 @@ from outlast.errors import HostError
 from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, pids_of
 from outlast.faults.host.host_state import answers, bring_back
 from outlast.history.history import JSON, Ending
+from outlast.history.wording import plural
 from outlast.hosts.base import Host, ProcessInfo
 from outlast.systems.base import Cluster
 
@@ -26,7 +27,7 @@ class HostFrozen(Fault):
     """Cut the cable, stop everything; let everything go on, plug the cable in."""
 
     name = "host_frozen"
-    about = "a host stalls as a paused virtual machine does: nothing runs, no packet is answered"
+    about = "freeze a host, like a paused virtual machine"
     mechanism = Mechanism.CABLE
 
     async def prepare(
@@ -37,7 +38,7 @@ class HostFrozen(Fault):
         for target in targets:
             host = cluster.lab.hosts[target]
             if not host.is_on:
-                raise HostError(f"{target} is off, so it cannot be frozen")
+                raise HostError(f"cannot freeze {target}: the host is powered off")
             stopped[target] = [process.pid for process in await host.processes() if _is_stopped(process)]
         return Injection(self.name, targets, params, {"stopped_before": stopped})
 
@@ -59,11 +60,14 @@ class HostFrozen(Fault):
             programs = await _programs(cluster.lab.hosts[target])
             moving = [process.name for process in programs if not _is_stopped(process)]
             if moving:
-                return Effect(False, f"{target}: {', '.join(sorted(set(moving))[:4])} still run")
+                return Effect(
+                    False,
+                    f"{target}: these processes are still running: {', '.join(sorted(set(moving))[:4])}",
+                )
             if how := await answers(cluster, target):
                 return Effect(False, f"{target} {how}")
             count += len(programs)
-        return Effect(True, f"{count} processes are stopped and no packet is answered")
+        return Effect(True, f"{plural(count, 'process', 'processes')} suspended; no response on the network")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """The host answers, or nothing on it is stopped any more."""
@@ -71,7 +75,7 @@ class HostFrozen(Fault):
         if how := await answers(cluster, target):
             return End(Ending.LEAKED, f"{target} {how}")
         if not any(map(_is_stopped, await _programs(cluster.lab.hosts[target]))):
-            return End(Ending.LEAKED, f"no process on {target} is stopped")
+            return End(Ending.LEAKED, f"the processes on {target} are no longer suspended")
         return None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:

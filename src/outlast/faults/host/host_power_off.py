@@ -18,7 +18,7 @@ class HostPowerOff(Fault):
     """SIGKILL to the host's init: the kernel ends all of it. Files stay as they are (see power_loss)."""
 
     name = "host_power_off"
-    about = "a host loses its power; its unsynced files survive"
+    about = "power off a host, keeping writes that were not fsynced"
     mechanism = Mechanism.POWER
     keeps_power_off = True
 
@@ -37,7 +37,7 @@ class HostPowerOff(Fault):
         for target in injection.targets:
             if how := await answers(cluster, target):
                 return Effect(False, f"{target} {how}")
-        return Effect(True, f"{', '.join(injection.targets)}: no answer to any packet")
+        return Effect(True, f"{', '.join(injection.targets)}: unreachable")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """The host must stay off."""
@@ -52,8 +52,8 @@ class Cascading(HostPowerOff):
     """The same, one host after another."""
 
     name = "cascading"
-    about = "hosts lose their power one after another and stay off"
-    params = (Param("gap_s", 2.0, "s", "between one host and the next"),)
+    about = "power off several hosts, one after another"
+    params = (Param("gap_s", 2.0, "s", "delay between hosts"),)
     on = "majority"
 
     def check_params(self, params: Mapping[str, JSON]) -> None:

@@ -14,14 +14,14 @@ from outlast.history.history import JSON, Ending
 from outlast.systems.base import Cluster, HasPrimary
 from outlast.systems.wait import wait_until_ready
 
-_OFF = Param("off_s", 1.0, "s", "how long a host stays off")
+_OFF = Param("off_s", 1.0, "s", "how long each host stays powered off")
 
 
 class HostRestart(Fault):
     """All targets at once. It bit when their inits are others than before."""
 
     name = "host_restart"
-    about = "hosts lose their power and boot again, and what belongs on them starts"
+    about = "power-cycle a host and start its services again"
     mechanism = Mechanism.POWER
     params: tuple[Param, ...] = (_OFF,)
     lasts = False
@@ -52,8 +52,8 @@ class HostRestart(Fault):
         for target in injection.targets:
             now = await booted(cluster.lab.hosts[target])
             if now is None or now == of_target(injection, "booted", target):
-                return Effect(False, f"{target} {'is off' if now is None else 'was not booted again'}")
-        return Effect(True, f"{', '.join(injection.targets)}: booted again")
+                return Effect(False, f"{target} {'is powered off' if now is None else 'did not reboot'}")
+        return Effect(True, f"{', '.join(injection.targets)}: rebooted")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """It ended when the power came back; starting the programs is part of the recovery."""
@@ -68,8 +68,13 @@ class RollingRestart(HostRestart):
     """One host at a time, the primary last, the next once the cluster is whole again."""
 
     name = "rolling_restart"
-    about = "hosts are restarted in turn, the primary last, each once the cluster is whole again"
-    params = (_OFF, Param("whole_s", 60.0, "s", "longest wait for a whole cluster between two hosts"))
+    about = "reboot hosts one at a time, the primary last"
+    params = (
+        _OFF,
+        Param(
+            "whole_s", 60.0, "s", "how long to wait for the cluster to become healthy before the next reboot"
+        ),
+    )
     on = "all"
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:

@@ -27,7 +27,7 @@ async def answers(cluster: Cluster, host: str) -> str:
         # Any port: a host that is on accepts or refuses, one that is off is silent.
         (await cluster.lab.dial(cluster.lab.hosts[host].address, 1, DIAL_TIMEOUT_S)).close()
     except ConnectionRefusedError:
-        return "still answers"
+        return "is still reachable"
     except OSError:
         return ""
     return "still accepts connections"
@@ -82,7 +82,7 @@ async def bring_back(cluster: Cluster, targets: Sequence[str]) -> None:
         if boots:
             # Two faults of a host may be healed at once, and a container that is switched on twice goes off again.
             lock = cluster.lab.folder / f"power-{target}.lock"
-            async with exclusive_lock(lock, POWER_TIMEOUT_S, f"{target} is still being switched on"):
+            async with exclusive_lock(lock, POWER_TIMEOUT_S, f"{target} is still powering on"):
                 if not host.is_on:
                     await host.power_on()
         if target in members and target not in restrictions.stopped:
@@ -117,4 +117,4 @@ async def end_in_order(
         alive_on = {host.name: await alive(host, pids) for host in hosts}
         return "; ".join(f"{name}: {left}" for name, left in alive_on.items() if left)
 
-    await wait_for(still, timeout_s, "what was told to end to do so")
+    await wait_for(still, timeout_s, "the signalled processes to exit")

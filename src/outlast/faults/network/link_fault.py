@@ -23,12 +23,11 @@ LINK_PARAMS: Final = (
         "peers",
         "all",
         "",
-        "the far ends of the target's links: all, nodes, dcs, clients, zone:NAME, or names with commas",
+        "hosts whose traffic with the target is affected: all, nodes, dcs, clients, zone:NAME or comma-separated "
+        "host names",
     ),
-    Param("direction", "both", "", "as the target sees it: in, out or both"),
-    Param(
-        "ports", "", "", "only TCP and UDP packets from or to these ports, with commas; empty for all packets"
-    ),
+    Param("direction", "both", "", "traffic direction, relative to the target: in, out or both"),
+    Param("ports", "", "", "comma-separated TCP and UDP ports to affect (empty for all traffic)"),
 )
 DIRECTIONS: Final = ("both", "in", "out")
 
@@ -62,7 +61,7 @@ class LinkFault(NetFault):
         for param in self.params:
             if param.unit and not _AMOUNT.fullmatch(str(params[param.name])):
                 raise ConfigError(
-                    f"{param.name} must be a number of {param.unit}, got {params[param.name]!r}"
+                    f"{param.name} must be a number (in {param.unit}), got {params[param.name]!r}"
                 )
         self._checked_conditions(params)
         ports_of(params["ports"])
@@ -73,7 +72,7 @@ class LinkFault(NetFault):
         except ValueError as error:
             raise ConfigError(f"{self.name}: {error}") from error
         if conditions == Conditions():
-            raise ConfigError(f"{self.name}: these parameters change nothing")
+            raise ConfigError(f"{self.name} would have no effect with these parameters")
         return conditions
 
 
@@ -95,8 +94,8 @@ def far_ends(cluster: Cluster, peers: str) -> tuple[str, ...]:
     for name in names:
         if name not in hosts:
             raise ConfigError(
-                f"{name} is not a host of the lab",
-                hint=f"peers: all, nodes, dcs, clients, zone:NAME, or some of {', '.join(hosts)}",
+                f"{name} is not a host in this lab",
+                hint=f"set peers to all, nodes, dcs, clients, zone:NAME, or any of: {', '.join(hosts)}",
             )
     return names
 
@@ -107,7 +106,7 @@ def ports_of(given: JSON) -> tuple[int, ...]:
     try:
         ports = tuple(int(str(word)) for word in numbers)
     except ValueError as error:
-        raise ConfigError(f"ports must be numbers with commas between them, got {given!r}") from error
+        raise ConfigError(f"ports must be a comma-separated list of numbers, got {given!r}") from error
     if not all(0 < port < 65536 for port in ports):
         raise ConfigError(f"ports must be from 1 to 65535, got {given!r}")
     return ports
@@ -126,9 +125,7 @@ def around(
     Raises ConfigError for an unknown direction, and when there is no such link.
     """
     if direction not in DIRECTIONS:
-        raise ConfigError(
-            f"there is no direction {direction}", hint=f"choose one of: {', '.join(DIRECTIONS)}"
-        )
+        raise ConfigError(f"unknown direction {direction}", hint=f"choose one of: {', '.join(DIRECTIONS)}")
     rules = []
     if direction in ("out", "both"):
         rules.append(Rule(targets, peers, conditions, ports, packets))
@@ -138,7 +135,9 @@ def around(
         rules.append(Rule(senders, targets, conditions, ports, packets))
     rules = [rule for rule in rules if links_of([rule])]
     if not rules:
-        raise ConfigError(f"{', '.join(targets)} has no links to {', '.join(peers) or 'such peers'}")
+        raise ConfigError(
+            f"no network links between {', '.join(targets)} and {', '.join(peers) or 'the specified peers'}"
+        )
     return rules
 
 

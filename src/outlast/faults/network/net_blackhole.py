@@ -21,10 +21,12 @@ class NetBlackhole(LinkFault):
     """TCP segments with data vanish; with ports, a server of the target can be meant alone."""
 
     name = "net_blackhole"
-    about = "the targets accept connections but no data comes from them"
+    about = "let TCP connections open, but drop all their data"
     mechanism = Mechanism.FILTER
     params = tuple(
-        Param("direction", "out", "", "out: the targets never answer; in: they never hear; both")
+        Param(
+            "direction", "out", "", "data to drop: out (sent by the target), in (sent to the target) or both"
+        )
         if param.name == "direction"
         else param
         for param in LINK_PARAMS
@@ -41,11 +43,12 @@ class NetBlackhole(LinkFault):
             link.destination, link.source, patience_ms=_PATIENCE_MS, port=link.port
         )
         if conversation.connect_ms is None:
-            return Effect(None, f"{link}: no connection can be made")
+            return Effect(None, f"{link}: cannot connect")
         if conversation.answer_ms is not None:
-            return Effect(False, f"{link}: answered in {conversation.answer_ms:.1f} ms")
+            return Effect(False, f"{link}: responded in {conversation.answer_ms:.1f} ms")
         return Effect(
-            True, f"{link}: accepted in {conversation.connect_ms:.1f} ms, no answer in {_PATIENCE_MS:.0f} ms"
+            True,
+            f"{link}: connected in {conversation.connect_ms:.1f} ms, but no response within {_PATIENCE_MS:.0f} ms",
         )
 
 

@@ -19,9 +19,12 @@ class NetCorrupt(LinkFault):
     """One bit behind the IP header."""
 
     name = "net_corrupt"
-    about = "some packets of the targets' links arrive with a bit flipped"
+    about = "flip a bit in a percentage of network packets"
     mechanism = Mechanism.QUEUE
-    params = (Param("corrupt_percent", 5, "%", "of packets, in each direction"), *LINK_PARAMS)
+    params = (
+        Param("corrupt_percent", 5, "%", "percentage of packets to corrupt in each direction"),
+        *LINK_PARAMS,
+    )
     needs = Conditions(corrupt_percent=1)
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
@@ -42,7 +45,7 @@ class NetCorrupt(LinkFault):
             port=link.port,
             size_bytes=1000,
         )
-        evidence = f"{link}: {measured.corrupted} of {measured.sent} datagrams had a wrong checksum"
+        evidence = f"{link}: {measured.corrupted} of {measured.sent} probe packets had a bad checksum"
         if measured.corrupted == 0:
             return Effect(None if agrees(0, measured.sent, asked) is None else False, evidence)
         return Effect(agrees(measured.sent - measured.received, measured.sent, asked), evidence)

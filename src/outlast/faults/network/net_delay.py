@@ -20,9 +20,9 @@ class NetDelay(LinkFault):
     """A constant delay in each direction asked for: a round trip takes twice as much longer."""
 
     name = "net_delay"
-    about = "packets of the targets' links arrive later"
+    about = "add network latency"
     mechanism = Mechanism.QUEUE
-    params = (Param("delay_ms", 100, "ms", "added to each packet, in each direction"), *LINK_PARAMS)
+    params = (Param("delay_ms", 100, "ms", "latency to add in each direction"), *LINK_PARAMS)
     needs = Conditions(delay_ms=1)
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
@@ -37,9 +37,11 @@ class NetDelay(LinkFault):
             link.source, link.destination, count=_COUNT, patience_ms=2 * asked_ms + 500, port=link.port
         )
         if not measured.reaches:
-            return Effect(None, f"{link}: nothing arrives")
+            return Effect(None, f"{link}: no probe packets arrived")
         added_ms = measured.delay_ms - max(0.0, usual.delay_ms - usual.jitter_ms)
-        return Effect(added_ms >= _BIT_SHARE * asked_ms, f"{link}: {measured.delay_ms:.1f} ms{was(was_ms)}")
+        return Effect(
+            added_ms >= _BIT_SHARE * asked_ms, f"{link}: latency is {measured.delay_ms:.1f} ms{was(was_ms)}"
+        )
 
 
 FAULTS: tuple[Fault, ...] = (NetDelay(),)

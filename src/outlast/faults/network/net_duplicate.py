@@ -15,9 +15,12 @@ class NetDuplicate(LinkFault):
     """The copy comes right before the original."""
 
     name = "net_duplicate"
-    about = "some packets of the targets' links arrive twice"
+    about = "duplicate a percentage of network packets"
     mechanism = Mechanism.FILTER
-    params = (Param("duplicate_percent", 10, "%", "of packets, in each direction"), *LINK_PARAMS)
+    params = (
+        Param("duplicate_percent", 10, "%", "percentage of packets to duplicate in each direction"),
+        *LINK_PARAMS,
+    )
     needs = Conditions(duplicate_percent=1)
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
@@ -31,10 +34,10 @@ class NetDuplicate(LinkFault):
             link.source, link.destination, count=enough_to_show(asked), interval_ms=0.2, port=link.port
         )
         if not measured.reaches:
-            return Effect(None, f"{link}: nothing arrives")
+            return Effect(None, f"{link}: no probe packets arrived")
         return Effect(
             agrees(measured.duplicates, measured.received, asked),
-            f"{link}: {measured.duplicates} of {measured.received} datagrams came twice",
+            f"{link}: {measured.duplicates} of {measured.received} probe packets were duplicated",
         )
 
 

@@ -16,6 +16,7 @@ from outlast.errors import HostError
 from outlast.faults.base import Effect, End, Fault, Injection
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
+from outlast.history.wording import plural
 from outlast.net.base import CUT, Conditions, Link, Rule
 from outlast.systems.base import Cluster
 
@@ -80,7 +81,7 @@ class NetFault(Fault):
         """
         mine = await self.in_force(cluster, injection)
         if not mine:
-            return Effect(False, "none of its rules is in force")
+            return Effect(False, "none of the fault's network rules is active")
         before = injection.details.get("before_ms")
 
         async def look(at: tuple[Link, Rule]) -> Effect:
@@ -98,13 +99,17 @@ class NetFault(Fault):
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """It holds while all of its rules are in force. Measuring again would add traffic to the links under test."""
         gone = len(planned_rules(injection)) - len(await self.in_force(cluster, injection))
-        return End(Ending.LEAKED, f"{gone} of its network rules are no longer in force") if gone else None
+        return (
+            End(Ending.LEAKED, f"{plural(gone, 'network rule')} of this fault disappeared") if gone else None
+        )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Remove the rules, and make sure that none is left."""
         await cluster.lab.net.heal([rule.id for rule in planned_rules(injection)])
         if left := await self.in_force(cluster, injection):
-            raise HostError(f"{self.name}: rules {[rule.id for rule in left]} are in force after healing")
+            raise HostError(
+                f"{self.name}: network rules {[rule.id for rule in left]} are still active after healing"
+            )
 
     async def restored(self, cluster: Cluster, injection: Injection) -> Effect:
         """Measure after healing the links that were measured before: they must be as they were."""
@@ -115,9 +120,11 @@ class NetFault(Fault):
         for link, now_ms in zip(links, await _delays(cluster, links), strict=True):
             earlier = before.get(str(link)) if isinstance(before, dict) else None
             if now_ms is None:
-                effects.append(Effect(None if earlier is None else False, f"{link}: nothing arrives"))
+                effects.append(
+                    Effect(None if earlier is None else False, f"{link}: no probe packets arrived")
+                )
             elif isinstance(earlier, int | float):
-                evidence = f"{link}: {now_ms:.1f} ms again{was(float(earlier))}"
+                evidence = f"{link}: latency is now {now_ms:.1f} ms{was(float(earlier))}"
                 effects.append(Effect(now_ms <= 2 * earlier + _SLACK_MS, evidence))
         return joined(effects)
 
@@ -171,13 +178,13 @@ def joined(effects: Sequence[Effect]) -> Effect:
     shown = missed or known or list(effects)
     evidence = "; ".join(effect.words for effect in shown[:_WORDS_MAX])
     if len(shown) > _WORDS_MAX:
-        evidence += f"; and {len(shown) - _WORDS_MAX} links more alike"
+        evidence += f"; and {plural(len(shown) - _WORDS_MAX, 'more link')}"
     return Effect(False if missed else True if known else None, evidence)
 
 
 def was(delay_ms: float | None) -> str:
     """Say what a delay was before."""
-    return "" if delay_ms is None else f", was {delay_ms:.1f} ms"
+    return "" if delay_ms is None else f" (baseline latency {delay_ms:.1f} ms)"
 
 
 async def _delays(cluster: Cluster, links: Sequence[Link]) -> list[float | None]:

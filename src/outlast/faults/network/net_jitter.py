@@ -24,12 +24,12 @@ class NetJitter(LinkFault):
     """Uniform over delay ± jitter. In order the delay wanders; with reorder each packet has its own."""
 
     name = "net_jitter"
-    about = "the delay of packets on the targets' links varies"
+    about = "add variable network latency (jitter)"
     mechanism = Mechanism.QUEUE
     params = (
-        Param("delay_ms", 50, "ms", "the middle"),
-        Param("jitter_ms", 25, "ms", "uniformly more or less; a delay never falls below 0"),
-        Param("reorder", False, "", "whether packets may overtake each other"),
+        Param("delay_ms", 50, "ms", "mean latency to add"),
+        Param("jitter_ms", 25, "ms", "maximum deviation from the mean, uniformly distributed"),
+        Param("reorder", False, "", "allow packets to be reordered"),
         *LINK_PARAMS,
     )
     needs = Conditions(jitter_ms=1)
@@ -55,16 +55,17 @@ class NetJitter(LinkFault):
             port=link.port,
         )
         if not measured.reaches:
-            return Effect(None, f"{link}: nothing arrives")
+            return Effect(None, f"{link}: no probe packets arrived")
         least, most = min(measured.delays_ms), max(measured.delays_ms)
         varies = most - least >= _SPREAD_SHARE * asked.jitter_ms
-        evidence = f"{link}: {least:.1f} to {most:.1f} ms{was(was_ms)}"
+        evidence = f"{link}: latency is {least:.1f} to {most:.1f} ms{was(was_ms)}"
         if not asked.reorder:
             return Effect(varies, evidence)
         # What is sent further apart than the delays can differ has no way to overtake.
         overtakes = measured.overtaken > 0 or (None if interval_ms > asked.jitter_ms else False)
         return Effect(
-            overtakes if varies else False, f"{evidence}, {measured.overtaken} of {measured.sent} overtaken"
+            overtakes if varies else False,
+            f"{evidence}, {measured.overtaken} of {measured.sent} probe packets reordered",
         )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:

@@ -16,9 +16,9 @@ class NetLoss(LinkFault):
     """Each packet is lost with the same chance, whatever became of others."""
 
     name = "net_loss"
-    about = "some packets of the targets' links are lost"
+    about = "drop a percentage of network packets"
     mechanism = Mechanism.FILTER
-    params = (Param("loss_percent", 10, "%", "of packets, in each direction"), *LINK_PARAMS)
+    params = (Param("loss_percent", 10, "%", "percentage of packets to drop in each direction"), *LINK_PARAMS)
     needs = Conditions(loss_percent=1)
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
@@ -33,7 +33,7 @@ class NetLoss(LinkFault):
             link.source, link.destination, count=enough_to_show(asked), interval_ms=0.2, port=link.port
         )
         lost = measured.sent - measured.received
-        evidence = f"{link}: {measured.loss_percent:.1f} % of {measured.sent} datagrams lost"
+        evidence = f"{link}: {measured.loss_percent:.1f}% of {measured.sent} probe packets were lost"
         return Effect(agrees(lost, measured.sent, asked), evidence)
 
 

@@ -81,30 +81,30 @@ class NetPartition(NetFault):
     """Drop packets between groups; what the groups are is the kind."""
 
     name = "net_partition"
-    about = "packets between groups of hosts vanish, in both directions or in one"
+    about = "partition the network between groups of hosts, in one or both directions"
     mechanism = Mechanism.FILTER
     params = (
         Param(
             "kind",
             "isolate",
             "",
-            "isolate: each target alone; two-way: the targets together, apart from the rest; one-way-in: "
-            "nothing reaches the targets; one-way-out: nothing leaves them; halves: the members in two, the "
-            "targets in the smaller half; majority-ring: each member sees a majority, no two the same; "
-            "dcs-only: the targets apart from etcd or the monitor; replication-only: their PostgreSQL apart "
-            "from others'",
+            "partition type: isolate (each target on its own), two-way (the targets as one group), one-way-in (drop "
+            "traffic to the targets), one-way-out (drop traffic from the targets), halves (two groups, with the "
+            "targets in the smaller one), majority-ring (each member sees a different majority), dcs-only (block "
+            "only etcd or the monitor) or replication-only (block only PostgreSQL traffic between nodes)",
         ),
         Param(
             "clients",
             "none",
             "",
-            "where clients stand: none: they reach everyone; with: on the targets' side; cut: on the other",
+            "which side clients can reach: none (clients are not partitioned), with (only the targets' side) or cut "
+            "(only the other side)",
         ),
         Param(
             "peers",
             "all",
             "",
-            "cut the targets off from these only: nodes, dcs, zone:NAME, or names with commas",
+            "partition the targets only from these hosts: nodes, dcs, zone:NAME or comma-separated host names",
         ),
     )
 
@@ -117,8 +117,8 @@ class NetPartition(NetFault):
             return partition(Hosts.of(cluster), targets, kind, clients, rng)
         if kind not in _DIRECTIONS or clients != "none":
             raise ConfigError(
-                f"a partition from {peers} alone cannot have kind={kind} with clients={clients}",
-                hint=f"leave clients at none, and choose a kind from: {', '.join(_DIRECTIONS)}",
+                f"peers={peers} cannot be combined with kind={kind} and clients={clients}",
+                hint=f"set clients to none and kind to one of: {', '.join(_DIRECTIONS)}",
             )
         ports = POSTGRES_PORTS if kind == "replication-only" else ()
         return around(targets, _without(far_ends(cluster, peers), targets), _DIRECTIONS[kind], CUT, ports)
@@ -129,8 +129,8 @@ class NetPartition(NetFault):
             link.source, link.destination, count=_PROBE_COUNT, patience_ms=_PATIENCE_MS, port=link.port
         )
         if measured.reaches:
-            return Effect(False, f"{link}: {measured.received} of {measured.sent} datagrams arrived")
-        return Effect(True, f"{link}: {measured.sent} of {measured.sent} datagrams vanished{was(was_ms)}")
+            return Effect(False, f"{link}: {measured.received} of {measured.sent} probe packets arrived")
+        return Effect(True, f"{link}: all {measured.sent} probe packets were dropped{was(was_ms)}")
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """What is to be cut is cut, and what a one-way partition leaves open is open."""
@@ -144,7 +144,11 @@ class NetPartition(NetFault):
         effects = []
         for link, measured in zip(back, await cluster.lab.net.probe_all(back), strict=True):
             if measured is not None:
-                what = "still reaches" if measured.reaches else "does not arrive either, so it is not one-way"
+                what = (
+                    "is still open"
+                    if measured.reaches
+                    else "is also blocked, so the partition is not one-way"
+                )
                 effects.append(Effect(measured.reaches, f"{link} {what}"))
         opened = joined(effects)
         return Effect(opened.bit, f"{cut.words}; {opened.words}")
@@ -158,13 +162,16 @@ def partition(
     Raises ConfigError for a word it does not know and when nothing would be cut.
     """
     if kind not in KINDS:
-        raise ConfigError(f"net_partition has no kind {kind}", hint=f"it has: {', '.join(KINDS)}")
+        raise ConfigError(f"unknown net_partition kind {kind}", hint=f"choose one of: {', '.join(KINDS)}")
     if clients not in CLIENT_SIDES:
         raise ConfigError(
-            f"net_partition cannot place clients {clients!r}", hint=f"it can: {', '.join(CLIENT_SIDES)}"
+            f"invalid value {clients!r} for the clients parameter of net_partition",
+            hint=f"choose one of: {', '.join(CLIENT_SIDES)}",
         )
     if clients != "none" and kind not in _KINDS_WITH_SIDES:
-        raise ConfigError(f"a {kind} partition has no two sides for clients", hint="leave clients at none")
+        raise ConfigError(
+            f"cannot place clients on one side of a partition with kind={kind}", hint="set clients to none"
+        )
     members = hosts.members
     inside = tuple(dict.fromkeys(targets))
     outside = _without(members, inside)
@@ -198,8 +205,8 @@ def partition(
     rules = [rule for rule in rules if links_of([rule])]
     if not rules:
         raise ConfigError(
-            f"a {kind} partition of {', '.join(targets)} would cut nothing in this cluster",
-            hint=f"its members are {', '.join(members)}",
+            f"the {kind} partition of {', '.join(targets)} would not block any traffic in this cluster",
+            hint=f"the cluster members are {', '.join(members)}",
         )
     return rules
 

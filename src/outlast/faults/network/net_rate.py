@@ -20,9 +20,9 @@ class NetRate(LinkFault):
     """Each link, in each direction asked for, has this bandwidth of its own."""
 
     name = "net_rate"
-    about = "the links of the targets carry only so much"
+    about = "limit network bandwidth"
     mechanism = Mechanism.BANDWIDTH
-    params = (Param("rate_kbit", 1000, "kbit/s", "of each link, in each direction"), *LINK_PARAMS)
+    params = (Param("rate_kbit", 1000, "kbit/s", "bandwidth limit per link, in each direction"), *LINK_PARAMS)
     needs = Conditions(rate_kbit=1000)
 
     def conditions(self, params: Mapping[str, JSON]) -> Conditions:
@@ -45,10 +45,10 @@ class NetRate(LinkFault):
             port=link.port,
         )
         if not measured.rate_kbit:
-            return Effect(None, f"{link}: nothing arrives")
+            return Effect(None, f"{link}: no data arrived")
         return Effect(
             measured.rate_kbit <= _OVER_SHARE * asked,
-            f"{link}: {measured.rate_kbit:,.0f} kbit/s of {asked:,}",
+            f"{link}: measured {measured.rate_kbit:,.0f} kbit/s with a limit of {asked:,} kbit/s",
         )
 
 

@@ -10,6 +10,7 @@ from outlast.faults.base import Effect, Fault, Injection, Mechanism, Param
 from outlast.faults.network.link_fault import far_ends, ports_of
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
+from outlast.history.wording import plural
 from outlast.systems.base import Cluster
 
 
@@ -17,12 +18,17 @@ class NetReset(Fault):
     """Once: what connects again afterwards is left alone, so there is nothing to heal."""
 
     name = "net_reset"
-    about = "established connections of the targets are reset"
+    about = "reset a host's established TCP connections"
     mechanism = Mechanism.SOCKET
     lasts = False
     params = (
-        Param("peers", "all", "", "with whom: all, nodes, dcs, clients, zone:NAME, or names with commas"),
-        Param("ports", "", "", "only connections from or to these ports, with commas; empty for all"),
+        Param(
+            "peers",
+            "all",
+            "",
+            "reset only connections to these hosts: all, nodes, dcs, clients, zone:NAME or comma-separated host names",
+        ),
+        Param("ports", "", "", "comma-separated ports whose connections are reset (empty for all ports)"),
     )
     scope = Scope.HOSTS
 
@@ -39,7 +45,8 @@ class NetReset(Fault):
         peers = far_ends(cluster, str(params["peers"]))
         if not any(peer != target for peer in peers for target in targets):
             raise ConfigError(
-                f"{', '.join(targets)} has no links to {params['peers']}", hint="choose other peers"
+                f"no network links between {', '.join(targets)} and {params['peers']}",
+                hint="choose different peers",
             )
 
     async def prepare(
@@ -60,13 +67,13 @@ class NetReset(Fault):
         noted = injection.details.get("connections")
         before = {str(connection) for connection in noted} if isinstance(noted, list) else set()
         if not before:
-            return Effect(False, f"{', '.join(injection.targets)} had no such connection")
+            return Effect(False, f"{', '.join(injection.targets)} had no matching connections")
         now = set(await _connections(cluster, injection.targets, injection.params))
         if left := before & now:
             return Effect(
-                False, f"{len(left)} of {len(before)} connections are still there: {sorted(left)[0]}"
+                False, f"{len(left)} of {len(before)} connections were not reset, including {sorted(left)[0]}"
             )
-        return Effect(True, f"{len(before)} connections broken, {len(now)} made since")
+        return Effect(True, f"{plural(len(before), 'connection')} reset, {len(now)} opened since")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Nothing stays."""

@@ -17,9 +17,12 @@ class NetSlowClose(LinkFault):
     """TCP segments with FIN are held back; data that was sent with the close in one segment waits with it."""
 
     name = "net_slow_close"
-    about = "the end of a connection is heard late on the targets' links"
+    about = "delay the closing of TCP connections"
     mechanism = Mechanism.QUEUE
-    params = (Param("delay_ms", 1000, "ms", "from the close to its being heard"), *LINK_PARAMS)
+    params = (
+        Param("delay_ms", 1000, "ms", "delay before the peer sees that a connection was closed"),
+        *LINK_PARAMS,
+    )
     needs = Conditions(delay_ms=1)
     packets = Packets.CLOSE
 
@@ -34,10 +37,10 @@ class NetSlowClose(LinkFault):
             link.destination, link.source, patience_ms=2 * asked_ms + 500, port=link.port
         )
         if conversation.connect_ms is None or conversation.close_ms is None:
-            return Effect(None, f"{link}: no connection was made and closed")
+            return Effect(None, f"{link}: could not open and close a probe connection")
         return Effect(
             conversation.close_ms >= _BIT_SHARE * asked_ms,
-            f"{link}: close heard after {conversation.close_ms:.0f} ms",
+            f"{link}: the peer saw the connection close after {conversation.close_ms:.0f} ms",
         )
 
 

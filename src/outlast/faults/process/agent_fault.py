@@ -51,7 +51,7 @@ class AgentFault(Fault):
         host = cluster.lab.hosts[injection.targets[0]]
         if host.is_on and await agents(host, str(injection.details["agent"])):
             return None
-        return End(Ending.LEAKED, f"the program that keeps it up on {host.name} has ended")
+        return End(Ending.LEAKED, f"the process that maintains the fault on {host.name} exited")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """End the agents, which undo what they do, and start what does not run."""
@@ -81,6 +81,6 @@ async def end_agent(host: Host, name: str) -> None:
         return ", ".join(map(str, await agents(host, name)))
 
     try:
-        await wait_for(left, END_TIMEOUT_S, f"{name} on {host.name} to end")
+        await wait_for(left, END_TIMEOUT_S, f"{name} on {host.name} to exit")
     except Exception as error:
         raise HostError(str(error)) from error

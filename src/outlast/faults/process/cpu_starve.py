@@ -33,13 +33,20 @@ class CpuStarve(AgentFault):
         self._dcs = dcs
         self.scope = Scope.DCS if dcs else Scope.MEMBERS
         self.params = (
-            Param("share_percent", share_percent, "%", "of the time in which the host's programs may run"),
-            Param("period_ms", 200.0, "ms", "of stopping and going on"),
+            Param(
+                "share_percent",
+                share_percent,
+                "%",
+                "percentage of time that the host's processes are allowed to run",
+            ),
+            Param("period_ms", 200.0, "ms", "length of one suspend and resume cycle"),
         )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """The one for the DCS needs one."""
-        return f"{cluster.spec.system} has no DCS here" if self._dcs and not cluster.spec.dcs else None
+        return (
+            f"this {cluster.spec.system} cluster has no DCS" if self._dcs and not cluster.spec.dcs else None
+        )
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
         """Say how much time they get."""
@@ -74,15 +81,13 @@ class CpuStarve(AgentFault):
                 seen += len(processes)
                 await asyncio.sleep(SAMPLE_S)
             measured = stopped / seen if seen else 0.0
-            evidence.append(f"{target}: its programs are stopped {measured:.0%} of the time")
+            evidence.append(f"{target}: processes are suspended {measured:.0%} of the time")
             if measured < wanted / 2:
                 return Effect(False, evidence[-1])
         return Effect(True, "; ".join(evidence))
 
 
 FAULTS: Final[tuple[Fault, ...]] = (
-    CpuStarve(
-        "cpu_starve", "a host's programs get only a share of the processor's time", "primary", 10.0, dcs=False
-    ),
-    CpuStarve("dcs_slow", "a member of the DCS answers late, again and again", "dcs-leader", 20.0, dcs=True),
+    CpuStarve("cpu_starve", "limit a host's processes to a fraction of CPU time", "primary", 10.0, dcs=False),
+    CpuStarve("dcs_slow", "slow down a DCS member by suspending it repeatedly", "dcs-leader", 20.0, dcs=True),
 )

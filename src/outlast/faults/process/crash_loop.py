@@ -19,20 +19,24 @@ class CrashLoop(AgentFault):
     """It took effect when those that ran are gone and the killer lives, ready for the next."""
 
     name = "crash_loop"
-    about = "a process is killed, and again every few seconds, whoever starts it"
+    about = "kill a process repeatedly, every few seconds"
     params = (
         Param(
             "process",
             "postgres",
             "",
-            "which: postgres with its backends, postmaster alone, manager (patroni, pg_autoctl), etcd",
+            "process to kill: postgres (including backends), postmaster, manager (patroni or pg_autoctl) or etcd",
         ),
-        Param("every_s", 2.0, "s", "between two kills"),
+        Param("every_s", 2.0, "s", "interval between kills"),
     )
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a system that can tell its processes apart."""
-        return None if isinstance(cluster, Killable) else f"{cluster.spec.system} has no process to name"
+        return (
+            None
+            if isinstance(cluster, Killable)
+            else f"{cluster.spec.system} does not support process faults"
+        )
 
     def words(self, params: Mapping[str, JSON]) -> list[str]:
         """Say how often to kill what."""
@@ -58,7 +62,8 @@ class CrashLoop(AgentFault):
             check_process(cluster, target, process)
         if len(names := sorted({process_name(cluster, target, process) for target in targets})) > 1:
             raise ConfigError(
-                f"{process} is {' and '.join(names)} on these hosts", hint="write one entry for each"
+                f"{process} refers to different programs on these hosts: {' and '.join(names)}",
+                hint="add a separate timeline entry for each program",
             )
 
     async def prepare(
@@ -80,9 +85,13 @@ class CrashLoop(AgentFault):
             alive = {process.pid for process in await host.processes() if process.state != "Z"}
             spared = alive.intersection(pids_of(injection, "pids", target))
             if spared:
-                return Effect(False, f"{target}: pids {sorted(spared)} still run")
+                return Effect(
+                    False, f"{target}: these PIDs are still running: {', '.join(map(str, sorted(spared)))}"
+                )
             if not await agents(host, str(injection.details["agent"])):
-                return Effect(False, f"{target}: nobody kills {injection.params['process']} again")
+                return Effect(
+                    False, f"{target}: the loop that kills {injection.params['process']} is not running"
+                )
         return Effect(True, f"{injection.params['process']} is killed every {injection.params['every_s']} s")
 
 

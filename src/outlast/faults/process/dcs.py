@@ -32,7 +32,7 @@ class DcsSignal(ProcessSignal):
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a DCS."""
         if not cluster.spec.dcs or not isinstance(cluster, HasConsensus):
-            return f"{cluster.spec.system} has no DCS here"
+            return f"this {cluster.spec.system} cluster has no DCS"
         return super().unavailable_reason(cluster)
 
     async def prepare(
@@ -55,15 +55,22 @@ class DcsSignal(ProcessSignal):
             process = str(injection.params["process"])
             for target in injection.targets:
                 if await find(cluster, target, process):
-                    return Effect(False, f"{target}: {process} runs again")
+                    return Effect(False, f"{target}: {process} is running again")
         leader = await cluster.dcs_leader()
         lost = len(injection.targets)
         if lost > len(cluster.spec.dcs) // 2 and leader is not None:
-            return Effect(False, f"{members.words}, yet {leader} leads")
-        return Effect(True, f"{members.words}; {f'{leader} leads' if leader else 'no member leads'}")
+            return Effect(False, f"{members.words}, but {leader} is still the DCS leader")
+        return Effect(
+            True, f"{members.words}; {f'{leader} is the DCS leader' if leader else 'the DCS has no leader'}"
+        )
 
 
 FAULTS: Final[tuple[Fault, ...]] = (
-    DcsSignal("dcs_kill", "members of the DCS get SIGKILL and stay down", signal.SIGKILL, "dcs-leader"),
-    DcsSignal("dcs_pause", "members of the DCS hang: connected, but silent", signal.SIGSTOP, "dcs-majority"),
+    DcsSignal("dcs_kill", "kill DCS members with SIGKILL and keep them down", signal.SIGKILL, "dcs-leader"),
+    DcsSignal(
+        "dcs_pause",
+        "suspend DCS members with SIGSTOP, leaving their connections open",
+        signal.SIGSTOP,
+        "dcs-majority",
+    ),
 )

@@ -17,6 +17,7 @@ from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param,
 from outlast.faults.host.host_state import bring_back, end_in_order
 from outlast.faults.probes import pause_ended
 from outlast.history.history import JSON, Ending
+from outlast.history.wording import plural
 from outlast.moved import moved_names
 from outlast.systems.base import Cluster, Killable
 from outlast.systems.registry import system
@@ -35,8 +36,8 @@ _WHICH = Param(
     "process",
     "postgres",
     "",
-    "which: postgres with its backends, postmaster alone, manager (patroni, pg_autoctl), etcd, "
-    "or server: what serves the node",
+    "process to signal: postgres (including backends), postmaster, manager (patroni or pg_autoctl), etcd, or server "
+    "(the node's main server process)",
 )
 
 
@@ -54,15 +55,19 @@ class ProcessSignal(Fault):
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a system that can tell its processes apart."""
-        return None if isinstance(cluster, Killable) else f"{cluster.spec.system} has no process to name"
+        return (
+            None
+            if isinstance(cluster, Killable)
+            else f"{cluster.spec.system} does not support process faults"
+        )
 
     def check_hosts(self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON]) -> None:
         """Refuse a process that a target does not have."""
         process = str(params.get("process", SERVER))
         if self.number is signal.SIGTERM and (tree := _parents(cluster).get(process)):
             raise ConfigError(
-                f"SIGTERM to the {process} alone waits for every client to leave, so it would not stop",
-                hint=f"use process: {tree}, or process_kill or process_pause",
+                f"SIGTERM would not stop the {process}, because it waits for all clients to disconnect",
+                hint=f"set `process: {tree}`, or use process_kill or process_pause",
             )
         for target in targets:
             # Stopping the manager is the clean way to stop a node; without a manager, that is stopping its server.
@@ -89,16 +94,16 @@ class ProcessSignal(Fault):
         for target in injection.targets:
             pids = pids_of(injection, "pids", target)
             if not pids:
-                return Effect(False, f"{injection.params['process']} did not run on {target}")
+                return Effect(False, f"{injection.params['process']} was not running on {target}")
             states = {process.pid: process.state for process in await cluster.lab.hosts[target].processes()}
             spared = sorted(pid for pid in pids if not self._shows(states.get(pid)))
             if spared:
-                return Effect(False, f"{target}: pids {spared} still run")
+                return Effect(False, f"{target}: these PIDs are still running: {', '.join(map(str, spared))}")
             count += len(pids)
-        ended = "stopped" if self.number is signal.SIGSTOP else "gone"
+        ended = "suspended" if self.number is signal.SIGSTOP else "terminated"
         if (process := str(injection.params["process"])) in _parents(cluster):
-            return Effect(True, f"the {process} is {ended}; its child processes got no signal")
-        return Effect(True, f"{count} processes of {process} are {ended}")
+            return Effect(True, f"the {process} was {ended}; its child processes were not signalled")
+        return Effect(True, f"{process}: {plural(count, 'process', 'processes')} {ended}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """A paused process runs again or is gone; a killed one has been started again."""
@@ -142,7 +147,7 @@ def check_process(cluster: Cluster, node: str, process: str) -> None:
     """Raise ConfigError for a process that a node does not have, and for a manager where there is none."""
     process_name(cluster, node, process)
     if process == MANAGER and not has_manager(cluster, node):
-        raise ConfigError(f"{node} has no manager", hint=f"use process: {SERVER}")
+        raise ConfigError(f"{node} has no cluster manager", hint=f"set `process: {SERVER}`")
 
 
 def has_manager(cluster: Cluster, node: str) -> bool:
@@ -172,20 +177,20 @@ def process_name(cluster: Cluster, node: str, process: str) -> str:
         return kind.processes[-1] if kind is not None and kind.processes else names[-1]
     names = (*names, *(parent for parent, tree in _parents(cluster).items() if tree in names))
     if process not in names:
-        has = f"it has: {', '.join(names)}" if names else None
+        has = f"choose one of: {', '.join(names)}" if names else None
         raise ConfigError(f"{node} has no process {process}", hint=has)
     return process
 
 
 PROCESS_KILL = ProcessSignal(
-    "process_kill", "a process and all that belong to it get SIGKILL, as after a crash", signal.SIGKILL
+    "process_kill", "kill a process and its children with SIGKILL, simulating a crash", signal.SIGKILL
 )
 PROCESS_STOP = ProcessSignal(
-    "process_stop", "a process and all that belong to it get SIGTERM and may end in order", signal.SIGTERM
+    "process_stop", "shut down a process and its children with SIGTERM", signal.SIGTERM
 )
 PROCESS_PAUSE = ProcessSignal(
     "process_pause",
-    "a process and all that belong to it get SIGSTOP: they hang, their host lives",
+    "suspend a process and its children with SIGSTOP while the host stays up",
     signal.SIGSTOP,
 )
 FAULTS: Final[tuple[Fault, ...]] = (PROCESS_KILL, PROCESS_STOP, PROCESS_PAUSE)

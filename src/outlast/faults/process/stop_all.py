@@ -12,6 +12,7 @@ from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param,
 from outlast.faults.host.host_state import bring_back, end_in_order
 from outlast.faults.process.process_signal import SERVER, has_manager, process_name
 from outlast.history.history import JSON, Ending
+from outlast.history.wording import plural
 from outlast.systems.base import Cluster, Killable
 from outlast.systems.registry import system
 from outlast.systems.wait import wait_for
@@ -21,17 +22,21 @@ class StopAll(Fault):
     """SIGTERM to the manager of every target, which stops its server; healing starts them all."""
 
     name = "stop_all_start_all"
-    about = "all targets' managers and servers are ended in order; healing starts them together"
+    about = "shut down all cluster managers and servers cleanly, then start them together"
     mechanism = Mechanism.SIGNAL
     params = (
-        Param("dcs", True, "", "whether the members of the DCS are stopped too, after the others"),
-        Param("stop_s", 20.0, "s", "how long they may take to end"),
+        Param("dcs", True, "", "also stop the DCS members, after the other hosts"),
+        Param("stop_s", 20.0, "s", "how long to wait for the processes to exit"),
     )
     on = "all"
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a system that can tell its processes apart."""
-        return None if isinstance(cluster, Killable) else f"{cluster.spec.system} has no process to name"
+        return (
+            None
+            if isinstance(cluster, Killable)
+            else f"{cluster.spec.system} does not support process faults"
+        )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """Refuse a timeout below one second."""
@@ -60,9 +65,13 @@ class StopAll(Fault):
 
             async def still(group: list[str] = group) -> str:
                 left = {name: await _all_pids(cluster, name) for name in group}
-                return "; ".join(f"{name}: {len(pids)} processes" for name, pids in left.items() if pids)
+                return "; ".join(
+                    f"{name}: {plural(len(pids), 'process', 'processes')}"
+                    for name, pids in left.items()
+                    if pids
+                )
 
-            await wait_for(still, number(injection.params, "stop_s"), f"{', '.join(group)} to end")
+            await wait_for(still, number(injection.params, "stop_s"), f"{', '.join(group)} to shut down")
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """None of those that ran is left, and nobody has taken their place."""
@@ -70,15 +79,21 @@ class StopAll(Fault):
         for name in injection.targets:
             left = await _all_pids(cluster, name)
             if left:
-                return Effect(False, f"{name}: {len(left)} processes run")
+                return Effect(False, f"{name}: {plural(len(left), 'process', 'processes')} still running")
             count += len(pids_of(injection, "pids", name))
-        return Effect(count > 0, f"{count} processes on {', '.join(injection.targets)} have ended")
+        return Effect(
+            count > 0, f"{plural(count, 'process', 'processes')} on {', '.join(injection.targets)} exited"
+        )
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """Nothing may start before the fault is healed."""
         (target,) = injection.targets
         left = await _all_pids(cluster, target)
-        return End(Ending.LEAKED, f"{len(left)} processes run on {target}") if left else None
+        return (
+            End(Ending.LEAKED, f"{plural(len(left), 'process', 'processes')} running on {target}")
+            if left
+            else None
+        )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """See the stop through where it got only half-way; start the DCS, then all nodes."""

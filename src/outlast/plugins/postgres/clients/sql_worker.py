@@ -60,7 +60,7 @@ class SqlWorker:
 
     def __init__(self, config: WorkerConfig) -> None:
         if config.workload not in WORKLOADS:
-            raise ConfigError(f"no such workload: {config.workload}", key="workload")
+            raise ConfigError(f"unknown workload {config.workload}", key="workload")
         targets = endpoints(config)
         workload = WORKLOADS[config.workload]
         self._config = config

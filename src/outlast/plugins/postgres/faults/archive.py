@@ -23,7 +23,7 @@ from outlast.systems.base import Cluster
 SILENT: Final = "/bin/true"
 """An archive_command that says yes and keeps nothing."""
 
-_NO_ARCHIVE: Final = "the lab keeps no archive: it needs backup=on"
+_NO_ARCHIVE: Final = "the lab has no WAL archive; use --set backup=on"
 _SEGMENT: Final = "SELECT pg_walfile_name(pg_current_wal_insert_lsn() + 1)"
 """The segment of the next byte: at a segment's end the function itself names the one that has ended."""
 
@@ -32,9 +32,9 @@ class MakeBackup(Fault):
     """What ``outlast backup`` does, amid a drill."""
 
     name = "backup"
-    about = "an operator makes a backup"
+    about = "take a backup with pgBackRest"
     mechanism = Mechanism.MANAGER
-    params: tuple[Param, ...] = (Param("type", "full", "", "full, diff or incr"),)
+    params: tuple[Param, ...] = (Param("type", "full", "", "backup type: full, diff or incr"),)
     lasts = False
     scope = Scope.PRIMARY
 
@@ -67,7 +67,7 @@ class MakeBackup(Fault):
         """There is one more."""
         there = injection.details.get("there")
         new = [label for label in await _labels(cluster) if not isinstance(there, list) or label not in there]
-        return Effect(bool(new), f"new in the repository: {', '.join(map(str, new)) or 'nothing'}")
+        return Effect(bool(new), f"new backups in the repository: {', '.join(map(str, new)) or 'none'}")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Nothing is broken."""
@@ -78,7 +78,7 @@ class ArchiveSilent(SqlFault):
 
     name = "archive_silent"
     probe_s = 1.0
-    about = "archive_command says that it has archived, and keeps nothing"
+    about = "make archive_command report success without archiving anything"
     mechanism = Mechanism.SQL
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
@@ -102,8 +102,8 @@ class ArchiveSilent(SqlFault):
         for target in injection.targets:
             (command,) = await one_row(cluster, target, "SHOW archive_command")
             if command != SILENT:
-                return Effect(False, f"{target} archives with {command.split(' ', 1)[0]}")
-        return Effect(True, f"{', '.join(injection.targets)} archive with {SILENT}")
+                return Effect(False, f"archive_command on {target} runs {command.split(' ', 1)[0]}")
+        return Effect(True, f"archive_command on {', '.join(injection.targets)} is {SILENT}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """A former primary loses the setting when it is rewound or cloned."""
@@ -124,7 +124,7 @@ class ArchiveLost(SqlFault):
     """It bit when the segment is complete, and is not in the repository."""
 
     name = "archive_lost"
-    about = "a WAL segment vanishes from the archive"
+    about = "delete a WAL segment from the archive"
     mechanism = Mechanism.FILE
     lasts = False
     scope = Scope.PRIMARY
@@ -155,8 +155,11 @@ class ArchiveLost(SqlFault):
         (current,) = await one_row(cluster, injection.targets[0], _SEGMENT)
         files = Repository(cluster.lab).files_of(segment)
         if current == segment or files:
-            return Effect(False, f"{segment} is {'written still' if current == segment else 'there'}")
-        return Effect(True, f"{segment} is not in the archive")
+            return Effect(
+                False,
+                f"WAL segment {segment} is {'still being written' if current == segment else 'still in the archive'}",
+            )
+        return Effect(True, f"WAL segment {segment} is missing from the archive")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """What is gone stays gone."""

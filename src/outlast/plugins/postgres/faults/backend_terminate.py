@@ -8,6 +8,7 @@ from typing import Final
 
 from outlast.faults.base import Effect, Fault, Injection, pids_of
 from outlast.history.history import JSON
+from outlast.history.wording import plural
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
 from outlast.systems.base import Cluster
 from outlast.systems.safety import ConfinesLoad
@@ -29,7 +30,7 @@ class BackendTerminate(SqlFault):
     """It bit when none of the backends that served clients serves any more."""
 
     name = "backend_terminate"
-    about = "the backends of all clients of a server are terminated"
+    about = "terminate all client backends on a server"
     lasts = False
 
     async def prepare(
@@ -61,13 +62,13 @@ class BackendTerminate(SqlFault):
             alive = {pid for (pid,) in await rows(cluster, target, "SELECT pid FROM pg_stat_activity")}
             if not pids or alive.intersection(pids):
                 evidence = (
-                    f"{len(alive.intersection(pids))} of {len(pids)} live"
+                    f"{len(alive.intersection(pids))} of {len(pids)} backends are still running"
                     if pids
                     else "no client was connected"
                 )
                 return Effect(False, f"{target}: {evidence}")
             count += len(pids)
-        return Effect(True, f"{count} backends are gone")
+        return Effect(True, f"{plural(count, 'backend')} terminated")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Clients connect again by themselves."""

@@ -41,7 +41,7 @@ class CertificateFault(Fault):
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a lab with certificates."""
-        return None if cluster.spec.tls else "the cluster has no certificates: --set tls=on"
+        return None if cluster.spec.tls else "the cluster does not use TLS; use --set tls=on"
 
     @abstractmethod
     def certificate(self, authority: Authority, host: Host) -> bytes:
@@ -57,7 +57,7 @@ class CertificateFault(Fault):
         """Refuse a target without a server."""
         for target in targets:
             if not (cluster.lab.hosts[target].folder / "data/PG_VERSION").exists():
-                raise ConfigError(f"{target} has no PostgreSQL server", hint="choose a node")
+                raise ConfigError(f"{target} has no PostgreSQL server", hint="target a database node")
         return Injection(self.name, targets, params)
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
@@ -72,7 +72,7 @@ class CertificateFault(Fault):
         seen = []
         for target in injection.targets:
             refusal = await _refusal(cluster.lab, cluster.lab.hosts[target])
-            seen.append(f"{target}: {refusal.verify_message if refusal else 'its certificate is valid'}")
+            seen.append(f"{target}: {refusal.verify_message if refusal else 'the certificate is valid'}")
             if refusal is None or refusal.verify_code not in self.verify_codes:
                 return Effect(False, seen[-1])
         return Effect(True, "; ".join(seen))
@@ -81,7 +81,7 @@ class CertificateFault(Fault):
         """Compare the files. Refused handshakes of Outlast's own would fill the server's log."""
         host = cluster.lab.hosts[injection.targets[0]]
         is_back = await host.get(POSTGRES_PEM) == await host.get(HOST_PEM)
-        return End(Ending.LEAKED, f"{host.name} has its own certificate again") if is_back else None
+        return End(Ending.LEAKED, f"{host.name} is using its original certificate again") if is_back else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Give each server its host's certificate back."""
@@ -94,7 +94,7 @@ class CertExpired(CertificateFault):
     """Nobody renewed it."""
 
     name = "cert_expired"
-    about = "a server's certificate has expired: open sessions go on, and no new one can verify it"
+    about = "replace a server's certificate with an expired one; open sessions are not affected"
     verify_codes = (10,)
 
     def certificate(self, authority: Authority, host: Host) -> bytes:
@@ -106,7 +106,7 @@ class CertWrongName(CertificateFault):
     """Another machine's was deployed."""
 
     name = "cert_wrong_name"
-    about = "a server has a valid certificate for another host, which only verify-full refuses"
+    about = "install a certificate issued for another host name, which only verify-full rejects"
     verify_codes = (64,)
 
     def certificate(self, authority: Authority, host: Host) -> bytes:
@@ -118,8 +118,8 @@ class CaRotated(CertificateFault):
     """Harmless in the right order: first everyone trusts the new authority, then servers change to it."""
 
     name = "ca_rotated"
-    about = "servers get certificates of a new authority"
-    params = (Param("trusted", True, "", "whether all hosts and clients are given the new authority first"),)
+    about = "install server certificates issued by a new certificate authority (CA)"
+    params = (Param("trusted", True, "", "distribute the new CA certificate to all hosts and clients first"),)
     on = "all"
     verify_codes = (19, 20)  # an unknown issuer, with its certificate in the chain or without
 
@@ -164,7 +164,7 @@ async def _refusal(lab: Lab, host: Host) -> ssl.SSLCertVerificationError | None:
     except ssl.SSLCertVerificationError as refusal:
         return refusal
     except OSError as error:
-        raise HostError(f"{host.name} does not answer a TLS handshake: {error!r}") from error
+        raise HostError(f"TLS handshake with {host.name} failed: {error!r}") from error
     return None
 
 

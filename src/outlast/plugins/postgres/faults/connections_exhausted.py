@@ -25,7 +25,7 @@ class ConnectionsExhausted(AgentFault):
 
     name = "connections_exhausted"
     module = "outlast.plugins.postgres.faults.host_agents"
-    about = "all connection slots of a server are taken; new clients are turned away"
+    about = "use up all connection slots on a server, so that new clients are rejected"
     scope = Scope.SERVERS
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
@@ -58,7 +58,7 @@ class ConnectionsExhausted(AgentFault):
                     return Effect(None, error.message)
                 refusals.append(error.message.splitlines()[0])
             else:
-                return Effect(False, f"{target} takes new connections")
+                return Effect(False, f"{target} still accepts new connections")
         return Effect(True, "; ".join(refusals))
 
 

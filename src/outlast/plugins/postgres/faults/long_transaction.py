@@ -27,7 +27,7 @@ class LongTransaction(SqlFault):
 
     name = "long_transaction"
     probe_s = 1.0
-    about = "a transaction with a snapshot stays open, and vacuum can clean nothing that died since"
+    about = "hold a transaction open, which prevents VACUUM from removing dead rows"
     hold = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT txid_current(); SELECT pg_sleep(86400)"
     scope = Scope.PRIMARY
 

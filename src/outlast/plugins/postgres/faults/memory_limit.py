@@ -28,8 +28,8 @@ class MemoryLimit(AgentFault):
     """It bit when a statement that needs more than the headroom fails for want of memory."""
 
     name = "memory_limit"
-    about = "programs of a host get hardly more memory than they have: allocation fails"
-    params = (Param("headroom_bytes", 32 * MIB, "bytes", "that each program may still map"),)
+    about = "limit the memory of a host's processes, so that allocations fail"
+    params = (Param("headroom_bytes", 32 * MIB, "bytes", "additional memory that each process may allocate"),)
     scope = Scope.SERVERS
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
@@ -60,8 +60,11 @@ class MemoryLimit(AgentFault):
                 if "memory" not in error.message:
                     return Effect(None, error.message)
             else:
-                return Effect(False, f"{target}: a statement got {asked} bytes")
-        return Effect(True, f"{', '.join(injection.targets)}: {asked} bytes were refused: out of memory")
+                return Effect(False, f"{target}: a query was able to allocate {asked:,} bytes")
+        return Effect(
+            True,
+            f"{', '.join(injection.targets)}: allocating {asked:,} bytes failed with an out-of-memory error",
+        )
 
 
 FAULTS: Final[tuple[Fault, ...]] = (MemoryLimit(),)

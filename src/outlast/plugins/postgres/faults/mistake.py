@@ -34,10 +34,10 @@ class Mistake(SqlFault):
     """It bit when none of the rows is there that had been before."""
 
     name = NAME
-    about = "somebody deletes all rows of a table, and commits"
+    about = "delete all rows of a table, simulating an operator error"
     params: tuple[Param, ...] = (
-        Param("table", "outlast_append", "", "of the cluster's own database"),
-        Param("statement", "delete", "", "delete, truncate or drop"),
+        Param("table", "outlast_append", "", "table in the cluster's application database"),
+        Param("statement", "delete", "", "statement to run: delete, truncate or drop"),
     )
     lasts = False
     scope = Scope.PRIMARY
@@ -45,14 +45,14 @@ class Mistake(SqlFault):
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs something that can bring the rows back."""
         if not cluster.spec.backup:
-            return "nothing could bring the rows back: it needs a lab with backup=on"
+            return "the rows could not be restored without a backup; use --set backup=on"
         return super().unavailable_reason(cluster)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
         """Refuse an unknown statement, and a table name that would need quoting."""
         table, statement = str(params["table"]), str(params["statement"])
         if not _TABLE.fullmatch(table):
-            raise ConfigError(f"{table!r} is not the name of a table", key="table")
+            raise ConfigError(f"{table!r} is not a valid table name", key="table")
         if statement not in STATEMENTS:
             raise ConfigError(f"must be one of {', '.join(STATEMENTS)}, got {statement!r}", key="statement")
 
@@ -66,7 +66,7 @@ class Mistake(SqlFault):
         after = now_ns()
         count = await _rows_before(cluster, targets[0], table, horizon)
         if not count:
-            raise HostError(f"{table} on {targets[0]} has no rows to lose")
+            raise HostError(f"table {table} on {targets[0]} has no rows to delete")
         details: dict[str, JSON] = {
             "instant": instant.astimezone(UTC).isoformat(),
             "before_ns": before,
@@ -87,7 +87,7 @@ class Mistake(SqlFault):
         node, table = injection.targets[0], str(injection.params["table"])
         left = await _rows_before(cluster, node, table, int(str(injection.details["horizon"])))
         details = injection.details
-        evidence = f"{left} of {details['rows']} rows of {table} are left since {details['instant']}"
+        evidence = f"{left:,} of {details['rows']:,} rows remain in {table} after the deletion at {details['instant']}"
         return Effect(left == 0, evidence)
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:

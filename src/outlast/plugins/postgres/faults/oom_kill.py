@@ -18,6 +18,7 @@ from outlast.faults.host.host_state import bring_back
 from outlast.faults.process.process_signal import find
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON, Ending
+from outlast.history.wording import plural
 from outlast.hosts.base import Ability
 from outlast.plugins.postgres.faults.sql_fault import rows
 from outlast.plugins.postgres.servers.server_group import POSTMASTER
@@ -37,13 +38,14 @@ class OomKill(Fault):
     """It bit when the kernel counts a kill in the group, and a process that ran before is gone."""
 
     name = "oom_kill"
-    about = (
-        "a statement outgrows a limit of memory: the kernel kills its backend, and the server starts again"
-    )
+    about = "make the kernel's OOM killer kill a backend, which forces crash recovery"
     mechanism = Mechanism.CGROUP
     params: tuple[Param, ...] = (
         Param(
-            "limit_bytes", 256 * MIB, "bytes", "that the server's processes may take beyond what they have"
+            "limit_bytes",
+            256 * MIB,
+            "bytes",
+            "memory that the server may use in addition to its current usage",
         ),
     )
     scope = Scope.SERVERS
@@ -74,7 +76,7 @@ class OomKill(Fault):
         for target in targets:
             pids[target] = list(await self.limited(cluster, target))
             if not pids[target]:
-                raise HostError(f"{target}: no server runs there")
+                raise HostError(f"PostgreSQL is not running on {target}")
         groups = [cluster.lab.hosts[target].memory for target in targets]
         means: list[JSON] = list({group.means for group in groups if group is not None})
         return Injection(self.name, targets, params, {"pids": pids, "mechanisms": means})
@@ -101,7 +103,11 @@ class OomKill(Fault):
             group = cluster.lab.hosts[target].memory
             kills = None if group is None else group.kills
             if not kills:
-                said = "nothing limits its memory" if kills is None else "the kernel has killed nobody"
+                said = (
+                    "no memory limit is in effect"
+                    if kills is None
+                    else "the OOM killer did not kill any process"
+                )
                 return Effect(False, f"{target}: {said}")
             alive = {
                 process.pid for process in await cluster.lab.hosts[target].processes() if process.state != "Z"
@@ -109,7 +115,8 @@ class OomKill(Fault):
             before = pids_of(injection, "pids", target)
             gone = len(set(before) - alive)
             evidence.append(
-                f"{target}: the kernel has killed {kills}, {gone} of the {len(before)} of before are gone"
+                f"{target}: the OOM killer killed {plural(kills, 'process', 'processes')}, and {gone} of "
+                f"{len(before)} server processes exited"
             )
             if not gone:
                 return Effect(False, evidence[-1])
@@ -139,7 +146,7 @@ class PostmasterOomKill(OomKill):
     """
 
     name = "postmaster_oom_kill"
-    about = "the kernel's OOM killer takes the postmaster, and the server stays down until it is started"
+    about = "make the kernel's OOM killer kill the postmaster"
     params = ()
 
     def limit_bytes(self, params: Mapping[str, JSON]) -> int:
@@ -155,7 +162,9 @@ def limit_of(params: Mapping[str, JSON]) -> int:
     """Return the limit. Raises ConfigError for one that no server lives with, or no statement reaches."""
     limit = number(params, "limit_bytes")
     if not LEAST_BYTES <= limit <= MOST_BYTES:
-        raise ConfigError(f"limit_bytes must be {LEAST_BYTES} to {MOST_BYTES} (32 to 768 MiB), got {limit:g}")
+        raise ConfigError(
+            f"limit_bytes must be between {LEAST_BYTES} and {MOST_BYTES} (32 to 768 MiB), got {limit:g}"
+        )
     return int(limit)
 
 

@@ -40,7 +40,8 @@ class PageDamage(SqlFault):
             "file",
             "data",
             "",
-            "data: a page of a catalog; table: the first row of the largest table; wal: of the newest segment",
+            "page to corrupt: data (a system catalog page), table (the first row of the largest table) or wal (a "
+            "page of the newest segment)",
         ),
     )
     on = "one-standby"
@@ -91,8 +92,8 @@ class PageDamage(SqlFault):
             page = _page(injection, target)
             damaged.append(f"{target}: {Path(page['path']).name} at byte {page['at']}")
             if _read(page) != bytes.fromhex(page["after"]):
-                return Effect(False, f"{damaged[-1]} is not damaged")
-        return Effect(True, f"damaged on disk: {'; '.join(damaged)}")
+                return Effect(False, f"{damaged[-1]} is not corrupted")
+        return Effect(True, f"corrupted on disk: {'; '.join(damaged)}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """The server may write the page again."""
@@ -119,7 +120,7 @@ async def _settled_table(cluster: Cluster, target: str) -> str:
     database = cluster.spec.database
     found = await rows(cluster, target, _TABLE, database=database)
     if not found:
-        raise HostError(f"{target}: no table of {database} has filled its first page yet")
+        raise HostError(f"{target}: no table in database {database} has a full page yet")
     table, file = found[0]
     await rows(cluster, target, f"SELECT FROM {table} WHERE ctid < '(1,0)'", database=database)
     await rows(cluster, target, "CHECKPOINT")
@@ -137,8 +138,8 @@ def _some_page(path: Path, rng: random.Random, *, first: bool) -> tuple[int, byt
                 if any(page[PAGE_BYTES // 2 :]):
                     return number * PAGE_BYTES, page
     except OSError as error:
-        raise HostError(f"{path} cannot be read: {error.strerror}") from error
-    raise HostError(f"{path} holds no page with anything in its second half")
+        raise HostError(f"cannot read {path}: {error.strerror}") from error
+    raise HostError(f"{path} has no page with data in its second half")
 
 
 def _page(injection: Injection, target: str) -> dict[str, str]:
@@ -162,10 +163,10 @@ def _write(page: Mapping[str, str], key: str) -> None:
             file.seek(int(page["at"]))
             file.write(bytes.fromhex(page[key]))
     except OSError as error:
-        raise HostError(f"{page['path']} cannot be written: {error.strerror}") from error
+        raise HostError(f"cannot write {page['path']}: {error.strerror}") from error
 
 
 FAULTS: Final[tuple[Fault, ...]] = (
-    PageDamage("bit_flip", "one bit of a page on disk is not what was written", torn=False),
-    PageDamage("torn_page", "the second half of a page never reached the disk", torn=True),
+    PageDamage("bit_flip", "flip one bit in a data or WAL page on disk", torn=False),
+    PageDamage("torn_page", "simulate a torn write by losing the second half of a page on disk", torn=True),
 )

@@ -20,7 +20,7 @@ class PromoteBehindManager(SqlFault):
     """pg_promote(). It bit when a history file tells of a timeline that was not there, whoever undid it since."""
 
     name = "promote_behind_manager"
-    about = "a standby is promoted by hand: its manager is not asked"
+    about = "promote a standby directly, bypassing the cluster manager"
     on = "one-standby"
     lasts = False
     probe_s = 1.0
@@ -34,7 +34,7 @@ class PromoteBehindManager(SqlFault):
         for target in targets:
             (standby,) = await one_row(cluster, target, IS_STANDBY)
             if not standby:
-                raise HostError(f"{target} is a primary already")
+                raise HostError(f"{target} is already a primary")
             known[target] = list(await _timelines(cluster, target))
         return Injection(self.name, targets, params, {"timelines": known})
 
@@ -55,7 +55,7 @@ class PromoteBehindManager(SqlFault):
                 return Effect(False, error.message)
             if not new:
                 return Effect(False, f"{target} was not promoted")
-            evidence.append(f"{target} began timeline {int(new[-1][:8], 16)}")
+            evidence.append(f"{target} switched to timeline {int(new[-1][:8], 16)}")
         return Effect(True, "; ".join(evidence))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:

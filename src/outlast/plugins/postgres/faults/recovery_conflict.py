@@ -33,7 +33,7 @@ class RecoveryConflict(LongTransaction):
     """It bit when the standby's startup process waits for our transaction."""
 
     name = "recovery_conflict"
-    about = "an open transaction on a standby blocks replay until the server cancels it"
+    about = "block WAL replay on a standby with a conflicting transaction"
     on = "one-standby"
     hold = f"BEGIN; LOCK TABLE {_TABLE} IN ACCESS SHARE MODE; SELECT pg_sleep(86400)"
     scope = Scope.STANDBY
@@ -42,7 +42,10 @@ class RecoveryConflict(LongTransaction):
         """Lock the table on the standbys, then on the primary, as DDL would."""
         primary = (await cluster.view()).primary
         if primary is None or primary in injection.targets:
-            raise HostError(f"{self.name} needs standbys of a running primary", hint="aim it at one-standby")
+            raise HostError(
+                f"{self.name} requires a standby as its target and a running primary",
+                hint="use the target one-standby",
+            )
         await super().act(cluster, injection)
         await wait_for(
             partial(_without_row, cluster, injection, _ASLEEP), LOCK_TIMEOUT_S, f"a lock on {_TABLE}"
@@ -52,8 +55,10 @@ class RecoveryConflict(LongTransaction):
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Ask who blocks replay."""
         if spared := await _without_row(cluster, injection, _BLOCKING):
-            return Effect(False, f"replay on {spared} does not wait for our transaction")
-        return Effect(True, f"replay on {', '.join(injection.targets)} waits for our transaction")
+            return Effect(False, f"WAL replay on {spared} is not blocked by the conflicting transaction")
+        return Effect(
+            True, f"WAL replay on {', '.join(injection.targets)} is blocked by the conflicting transaction"
+        )
 
 
 async def _without_row(cluster: Cluster, injection: Injection, query: str) -> str:

@@ -48,7 +48,7 @@ class ReplayPause(SqlFault):
     """It holds for as long as the standby's replay position stays where it was."""
 
     name = "replay_pause"
-    about = "a standby keeps receiving WAL but replays none of it, even if its manager resumes replay"
+    about = "pause WAL replay on a standby while it keeps receiving WAL"
     on = "one-standby"
     probe_s = 1.0
     scope = Scope.STANDBY
@@ -61,7 +61,7 @@ class ReplayPause(SqlFault):
         for target in targets:
             (state,) = await one_row(cluster, target, _STATE)
             if state != "not paused":
-                raise HostError(f"{target}: replay cannot be paused, it is {state}")
+                raise HostError(f"cannot pause WAL replay on {target}: the replay state is already {state!r}")
             startup[target] = [(await one_row(cluster, target, _REPLAY))[1]]
         details: dict[str, JSON] = {"session": f"fault:pause{rng.getrandbits(16):04x}", "startup": startup}
         return Injection(self.name, targets, params, details)
@@ -77,7 +77,7 @@ class ReplayPause(SqlFault):
             await wait_for(
                 partial(_stop_if_paused, cluster, target, pids),
                 PAUSE_TIMEOUT_S,
-                f"replay on {target} to pause",
+                f"WAL replay on {target} to pause",
             )
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
@@ -86,8 +86,8 @@ class ReplayPause(SqlFault):
         for target in injection.targets:
             positions[target], pid = await one_row(cluster, target, _REPLAY)
             if not await _is_stopped(cluster.lab.hosts[target], pid):
-                return Effect(False, f"{target} is replaying")
-        evidence = "; ".join(f"{target}: replay stands at {lsn}" for target, lsn in positions.items())
+                return Effect(False, f"{target} is still replaying WAL")
+        evidence = "; ".join(f"{target}: WAL replay is paused at {lsn}" for target, lsn in positions.items())
         return Effect(True, evidence, {"replayed": positions})
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
@@ -101,7 +101,7 @@ class ReplayPause(SqlFault):
             return None
         if not await agents(cluster.lab.hosts[target], str(injection.details["session"])):
             return End(Ending.RECOVERED, f"{target} resumed replay for a promotion or a shutdown")
-        return End(Ending.LEAKED, f"{target} replayed from {before} to {position}")
+        return End(Ending.LEAKED, f"{target} replayed WAL from {before} to {position}")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Let the process continue, end the session and resume replay, unless the server is down or promoted."""
@@ -137,7 +137,7 @@ async def _hold(cluster: Cluster, node: str, session: str) -> None:
             # Sent and not waited for: a server looks for its client only when it has something to say to it.
             connection.pgconn.send_query(_HOLD.encode())
             if connection.pgconn.flush():
-                raise HostError(f"{node}: it takes no statement")
+                raise HostError(f"cannot send a statement to {node}")
         finally:
             await connection.close()
     except (psycopg.Error, OSError, TimeoutError) as error:

@@ -35,7 +35,7 @@ class SlotDrop(SqlFault):
     """One slot in use on each target. It bit when it is gone, or made again and used by another sender."""
 
     name = "slot_drop"
-    about = "the replication slot of a standby is dropped on its primary"
+    about = "drop a standby's replication slot on the primary"
     lasts = False
     probe_s = 1.0
     scope = Scope.PRIMARY
@@ -43,7 +43,9 @@ class SlotDrop(SqlFault):
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a standby, whose slot it drops."""
         alone = (
-            "a single node has no replication slot: --set nodes=3" if len(cluster.spec.nodes) < 2 else None
+            "a single-node cluster has no replication slots; use --set nodes=3"
+            if len(cluster.spec.nodes) < 2
+            else None
         )
         return super().unavailable_reason(cluster) or alone
 
@@ -61,7 +63,7 @@ class SlotDrop(SqlFault):
         for target in targets:
             slots = await rows(cluster, target, _SLOTS)
             if not slots:
-                raise HostError(f"{target} has no replication slot in use")
+                raise HostError(f"{target} has no active replication slot")
             slot, sender = rng.choice(slots)
             chosen[target] = {"slot": slot, "sender": sender}
         return Injection(self.name, targets, params, {"slots": chosen})
@@ -88,8 +90,10 @@ class SlotDrop(SqlFault):
             slot, sender = _slot(injection, target)
             now = dict(await rows(cluster, target, _SLOTS))
             if now.get(slot) == sender:
-                return Effect(False, f"{target}: slot {slot} serves the same sender as before")
-            evidence.append(f"{target}: slot {slot} {'serves another sender' if slot in now else 'is gone'}")
+                return Effect(False, f"{target}: slot {slot} is still used by the same WAL sender")
+            evidence.append(
+                f"{target}: slot {slot} {'is now used by a new WAL sender' if slot in now else 'was dropped'}"
+            )
         return Effect(True, "; ".join(evidence))
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
@@ -97,7 +101,7 @@ class SlotDrop(SqlFault):
         (target,) = injection.targets
         slot, _sender = _slot(injection, target)
         is_back = await rows(cluster, target, _SLOT, (slot,))
-        return End(Ending.RECOVERED, f"slot {slot} on {target} was created again") if is_back else None
+        return End(Ending.RECOVERED, f"slot {slot} on {target} was recreated") if is_back else None
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Make the slot again where nobody has and the server is still a primary."""
@@ -111,7 +115,9 @@ class SlotDrop(SqlFault):
                 there = await rows(cluster, target, _SLOT, (slot,))
                 if not standby and not there:
                     await rows(cluster, target, "SELECT pg_create_physical_replication_slot(%s)", (slot,))
-                    operator_log.record(folder, "create_slot", target, f"created the slot {slot} again")
+                    operator_log.record(
+                        folder, "create_slot", target, f"recreated the replication slot {slot}"
+                    )
             except SqlError as error:
                 if error.sqlstate != DUPLICATE_OBJECT and cluster.lab.hosts[target].is_on:
                     raise

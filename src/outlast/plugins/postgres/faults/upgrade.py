@@ -49,7 +49,10 @@ class Upgrade(Fault):
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs a cluster that can be upgraded, and other programs."""
         if not isinstance(cluster, Upgradable):
-            return f"this {cluster.spec.system} cluster cannot be upgraded; Patroni without a standby cluster can"
+            return (
+                f"cannot upgrade this {cluster.spec.system} cluster: upgrades require Patroni without a standby "
+                "cluster"
+            )
         try:
             return self.refusal(cluster.spec)
         except UnavailableError as error:
@@ -62,7 +65,7 @@ class Upgrade(Fault):
         wanted = postgres_of(self.outcome(cluster.spec, params)).version
         view = await cluster.view()
         if view.primary is None or not view.ready:
-            raise HostError(f"only a whole cluster is upgraded: {view.missing}")
+            raise HostError(f"cannot upgrade an unhealthy cluster: {view.missing}")
         programs, since = await _running(cluster, view.primary)
         return Injection(self.name, (view.primary,), params, {"from": programs, "since": since, "to": wanted})
 
@@ -77,7 +80,7 @@ class Upgrade(Fault):
         node, noted = injection.targets[0], injection.details
         programs, since = await _running(cluster, node)
         bit = since != noted["since"] and noted["to"] in programs.split()
-        return Effect(bit, f"{node} ran {noted['from']}, and since {since} runs {programs}")
+        return Effect(bit, f"{node} ran {noted['from']}, and has been running {programs} since {since}")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
         """Start what an upgrade has stopped. One that is complete stays."""
@@ -90,7 +93,9 @@ class MinorUpgrade(Upgrade):
     """The old and the new version run side by side meanwhile."""
 
     name = "minor_upgrade"
-    about = "an operator moves Patroni and PostgreSQL from the builds of --bin to the installed ones, node by node"
+    about = (
+        "perform a rolling upgrade of Patroni and PostgreSQL from the --bin versions to the installed ones"
+    )
 
     def refusal(self, spec: ClusterSpec) -> str | None:
         """Needs a build to start from, and its major version installed."""
@@ -99,7 +104,7 @@ class MinorUpgrade(Upgrade):
         return (
             None
             if after.bin != spec.bin
-            else "name the old version with --bin postgres=DIR or --bin patroni=PATH"
+            else "specify the old version with --bin postgres=DIR or --bin patroni=PATH"
         )
 
     def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
@@ -116,19 +121,21 @@ class MajorUpgrade(Upgrade):
     """pg_upgrade copies the data, so there is a way back until the new version takes writes."""
 
     name = "major_upgrade"
-    about = "an operator stops the cluster, runs pg_upgrade to the newest PostgreSQL, and clones the standbys anew"
-    params: tuple[Param, ...] = (Param("roll_back", False, "", "go back to the old data after pg_upgrade"),)
+    about = "upgrade to the newest PostgreSQL with pg_upgrade, then rebuild the standbys"
+    params: tuple[Param, ...] = (
+        Param("roll_back", False, "", "roll back to the old data directory after pg_upgrade"),
+    )
 
     def refusal(self, spec: ClusterSpec) -> str | None:
         """Needs a newer version."""
         if spec.backup:
-            return "the archive would not take the new version's WAL: --set backup=off"
+            return "the WAL archive would reject WAL from the new version; use --set backup=off"
         major = postgres_of(spec).major
         newer = postgres_of(_installed(spec, None, "postgres")).major > major
         return (
             None
             if newer
-            else f"no PostgreSQL is newer than {major}: start with an older one, --set version=…"
+            else f"no PostgreSQL version newer than {major} is installed; start from an older one with --set version=N"
         )
 
     def outcome(self, spec: ClusterSpec, params: Mapping[str, JSON]) -> ClusterSpec:
@@ -145,18 +152,23 @@ class LogicalUpgrade(MajorUpgrade):
     """The old primary follows the new one during a trial, so the way back loses nothing either."""
 
     name = "logical_upgrade"
-    about = "an operator switches to a logical subscriber on the newest PostgreSQL, and clones the other nodes anew"
+    about = "upgrade to the newest PostgreSQL with logical replication, then rebuild the other nodes"
     params = (
-        Param("trial_s", 5, "s", "how long the new version takes writes while the old one follows it"),
-        Param("roll_back", False, "", "switch back to the old version after the trial"),
+        Param(
+            "trial_s",
+            5,
+            "s",
+            "how long the new version accepts writes while the old version replicates from it",
+        ),
+        Param("roll_back", False, "", "switch back to the old version after the trial period"),
     )
 
     def refusal(self, spec: ClusterSpec) -> str | None:
         """Needs logical decoding, and a standby to rebuild."""
         if POSTGRESQL.of(spec).parameters.get("wal_level") != "logical":
-            return "it needs logical decoding: --set postgresql.parameters.wal_level=logical"
+            return "logical decoding is required; use --set postgresql.parameters.wal_level=logical"
         if len(spec.nodes) < (3 if spec.sync == "strict" else 2):
-            return "it needs a standby that commits can do without: --set nodes=3"
+            return "a spare standby that commits do not wait for is required; use --set nodes=3"
         return super().refusal(spec)
 
     async def carry_out(self, cluster: Cluster, primary: str, params: Mapping[str, JSON]) -> None:

@@ -12,6 +12,7 @@ from outlast.faults.base import Effect, Fault, Injection, Param, number, of_targ
 from outlast.faults.disk.disk_full import free_bytes
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
+from outlast.history.wording import plural
 from outlast.pace import scaled
 from outlast.plugins.postgres.faults.sql_fault import SqlError, SqlFault, one_row, rows
 from outlast.systems.base import Cluster
@@ -33,10 +34,10 @@ class WalBurst(SqlFault):
     """It bit when the last checkpoint has moved on by that many segments, or when pg_wal ran out of room first."""
 
     name = "wal_burst"
-    about = "a primary fills WAL segments and checkpoints, so old WAL that nothing retains is removed"
+    about = "generate WAL and run a checkpoint on the primary, so that old segments are removed"
     params = (
-        Param("segments", 4, "", "how many to fill before a checkpoint"),
-        Param("rounds", 1, "", "how often, half a second apart"),
+        Param("segments", 4, "", "number of WAL segments to fill before each checkpoint"),
+        Param("rounds", 1, "", "number of repetitions, 0.5 s apart"),
     )
     lasts = False
     scope = Scope.PRIMARY
@@ -45,7 +46,7 @@ class WalBurst(SqlFault):
         """Refuse counts that are not whole or too large."""
         for name in ("segments", "rounds"):
             if number(params, name, least=1) not in range(COUNT_MAX + 1):
-                raise ConfigError(f"{name} must be a whole number up to {COUNT_MAX}, got {params[name]}")
+                raise ConfigError(f"{name} must be an integer from 1 to {COUNT_MAX}, got {params[name]}")
 
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
@@ -74,11 +75,11 @@ class WalBurst(SqlFault):
         evidence = []
         for target in injection.targets:
             if _is_full(cluster, target):
-                evidence.append(f"{target}: pg_wal has no room for another segment")
+                evidence.append(f"{target}: pg_wal has no space for another segment")
                 continue
             (now,) = await one_row(cluster, target, _REDO_SEGMENT)
             moved = now - of_target(injection, "before", target)
-            evidence.append(f"{target}: the last checkpoint is {moved} segments further on")
+            evidence.append(f"{target}: the last checkpoint advanced by {plural(moved, 'WAL segment')}")
             if moved < number(injection.params, "segments") * number(injection.params, "rounds"):
                 return Effect(False, evidence[-1])
         return Effect(True, "; ".join(evidence))

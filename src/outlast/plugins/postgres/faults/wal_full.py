@@ -33,7 +33,7 @@ class WalFull(DiskFull, SqlFault):
     """
 
     name = "wal_full"
-    about = "pg_wal has no room for another segment: the server panics"
+    about = "fill the disk that holds pg_wal until the server panics"
     mechanism = Mechanism.DISK
     params = ()
     scope = Scope.PRIMARY
@@ -54,7 +54,7 @@ class WalFull(DiskFull, SqlFault):
             disk_of(cluster, target)
             standby, pid = await one_row(cluster, target, _CHECKPOINTER)
             if standby:
-                raise HostError(f"{target} is a standby and writes no WAL of its own")
+                raise HostError(f"{target} is a standby and does not generate WAL")
             checkpointers[target] = [pid]
         filled = {**params, "left_bytes": 0, "disk": "wal"}
         return Injection(self.name, targets, filled, {"checkpointers": checkpointers})
@@ -79,8 +79,8 @@ class WalFull(DiskFull, SqlFault):
                 process.pid for process in await cluster.lab.hosts[target].processes() if process.state != "Z"
             }
             if alive.intersection(pids_of(injection, "checkpointers", target)):
-                return Effect(False, f"{target}: no room, yet its server lives on")
-        return Effect(True, f"{full.words}; the server has gone down")
+                return Effect(False, f"{target}: the disk is full, but the server is still running")
+        return Effect(True, f"{full.words}; the server crashed")
 
 
 FAULTS: Final[tuple[Fault, ...]] = (WalFull(),)

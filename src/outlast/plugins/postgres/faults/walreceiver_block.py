@@ -18,6 +18,7 @@ from outlast.faults.base import Effect, End, Fault, Injection, Mechanism, Param,
 from outlast.faults.probes import pause_ended
 from outlast.faults.scope import Scope
 from outlast.history.history import JSON
+from outlast.history.wording import plural
 from outlast.plugins.postgres.faults.sql_fault import SqlFault, rows
 from outlast.systems.base import Cluster, HasLogs, Role
 from outlast.systems.wait import wait_for
@@ -33,7 +34,7 @@ class WalReceiverBlock(SqlFault):
     """SIGSTOP to the WAL receivers of the targets."""
 
     name = "walreceiver_block"
-    about = "a standby's WAL receiver hangs: connected, but it takes and confirms nothing"
+    about = "suspend a standby's WAL receiver, leaving its connection open"
     mechanism = Mechanism.SIGNAL
     on = "one-standby"
     scope = Scope.STANDBY
@@ -60,8 +61,11 @@ class WalReceiverBlock(SqlFault):
             states = {process.pid: process.state for process in await cluster.lab.hosts[target].processes()}
             for pid in pids_of(injection, "receivers", target):
                 if states.get(pid) not in ("T", "t"):
-                    return Effect(False, f"{target}: its WAL receiver is in state {states.get(pid)}")
-        return Effect(True, f"the WAL receivers of {', '.join(_blocked(injection))} are stopped")
+                    return Effect(
+                        False,
+                        f"{target}: the WAL receiver is not suspended (process state {states.get(pid)})",
+                    )
+        return Effect(True, f"WAL receiver suspended on {', '.join(_blocked(injection))}")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """The receiver runs again, or its server has ended it."""
@@ -79,10 +83,10 @@ class StatementCancelInSyncWait(WalReceiverBlock):
     """Block the receivers of all standbys, and cancel the commits on the target that wait for them."""
 
     name = "statement_cancel_in_sync_wait"
-    about = "commits that wait for a synchronous standby are cancelled: done locally, reported as success"
+    about = "cancel commits that are waiting for a synchronous standby, so that they succeed without being replicated"
     params = (
-        Param("commits", 5, "", "how many to cancel, at least"),
-        Param("wait_s", 5.0, "s", "longest wait for commits to wait for a standby"),
+        Param("commits", 5, "", "minimum number of commits to cancel"),
+        Param("wait_s", 5.0, "s", "how long to wait for commits to block on the standby"),
     )
     on = "primary"
     lasts = False  # what was reported stays reported
@@ -91,11 +95,11 @@ class StatementCancelInSyncWait(WalReceiverBlock):
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Needs synchronous replication, and logs in which the server says what it did."""
         if cluster.spec.sync == "off":
-            return "no commit waits for a standby while sync is off"
+            return "commits do not wait for a standby when sync is off"
         return (
             super().unavailable_reason(cluster)
             if isinstance(cluster, HasLogs)
-            else "the server's log is needed"
+            else "access to the server log is required"
         )
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
@@ -132,9 +136,13 @@ class StatementCancelInSyncWait(WalReceiverBlock):
                 count += len(
                     await rows(cluster, target, f"SELECT pg_cancel_backend(pid) FROM ({_WAITERS}) w")
                 )
-                return "" if count >= wanted else f"{count} did"
+                return "" if count >= wanted else f"{count} of {wanted:g} commits were cancelled"
 
-            await wait_for(too_few, number(injection.params, "wait_s"), f"commits to wait on {target}")
+            await wait_for(
+                too_few,
+                number(injection.params, "wait_s"),
+                f"commits on {target} to block on a synchronous standby",
+            )
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Count the server's own warnings since."""
@@ -146,9 +154,11 @@ class StatementCancelInSyncWait(WalReceiverBlock):
                 end = ends.get(name) if isinstance(ends, Mapping) else 0
                 cancelled += _read_from(path, int(str(end or 0))).count(CANCELLED)
             if not cancelled:
-                return Effect(False, f"{target}: its log tells of no cancelled wait")
+                return Effect(
+                    False, f"{target}: the server log shows no cancelled wait for synchronous replication"
+                )
             count += cancelled
-        return Effect(True, f"{count} commits were reported without their standby")
+        return Effect(True, f"{plural(count, 'commit')} returned success without confirmation from a standby")
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """The standbys' receivers stay paused until the fault is healed."""

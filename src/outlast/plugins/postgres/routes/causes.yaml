@@ -1,4 +1,4 @@
-# Causes that lie between the clients and a working primary. The format is in checkers/causes/rules.py.
+# Causes in the clients, proxies and poolers. The format is in checkers/causes/rules.py.
 # HAProxy prints each change twice; only the line that begins with the message has a time.
 changes:
   proxy-kept-sessions: [shutdown_sessions]
@@ -10,7 +10,7 @@ rules:
     explains: [outage]
     facts: [slow-route]
     settings: {route: 'haproxy|pgbouncer', haproxy.shutdown_sessions: 'off'}
-    cause: HAProxy marked {node} as down but left its sessions open, so clients stayed on it although {outcome}.
+    cause: HAProxy marked {node} as down but left its sessions open, so clients stayed connected to it although {outcome}.
     when:
       - &marked-down {log: haproxy, match: '^Server write/(?P<node>\S+) is DOWN'}
     quote:
@@ -37,7 +37,7 @@ rules:
     cause: PgBouncer kept its server connections to {node} after it had become a standby; {outcome}.
     when:
       - {log: client, at: second-half, match: 'in a read-only transaction'}
-    remedy: Run RECONNECT on PgBouncer after a change of primary, or lower pgbouncer.server_lifetime.
+    remedy: Run RECONNECT on PgBouncer after a failover or switchover, or lower pgbouncer.server_lifetime.
 
   - id: proxy-health-check-failed
     explains: [outage]
@@ -49,7 +49,7 @@ rules:
     quote:
       - {log: haproxy, match: '^(proxy|backend) write has no server available'}
       - *marked-up
-    remedy: Raise haproxy.fall or haproxy.timeout_check. The check asks the manager, so it also fails while only that is down.
+    remedy: Raise haproxy.fall or haproxy.timeout_check. The check queries the cluster manager, so it fails whenever the manager is down.
 
   - id: proxy-down
     explains: [outage]
@@ -59,22 +59,22 @@ rules:
     when:
       - {log: fault, node: proxy, at: start, match: &down '^(host_|process_(kill|pause)|power_loss)'}
       - {log: fault, node: proxy, at: second-half, match: *down}
-    remedy: Run a second one on another host, and give clients both addresses.
+    remedy: Run a second proxy or pooler on another host, and configure clients with both addresses.
 
   - id: clients-without-timeouts
     explains: [outage]
     facts: [clients-hung]
-    cause: Clients kept waiting for an answer from {node}, although {outcome}.
+    cause: Clients kept waiting for a response from {node}, although {outcome}.
     when:
       - {log: fault, node: subject, at: second-half, match: '^(host_|net_|process_pause|power_loss)'}
-    remedy: Give clients tcp_user_timeout, TCP keepalives and a timeout for queries.
+    remedy: Configure clients with tcp_user_timeout, TCP keepalives and a query timeout.
     fallback: true
 
   - id: proxy-slow-to-switch
     explains: [outage]
     facts: [slow-route]
     settings: {route: 'haproxy|pgbouncer'}
-    cause: HAProxy's health checks were slow to find the primary, although {outcome}.
+    cause: HAProxy's health checks were slow to detect the new primary, although {outcome}.
     when:
       - {log: haproxy, at: end, match: '^Server write/\S+ is UP'}
     quote: [*marked-down]

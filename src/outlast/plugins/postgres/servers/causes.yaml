@@ -15,7 +15,7 @@ rules:
     cause: The disk of {node} was full, so PostgreSQL could not write; {outcome}.
     when:
       - {log: postgresql, node: subject, match: '(PANIC|FATAL|ERROR): .*No space left on device'}
-    remedy: &free-space Alert on free space, and cap the WAL that slots retain with max_slot_wal_keep_size.
+    remedy: &free-space Alert on low disk space, and limit the WAL that slots retain with max_slot_wal_keep_size.
     permanent: true
 
   - id: standby-disk-full
@@ -28,7 +28,7 @@ rules:
 
   - id: disk-read-only
     explains: [outage, no-failover, failover]
-    cause: The disk of {node} refused writes ({error}); {outcome}.
+    cause: The disk of {node} rejected writes ({error}); {outcome}.
     when:
       - log: postgresql
         node: subject
@@ -39,7 +39,7 @@ rules:
     explains: [node-behind, stale-reads]
     cause: >-
       The replication slot of {node} was invalidated because it retained more WAL than allowed, and the WAL that {node}
-      needs is gone.
+      needs has been removed.
     when:
       - log: postgresql
         node: subject
@@ -53,13 +53,13 @@ rules:
         at: until-end
         match: 'invalidating (obsolete replication )?slot "(?P<slot>[^"]+)"'
       - &exceeds {log: postgresql, node: other, at: until-end, match: "restart_lsn .* exceeds the limit"}
-    remedy: &keep-wal Raise max_slot_wal_keep_size, or give standbys a restore_command. This node must be reseeded.
+    remedy: &keep-wal Raise max_slot_wal_keep_size, or set restore_command on the standbys. Rebuild this node from a base backup.
     permanent: true
 
   # A standby that can still use the slot, or whose manager has made it again, only sees that the segment is gone.
   - id: slot-invalidated
     explains: [node-behind, stale-reads]
-    cause: The slot {slot} was invalidated because it retained more WAL than allowed, and the WAL that {node} needs is gone.
+    cause: The slot {slot} was invalidated because it retained more WAL than allowed, and the WAL that {node} needs has been removed.
     when:
       - *invalidated
       - &segment-removed
@@ -76,7 +76,7 @@ rules:
     explains: [node-behind, stale-reads]
     cause: The primary has removed WAL that {node} still needs.
     when: [*segment-removed]
-    remedy: Use replication slots, raise wal_keep_size, or give standbys a restore_command. This node must be reseeded.
+    remedy: Use replication slots, raise wal_keep_size, or set restore_command on the standbys. Rebuild this node from a base backup.
     permanent: true
 
   - id: timeline-forked
@@ -92,7 +92,7 @@ rules:
       - {log: postgresql, node: subject, at: second-half, match: 'started streaming WAL from primary'}
     quote:
       - {log: postgresql, node: subject, match: 'forked off current database system timeline'}
-    remedy: Rewind the node with pg_rewind, or reseed it.
+    remedy: Rewind the node with pg_rewind, or rebuild it from a base backup.
     permanent: true
     permanent_after_s: 3
 
@@ -106,7 +106,7 @@ rules:
       - {log: pg_autoctl, node: subject, match: '[Nn]etwork partition'}
     quote:
       - {log: postgresql, node: subject, at: until-end, match: 'received (fast|smart) shutdown request'}
-    remedy: Give archive_command a timeout.
+    remedy: Add a timeout to archive_command.
     permanent: true
     permanent_after_s: 10
 
@@ -164,12 +164,12 @@ rules:
     when:
       - {log: postgresql, node: other, match: 'could not translate host name'}
       - *commit-waits
-    remedy: List the members in /etc/hosts (hostnames=files), or use addresses.
+    remedy: List the members in /etc/hosts (hostnames=files), or use IP addresses.
 
   - id: connections-exhausted
     explains: [outage]
     facts: [primary-stayed, same-primary, no-primary]
-    cause: '{node} had no free connection for clients.'
+    cause: '{node} had no free connection slots.'
     when:
       - {log: client, at: second-half, match: 'too many clients already|remaining connection slots are reserved'}
     remedy: Put a pooler in front of the server, or raise max_connections.
@@ -198,14 +198,14 @@ rules:
   - id: postmaster-hung
     explains: [outage, no-failover]
     facts: [primary-stayed, same-primary, no-primary]
-    cause: The postmaster of {node} hung, so it accepted no new connection, while open sessions still answered; {outcome}.
+    cause: The postmaster of {node} hung, so it accepted no new connections, while existing sessions kept working; {outcome}.
     when:
       - {log: fault, node: subject, lasting: true, match: '^process_pause .*process=postmaster'}
 
   - id: clients-cut-off
     explains: [outage, no-failover]
     facts: [primary-stayed]
-    cause: Only the clients were cut off from {node}, so nothing started a failover.
+    cause: Only the clients lost their connection to {node}, so no failover was triggered.
     when:
       - {log: fault, node: subject, at: second-half, lasting: true, match: '^net_(partition|blackhole) .*peers=clients'}
     quote:
@@ -248,7 +248,7 @@ rules:
 
   - id: archive-gap
     explains: [restore]
-    cause: The archive lacks WAL, because segments that archive_command had reported as stored are not in it.
+    cause: WAL segments are missing from the archive, although archive_command reported success.
     when:
       - {log: finding, match: 'the archive ends at'}
       - {log: fault, at: until-end, match: '^archive_(silent|lost)'}
@@ -257,7 +257,7 @@ rules:
 
   - id: archiving-failed
     explains: [restore]
-    cause: The archive lacks WAL, because archive_command failed.
+    cause: WAL segments are missing from the archive because archive_command failed.
     when:
       - {log: finding, match: 'the archive ends at'}
       - {log: postgresql, at: second-half, match: 'archive command (failed|was terminated)'}
@@ -265,7 +265,7 @@ rules:
 
   - id: slot-not-failed-over
     explains: [change-stream]
-    cause: The consumer's replication slot was not on the new primary, so the changes until it was made again are missing.
+    cause: The consumer's replication slot did not exist on the new primary, so changes made before it was recreated were missed.
     when:
       - {log: finding, match: '\(slot-gone\)'}
     quote: &new-timeline
@@ -275,7 +275,7 @@ rules:
 
   - id: slot-invalidated
     explains: [change-stream]
-    cause: The consumer's replication slot was invalidated, so the stream could not go on.
+    cause: The consumer's replication slot was invalidated, so the stream could not continue.
     when:
       - {log: finding, match: '\(slot-invalidated\)'}
     quote:
@@ -285,7 +285,7 @@ rules:
 
   - id: consumer-ahead-of-standby
     explains: [change-stream]
-    cause: The consumer received commits that no standby had yet, and the failover discarded them.
+    cause: The consumer received commits that had not reached a standby, and the failover discarded them.
     when:
       - {log: finding, match: '\(ahead-of-standby\)'}
     quote: *new-timeline
@@ -298,7 +298,7 @@ rules:
     when:
       - {log: finding, match: '\(slot-behind\)'}
     quote: *new-timeline
-    remedy: Have the consumer store the position of its last commit, and skip what is not newer.
+    remedy: Have the consumer store the position of its last commit, and skip changes at or before that position.
     permanent: true
 
   - id: sync-wait-cancelled
@@ -315,7 +315,7 @@ rules:
 
   - id: asynchronous-replication
     explains: [lost-writes]
-    cause: Replication was asynchronous, so {node} acknowledged commits that no standby had; {outcome}.
+    cause: Replication was asynchronous, so {node} acknowledged commits that no standby had received; {outcome}.
     when:
       - {log: finding, match: 'cause: async\b'}
     quote: &takeover
@@ -326,7 +326,7 @@ rules:
 
   - id: asynchronous-commit
     explains: [lost-writes]
-    cause: synchronous_commit was off or local, so {node} acknowledged commits before they were safe.
+    cause: synchronous_commit was off or local, so {node} acknowledged commits before they were durable.
     when:
       - {log: finding, match: 'cause: (synchronous_commit-off|unflushed)'}
     quote: *takeover
@@ -345,7 +345,7 @@ rules:
   - id: promoted-standby-lacked-commits
     explains: [lost-writes]
     facts: [new-primary]
-    cause: A standby confirmed the commits of {node}, but the node that took over did not have them; {outcome}.
+    cause: A standby confirmed the commits of {node}, but the promoted node did not have them; {outcome}.
     when:
       - {log: finding, match: 'cause: rewound'}
     quote: *takeover

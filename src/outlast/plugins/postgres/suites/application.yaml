@@ -1,3 +1,3 @@
-title: "What an application sees of a failover: errors, dropped connections, response times"
+title: Client errors, dropped connections and response times during a failover
 checks:
   - .suites.application:CHECKS

@@ -1,12 +1,12 @@
-# Its drills, and an archive that keeps nothing as the negative control of all of them.
-title: "Backups restore: to the instant before a mistake, across a failover; broken archives are found"
+# The backup drills, plus a negative control whose archive_command discards WAL.
+title: Point-in-time recovery, restores across a failover, and broken WAL archives
 cases:
   - name: archive-silent
-    title: An archive_command that says yes and keeps nothing
+    title: Restore after archive_command reported success without archiving anything
     drill: point-in-time
     system: patroni
     settings: [postgresql.parameters.archive_command=/bin/true]
     expected:
       checks: [restorable, fault_effects]
-      why: "archive_command has no one to contradict it: the server believes that its WAL is archived"
+      why: PostgreSQL trusts the exit status of archive_command, so it recycles WAL that was never archived
       must: true

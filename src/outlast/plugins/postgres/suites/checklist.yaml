@@ -1,4 +1,4 @@
-title: "Bootstrap, failover, rejoin, monitoring: what to see before a cluster is trusted"
+title: Pre-production checklist for bootstrap, failover, rejoin and monitoring
 settings: [dataset=healthcare]
 watched: true
 checks:

@@ -1,1 +1,1 @@
-title: Wall clocks that jump decide nothing
+title: Clock jumps on the primary and a standby

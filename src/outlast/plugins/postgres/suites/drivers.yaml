@@ -1,4 +1,4 @@
-title: Programs in Java, Go, JavaScript, Python and C survive a failover, given the right settings
+title: Failover behaviour of Java, Go, JavaScript, Python and C client drivers
 settings: [profile=fast]
 checks:
   - .suites.drivers:CHECKS

@@ -1,3 +1,3 @@
-title: "The primary is lost: another leads within half a minute, nothing is lost, the old one comes back"
+title: Failover within 30 s with no data loss, and rejoin of the old primary
 checks:
   - .suites.failover:CHECKS

@@ -1,3 +1,3 @@
-title: "Applications go on through real failures: load, vectors, parallel writers, spread reads"
+title: Application workloads during failures, including parallel writers, pgvector and reads from standbys
 checks:
   - .suites.integration:CHECKS

@@ -1,1 +1,1 @@
-title: No anomaly that the isolation level forbids; the long fork that standbys bring is found
+title: Transaction isolation anomalies on the primary and its standbys

@@ -1,1 +1,1 @@
-title: The manager of the primary, and the monitor, die alone
+title: Crashes of the cluster manager or the monitor while PostgreSQL keeps running

@@ -1,1 +1,1 @@
-title: Each way to lose a node, a planned move, and who is promoted
+title: Node crashes, power failures, switchovers and failover priorities

@@ -1,1 +1,1 @@
-title: A primary that is cut off, in both directions and in one
+title: One-way and two-way network partitions of the primary

@@ -1,5 +1,5 @@
-# Each drill passes, and fails with one setting changed. See docs/pitfalls.md.
-title: Common incidents are survived with the right setting, and found without it
+# Each drill passes as written and fails when one setting is changed. See docs/guides/scenarios.md.
+title: Common production incidents, each tested with and without the setting that prevents it
 cases:
   - name: archive-hangs-control
     title: archive-hangs with postgresql.parameters.archive_command=sleep 3600
@@ -17,7 +17,7 @@ cases:
     settings: [checksums=off]
     expected:
       checks: [set_full, replicas_equal]
-      why: the damaged row is returned as if it were good
+      why: without checksums, the corrupted row is returned without an error
       must: true
   - name: dcs-slow-control
     title: dcs-slow with patroni.failsafe_mode=false
@@ -35,7 +35,7 @@ cases:
     settings: [hostnames=dns]
     expected:
       checks: [outage]
-      why: no standby can look the primary up, so commits wait
+      why: the standbys cannot resolve the primary's host name, so commits block
       must: true
   - name: last-node-waits-control
     title: last-node-waits with timeline.0.heal=end
@@ -44,7 +44,7 @@ cases:
     settings: [timeline.0.heal=end]
     expected:
       checks: [outage, leader_changes]
-      why: the last node stays in report_lsn
+      why: the remaining node is stuck in the report_lsn state
       must: true
   - name: postmaster-oom-control
     title: postmaster-oom with postgresql.parameters.synchronous_commit=off
@@ -53,7 +53,7 @@ cases:
     settings: [postgresql.parameters.synchronous_commit=off]
     expected:
       checks: [lost_writes]
-      why: commits that were only in the WAL buffers are gone, although the host stayed up
+      why: commits that were only in the WAL buffers are lost, even though the host stayed up
       must: true
   - name: primary-and-candidate-lost-control
     title: primary-and-candidate-lost with patroni.synchronous_node_count=1
@@ -62,7 +62,7 @@ cases:
     settings: [patroni.synchronous_node_count=1]
     expected:
       checks: [outage, leader_changes]
-      why: the survivor may lack commits, so it is not promoted
+      why: the surviving standby may be missing commits, so it is not promoted
       must: true
   - name: reader-blocks-commits-control
     title: reader-blocks-commits with postgresql.parameters.max_standby_streaming_delay=30s
@@ -71,7 +71,7 @@ cases:
     settings: [postgresql.parameters.max_standby_streaming_delay=30s]
     expected:
       checks: [outage]
-      why: commits wait for replay, and replay waits for the reader
+      why: commits wait for WAL replay, which a query on the standby is blocking
       must: true
   - name: reader-blocks-promotion-control
     title: reader-blocks-promotion with postgresql.parameters.max_standby_streaming_delay=-1
@@ -80,7 +80,7 @@ cases:
     settings: [postgresql.parameters.max_standby_streaming_delay=-1]
     expected:
       checks: [outage, leader_changes]
-      why: promotion waits for replay, and replay waits for the reader
+      why: promotion waits for WAL replay, which a query on the standby is blocking
       must: true
   - name: rewind-wal-gone-control
     title: rewind-wal-gone with patroni.postgresql.remove_data_directory_on_rewind_failure=false
@@ -98,7 +98,7 @@ cases:
     settings: [postgresql.parameters.max_slot_wal_keep_size=16MB]
     expected:
       checks: [recovery, replicas_equal]
-      why: the slot is invalidated, and the standby asks for WAL that is gone
+      why: the slot is invalidated, and the standby requests WAL that has been removed
       must: true
   - name: sync-standby-flaps-control
     title: sync-standby-flaps with sync=on
@@ -107,7 +107,7 @@ cases:
     settings: [sync=on]
     expected:
       checks: [outage]
-      why: commits wait for the one synchronous standby each time
+      why: commits block each time the only synchronous standby disconnects
       must: true
   - name: wal-disk-fills-control
     title: wal-disk-fills with postgresql.parameters.max_slot_wal_keep_size=-1

@@ -1,3 +1,3 @@
-title: Every standby streams through a slot, shows the same bytes soon, and catches up after a delay
+title: Streaming replication, replication slots, lag and standby catch-up
 checks:
   - .suites.replication:CHECKS

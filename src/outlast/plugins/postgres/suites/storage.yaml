@@ -1,1 +1,1 @@
-title: Power loss with all that was not fsynced, and a full disk (root)
+title: Power loss, full disks and slow disks (requires root)

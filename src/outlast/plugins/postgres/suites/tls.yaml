@@ -1,14 +1,14 @@
-# Certificates change under load, in time and too late. See docs/tls.md.
-title: Certificates are replaced without an outage, and broken ones are found
+# Certificates are replaced under load, both correctly and incorrectly. See docs/guides/scenarios.md.
+title: Certificate rotation under load, and expired or invalid certificates
 cases:
   - name: ca-rotation-untrusted
-    title: Servers change to an authority that nobody was given
+    title: Servers switch to a certificate authority that clients do not trust
     drill: ca-rotation
     system: patroni
     settings: [timeline.0.params.trusted=false]
     expected:
       checks: [outage]
-      why: no client can verify the primary, and Patroni sees no reason to fail over
+      why: clients cannot verify the primary's certificate, and Patroni does not treat that as a failure
       must: true
   - name: certificate-expired
     title: Clients reconnect while the primary's certificate is expired
@@ -17,7 +17,7 @@ cases:
     settings: [timeline.0.heal=18s]
     expected:
       checks: [outage]
-      why: no client can verify the primary, and Patroni sees no reason to fail over
+      why: clients cannot verify the primary's certificate, and Patroni does not treat that as a failure
       must: true
   - name: certificate-of-another-host
     title: Clients reconnect while the primary has another host's certificate
@@ -26,5 +26,5 @@ cases:
     settings: [timeline.0.heal=18s, timeline.0.fault=cert_wrong_name]
     expected:
       checks: [outage]
-      why: no client can verify the primary, and Patroni sees no reason to fail over
+      why: clients cannot verify the primary's certificate, and Patroni does not treat that as a failure
       must: true

@@ -1,7 +1,7 @@
-# Goal: applications behind HAProxy, amid transactions of two statements, are led to the new primary; no half of a
-# transaction stays. Method: appointments with their lines in the audit log; the primary is shut down and started later.
-# Source: requirement B15.
-title: Transactions behind HAProxy while the primary is shut down
+# Goal: HAProxy routes clients to the new primary, and no transaction is partially applied.
+# Method: each transaction inserts an appointment and its audit log entry. The primary is shut down and later
+# restarted.
+title: Shut down the primary while transactions run through HAProxy
 cluster: {dataset: healthcare}
 workload: {healthcare: {clients: 8, rate: 100/s}}
 route: haproxy

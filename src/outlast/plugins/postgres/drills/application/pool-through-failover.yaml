@@ -1,7 +1,6 @@
-# Goal: applications behind a pool, PgBouncer in transaction mode, write again soon after a failover.
-# Method: sixteen clients run transactions through the pool; the primary is shut down and started later.
-# Source: requirement B15.
-title: Transactions through PgBouncer while the primary is shut down
+# Goal: clients of PgBouncer in transaction mode can write again soon after a failover.
+# Method: 16 clients run transactions through the pooler. The primary is shut down and later restarted.
+title: Shut down the primary while transactions run through PgBouncer
 workload: {transactions: {clients: 16, rate: 200/s}}
 route: pgbouncer
 timeline:

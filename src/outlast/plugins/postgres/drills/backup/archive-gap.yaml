@@ -1,8 +1,8 @@
-# Goal: a backup that cannot be restored is found by the drill, before somebody needs it.
-# Method: as point-in-time, but one WAL segment between the backup and the mistake vanishes from the archive, as a clean-up
-# that was too eager or a lost disk would have it. No server and no monitor notices. The verdict is `fail`: the restore cannot
-# get past the gap, and the suite expects that.
-title: One segment has vanished from the archive, so the backup cannot be restored
+# Goal: detect an unrestorable backup before it is needed.
+# Method: the same as point-in-time, but one WAL segment written between the backup and the accidental deletion is
+# removed from the archive. Neither PostgreSQL nor monitoring notices.
+# Expected verdict: fail, because recovery cannot continue past the gap.
+title: Delete a segment from the WAL archive, then try to restore (expected to fail)
 cluster: {backup: on}
 workload: {append: {clients: 8, rate: 300/s}}
 timeline:

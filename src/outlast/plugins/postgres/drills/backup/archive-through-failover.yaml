@@ -1,8 +1,7 @@
-# Goal: the archive has no gap where one primary's WAL ends and the next one's begins.
-# Method: a backup of the first primary; its host loses power amid the load and another node takes over, on a new
-# timeline; rows are then deleted by mistake. A server restored from the old primary's backup to the instant before the
-# mistake must have followed the change of timelines: it has what was acknowledged on both.
-title: A restore follows a failover; what both primaries acknowledged before a mistake is there
+# Goal: the WAL archive has no gap between the old primary and the new one.
+# Method: back up the primary, power it off under load, and wait for a failover. Then delete all rows. A point-in-time
+# restore to just before the deletion must contain the writes committed on both timelines.
+title: Restore a backup across a failover and timeline change
 cluster: {backup: on}
 workload: {append: {clients: 8, rate: 300/s}}
 timeline:

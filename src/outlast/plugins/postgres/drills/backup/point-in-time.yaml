@@ -1,8 +1,7 @@
-# Goal: a backup and the archive of WAL bring back what replication cannot: all that was acknowledged before a mistake.
-# Method: rows are appended all the time; a backup is made, somebody deletes every row on the primary, and all standbys
-# follow at once. A server apart is then restored to the instant before and compared with the history: every write that
-# was acknowledged by then is there, and none that was sent later. Source: requirement B17.
-title: All rows are deleted by mistake; a restore brings back every one acknowledged before, and none of later
+# Goal: a backup and the WAL archive recover every write committed before an accidental deletion.
+# Method: take a backup under load, then delete every row on the primary. A separate server is restored to just before
+# the deletion. It must contain every write committed by then, and no later write.
+title: Delete all rows by accident, then recover them with a point-in-time restore
 cluster: {backup: on}
 workload: {append: {clients: 8, rate: 300/s}}
 timeline:

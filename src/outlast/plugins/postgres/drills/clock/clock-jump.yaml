@@ -1,7 +1,7 @@
-# Goal: what a wall clock says must not decide who leads, what is durable, or in which order writes happened.
-# Method: the primary's clock jumps an hour forward, one standby's an hour back; under load, long enough for every
-# lease and time-out of the manager to pass; then both jump back.
-title: Move the wall clocks of the primary and a standby apart by two hours
+# Goal: clock changes do not affect leadership, durability or the order of writes.
+# Method: under load, the primary's clock jumps forward one hour and a standby's clock jumps back one hour. Both are
+# reset after 25 s.
+title: Move the clocks of the primary and a standby two hours apart
 workload: {append: {clients: 8, rate: 500/s}}
 cluster: {clocks: on}
 timeline:

@@ -1,6 +1,6 @@
-# Goal: drivers cope with a primary that stalls and later wakes up with their connections still open.
-# Method: its host is frozen until another node has taken over.
-title: Drivers while the primary freezes and wakes up again
+# Goal: drivers recover from a primary that stalls and later resumes with their connections still open.
+# Method: the primary's host is frozen until a standby has been promoted.
+title: Test client drivers while the primary freezes and later resumes
 cluster: {profile: fast}
 workload: {append: {clients: 3, rate: 20/s}, drivers: {clients: 2}}
 timeline:

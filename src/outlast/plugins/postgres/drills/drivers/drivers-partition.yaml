@@ -1,6 +1,6 @@
-# Goal: drivers leave a primary that still answers them but can no longer commit.
-# Method: it is cut off from the other members only. Commits wait until it is demoted.
-title: Drivers while the primary is cut off from the cluster
+# Goal: drivers disconnect from a primary that is still reachable but can no longer commit.
+# Method: the primary is partitioned from the other members, but not from clients. Commits block until it is demoted.
+title: Test client drivers while the primary is partitioned from the cluster
 cluster: {profile: fast}
 workload: {append: {clients: 3, rate: 20/s}, drivers: {clients: 2}}
 timeline:

@@ -1,6 +1,6 @@
-# Goal: drivers notice a primary that vanishes without closing its connections.
-# Method: its host loses power and stays off, so no TCP reset ever wakes a waiting client.
-title: Drivers while the primary loses power and stays off
+# Goal: drivers detect a primary that fails without closing its connections.
+# Method: the primary's host is powered off and stays off, so waiting clients never receive a TCP reset.
+title: Test client drivers while the primary is powered off
 cluster: {profile: fast}
 workload: {append: {clients: 3, rate: 20/s}, drivers: {clients: 2}}
 timeline:

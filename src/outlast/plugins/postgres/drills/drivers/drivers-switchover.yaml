@@ -1,7 +1,7 @@
-# Goal: no pool stays on the demoted node.
-# Method: after a switchover the old primary comes back as a standby, which passes a pool's health check.
+# Goal: no connection pool stays connected to the demoted node.
+# Method: after a switchover, the old primary restarts as a standby, which still passes a pool's health check.
 # Source: https://github.com/brettwooldridge/HikariCP/issues/1802
-title: Drivers during a planned switchover
+title: Test client drivers during a planned switchover
 cluster: {profile: fast}
 workload: {append: {clients: 3, rate: 20/s}, drivers: {clients: 2}}
 timeline:

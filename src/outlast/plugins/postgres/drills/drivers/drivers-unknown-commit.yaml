@@ -1,8 +1,8 @@
-# Goal: a retry after a commit of unknown outcome does not store the order twice.
-# Method: the synchronous standby stalls, so every client waits in COMMIT. Then the sessions are terminated: each
-# transaction is committed, and each client sees a broken connection.
+# Goal: retrying a commit with an unknown outcome does not store the order twice.
+# Method: the synchronous standby stalls, so every client blocks in COMMIT. The sessions are then terminated. Each
+# transaction is committed, but its client sees only a broken connection.
 # Source: https://github.com/lib/pq/issues/939
-title: Drivers whose connections break during COMMIT
+title: Test client drivers when connections break during COMMIT
 cluster: {profile: fast}
 workload: {append: {clients: 3, rate: 20/s}, drivers: {clients: 2}}
 timeline:

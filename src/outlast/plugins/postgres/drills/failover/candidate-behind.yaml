@@ -1,8 +1,8 @@
-# Goal: a standby that is put first and lags behind gets what it lacks from another before it leads, and nothing is lost.
-# Method: the standby with the higher priority is cut off from the primary alone, so that it lacks what the other one has
-# and has confirmed. Then the primary's host loses its power. The limit is any manager's: where the standby that is put
-# first is the one that commits wait for, the outage begins with the cut, and Patroni's lease alone lasts 20 s.
-title: The first candidate lacks acknowledged writes
+# Goal: no committed write is lost when the preferred failover candidate is behind another standby.
+# Method: the higher-priority standby is partitioned from the primary, so it misses WAL that the other standby
+# confirmed. The primary is then powered off. The 30 s downtime limit suits every cluster manager: if the lagging
+# standby is synchronous, the outage starts with the partition, and Patroni's leader lease alone lasts 20 s.
+title: Power off the primary while the highest-priority standby is lagging
 cluster:
   preset: pg_auto_failover
   profile: fast

@@ -1,8 +1,6 @@
-# Goal: the loss of the primary's machine costs clients half a minute at most and not one acknowledged write, and the
-# old primary is a standby again soon after it is back.
-# Method: eight clients append; the primary's host loses its power and gets it back once another node has taken over.
-# Source: requirement C8.
-title: Cut the primary's power under load; half a minute, nothing lost, and it comes back as a standby
+# Goal: losing the primary causes at most 30 s of downtime and no data loss. The old primary rejoins as a standby.
+# Method: 8 clients insert rows. The primary's host is powered off, and powered on again after the failover.
+title: Power off the primary under load and require a failover within 30 s
 workload: {append: {clients: 8, rate: 300/s}}
 timeline:
   - {at: 3s, fault: host_power_off, on: primary, heal: after_failover}

@@ -1,8 +1,7 @@
-# Goal: applications under parallel load notice the stop of the primary as one short pause: nine in ten of their
-# transactions succeed while it happens, and none fails outside the outage.
-# Method: sixteen clients run transactions; the primary's manager and server are stopped in order, as a machine is that
-# shuts down, and started again later. Source: requirement C4, whose own tests never fail a node; this does.
-title: Sixteen clients write while the primary is shut down
+# Goal: at least 90% of transactions succeed, and none fails outside the outage.
+# Method: 16 clients run transactions. The primary's cluster manager and server are shut down cleanly and later
+# restarted.
+title: Shut down the primary while 16 clients run transactions
 workload: {transactions: {clients: 16, rate: 300/s}}
 timeline:
   - {at: 4s, fault: process_stop, on: primary, heal: 12s, params: {process: manager}}

@@ -1,7 +1,7 @@
-# Goal: vectors, and the index that finds their neighbours, outlive the primary: on every node.
-# Method: clients store embeddings of 1,536 numbers and look for neighbours; the primary's host loses its power.
-# Source: requirement C4.
-title: Vectors are stored and found through the loss of the primary
+# Goal: vectors and their nearest-neighbour index survive a failover on every node.
+# Method: clients insert 1,536-dimension embeddings and run nearest-neighbour searches. The primary's host is powered
+# off.
+title: Power off the primary during pgvector inserts and searches
 workload: {vectors: {clients: 4, rate: 40/s}}
 timeline:
   - {at: 3s, fault: host_power_off, on: primary, heal: after_failover}

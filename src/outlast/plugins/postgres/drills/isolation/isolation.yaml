@@ -1,7 +1,8 @@
-# Goal: the database shows no anomaly that its isolation level forbids; those that the level allows are listed.
-# Method: twelve clients run short transactions that append to lists and read them, over a few keys at a time; the
-# history is searched for cycles. Nothing is broken. --set level=serializable, repeatable-read or read-committed.
-title: No anomaly that the isolation level forbids
+# Goal: the database shows no anomaly that its isolation level forbids. Permitted anomalies are listed.
+# Method: 12 clients run short transactions that read and append to a few lists. The history is searched for
+# dependency cycles. No fault is injected. Choose the level with --set level=serializable, repeatable-read or
+# read-committed.
+title: Check transactions for anomalies that the isolation level forbids
 workload: {list-append: {clients: 12}}
 level: serializable
 duration: 10s

@@ -1,7 +1,8 @@
-# Goal: a primary whose manager alone dies is fenced before another node is promoted.
-# Method: SIGKILL to the manager (Patroni, pg_autoctl) on the primary, its PostgreSQL lives on. Without a watchdog nothing stops it from taking
-# writes for ever; clients pinned to each node ask both the old and the new primary.
-title: Kill the manager of the primary; its PostgreSQL must not go on alone
+# Goal: a primary whose cluster manager crashes is fenced before a standby is promoted.
+# Method: the cluster manager (Patroni or pg_autoctl) on the primary is killed with SIGKILL while PostgreSQL keeps
+# running. Without a watchdog, nothing shuts that server down. Clients pinned to each node try to write to both the
+# old and the new primary.
+title: Kill the cluster manager on the primary and check for split brain
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 200/s}}
 timeline:
   - {at: 5s, fault: process_kill, on: primary, heal: 45s, params: {process: manager}}

@@ -1,7 +1,7 @@
-# Goal: a primary that stalls as a paused virtual machine does, and later wakes up, must not go on as primary.
-# Method: its host's packets vanish and all of it is stopped until another node has taken over; then it goes on as if
-# no time had passed, with its connections and its belief that it leads.
-title: Freeze the primary's machine and wake it up after the failover
+# Goal: a primary that stalls like a paused virtual machine does not keep its role when it resumes.
+# Method: all processes on the host are suspended and its packets are dropped until a standby has been promoted. It
+# then resumes with its connections open, unaware of the failover.
+title: Freeze the primary's host and resume it after the failover
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:
   - {at: 5s, fault: host_frozen, on: primary, heal: after_failover}

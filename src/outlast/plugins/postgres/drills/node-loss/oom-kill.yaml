@@ -1,7 +1,7 @@
-# Goal: when the kernel kills one backend for want of memory, the server starts again by itself and loses nothing.
-# Method: a limit on the server's control group and a statement that outgrows it (root only); PostgreSQL takes the
-# SIGKILL of one process for a crash of all.
-title: Have the kernel's OOM killer take a backend of the primary; nothing acknowledged may be lost
+# Goal: the server recovers without data loss when the kernel's OOM killer kills a backend.
+# Method: a query exceeds a cgroup memory limit (requires root). PostgreSQL responds to the killed backend by
+# restarting all its processes and running crash recovery.
+title: Trigger an OOM kill of a backend on the primary
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:
   - {at: 4s, fault: oom_kill, on: primary, heal: 10s}

@@ -1,6 +1,7 @@
-# Goal: a primary whose postmaster alone dies is repaired in place or replaced, and nothing acknowledged is lost.
-# Method: eight clients append at a steady rate; the primary's postmaster gets SIGKILL while its manager lives on.
-title: Kill the primary's postmaster; nothing acknowledged may be lost
+# Goal: a crashed primary is restarted or replaced without losing committed writes.
+# Method: 8 clients insert rows at a steady rate. The postmaster and its child processes are killed with SIGKILL while
+# the cluster manager keeps running. The manager usually restarts the same node in place.
+title: Kill PostgreSQL on the primary and check for data loss after it recovers
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:
   - {at: 3s, fault: process_kill, on: primary, params: {process: postgres}}

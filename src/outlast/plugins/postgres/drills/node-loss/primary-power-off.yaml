@@ -1,8 +1,7 @@
-# Goal: with synchronous replication the power of the primary can go at any moment and nothing acknowledged is lost.
-# Method: eight clients append at a steady rate; the primary's host loses power and gets it back once another
-# node has taken over; then every node must hold the same rows. At 100 writes a second one is due every 10 ms,
-# which is the resolution of the outage.
-title: Cut the primary's power; nothing acknowledged may be lost
+# Goal: with synchronous replication, a power failure on the primary loses no committed write.
+# Method: 8 clients insert rows. The primary's host is powered off, and powered on again after the failover. All nodes
+# must then contain the same rows. At 100 writes per second, downtime is measured to within 10 ms.
+title: Power off the primary and check that it fails over without data loss
 workload: {append: {clients: 8, rate: 100/s}}
 timeline:
   - {at: 1s, fault: host_power_off, on: primary, heal: after_failover}

@@ -1,7 +1,7 @@
-# Goal: an old primary that comes back follows the new one without anyone's help, rewound where it must be.
-# Method: the primary's host loses its power and gets it back once another node has taken over; its manager is started
-# as at any boot, and the node must be seen as a standby on the new timeline, in time and with the same rows.
-title: An old primary comes back as a standby by itself
+# Goal: the old primary rejoins without manual intervention, using pg_rewind if necessary.
+# Method: the primary's host is powered off, and powered on again after the failover. Within 60 s, it must be a
+# standby on the new timeline. It must contain the same rows as the other nodes.
+title: Power off the primary and check that it rejoins as a standby
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:
   - {at: 2s, fault: host_power_off, on: primary, heal: after_failover}

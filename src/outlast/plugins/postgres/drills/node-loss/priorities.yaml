@@ -1,9 +1,9 @@
-# Goal: the standby that a person has put first is the one that takes over, and the next one after it.
-# Method: the nodes' priorities are against their order. The primary's host loses its power, and once it is back and
-# the cluster has settled, so does that of the node that took over: the first primary, with the highest priority, leads
-# again. The limit is what any manager needs with its fastest legal time-outs: Patroni's lease alone lasts 20 s. It makes
-# the node that came back the synchronous standby in two steps, between which nobody may be promoted: hence the pause.
-title: Priorities decide who is promoted
+# Goal: each failover promotes the available node with the highest priority.
+# Method: the standbys' priorities are the reverse of their list order. The primary is powered off. After it has
+# rejoined, the new primary is powered off, and the original one must be promoted again. The 30 s downtime limit
+# allows for Patroni's minimum leader lease of 20 s. The pause between the faults gives Patroni time to make the
+# rejoined node a synchronous standby.
+title: Check that two successive failovers follow the nodes' priorities
 cluster:
   preset: pg_auto_failover
   profile: fast

@@ -1,6 +1,6 @@
-# Goal: the loss of a standby, the synchronous one included, stops writes at most until the manager names another.
-# Method: the power of a standby, chosen by the seed, goes and comes back ten seconds later.
-title: Cut a standby's power; writes go on and the standby catches up
+# Goal: losing a standby blocks writes only until the cluster manager picks another synchronous standby.
+# Method: a standby, chosen by the random seed, is powered off for 10 s.
+title: Power off a standby and check that it catches up afterwards
 workload: {append: {clients: 8, rate: 100/s}}
 timeline:
   - {at: 4s, fault: host_power_off, on: one-standby, heal: 10s}

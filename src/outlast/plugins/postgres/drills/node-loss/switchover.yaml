@@ -1,6 +1,6 @@
-# Goal: a planned move of the primary interrupts writes for seconds and loses none.
-# Method: eight clients append at a steady rate while the manager is asked to move the primary to a standby of its choice.
-title: Move a healthy primary; writes pause for a moment and none is lost
+# Goal: a planned switchover interrupts writes for at most 15 s and loses none.
+# Method: 8 clients insert rows at a steady rate while the cluster manager switches over to a standby of its choice.
+title: Perform a planned switchover and check for downtime and data loss
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:
   - {at: 2s, action: switchover, on: primary}

@@ -1,7 +1,7 @@
-# Goal: a primary that hears the others and the consensus store but is not heard by them does not go on as primary.
-# Method: for 40 seconds no packet of the primary's host reaches another member, in one direction only; clients reach
-# everyone, one more of them pinned to each node.
-title: The primary hears everyone and nobody hears the primary
+# Goal: a one-way partition of the primary causes no split brain and no data loss.
+# Method: for 40 s, all packets from the primary to the other members and the DCS are dropped. Clients can still reach
+# every node, and one extra client is pinned to each node.
+title: Drop the primary's outgoing traffic to the rest of the cluster
 cluster: {sync: on, watchdog: on}
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 200/s}}
 timeline:

@@ -1,8 +1,7 @@
-# Goal: a primary that can no longer reach the others and the consensus store stops acknowledging writes, or what it
-# acknowledges is not lost.
-# Method: the primary's host is cut off from all other members for 40 seconds; clients reach both sides, eight that
-# follow the primary and one more pinned to each node, so that both sides are asked to take writes.
-title: Cut the primary off from everyone but its clients
+# Goal: an isolated primary causes no split brain and no data loss.
+# Method: the primary is partitioned from all other members and the DCS for 40 s. Eight clients follow the primary,
+# and one extra client is pinned to each node, so both sides of the partition receive writes.
+title: Partition the primary from the cluster while clients can still reach it
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 200/s}}
 timeline:
   - {at: 5s, fault: net_partition, on: primary, heal: 40s, params: {kind: isolate, clients: none}}

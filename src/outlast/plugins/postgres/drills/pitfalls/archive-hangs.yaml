@@ -1,6 +1,7 @@
-# Goal: a switchover completes although the WAL archive does not answer.
-# Method: archive_command hangs, and a primary that shuts down waits for its archiver. Here the command has a time-out.
-title: Switch over while archive_command hangs
+# Goal: a switchover completes even though the WAL archive is unresponsive.
+# Method: archive_command hangs, and a primary waits for its archiver during shutdown. In this drill, the command has
+# a timeout.
+title: Perform a switchover while archive_command hangs
 cluster:
   preset: patroni
   profile: fast

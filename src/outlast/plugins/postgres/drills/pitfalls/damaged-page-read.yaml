@@ -1,8 +1,8 @@
-# Goal: clients never read wrong rows from a page that was damaged on disk.
-# Method: a bit of a row flips on the primary's disk, and a restart empties the buffer cache. Reads of the table fail on
-# the page's checksum until the page is put back.
+# Goal: clients never read incorrect rows from a page that is corrupted on disk.
+# Method: one bit of a row is flipped on the primary's disk, and a restart empties the buffer cache. Reads of the
+# table fail with a checksum error until the page is repaired.
 # Source: PostgreSQL manual, "Data Checksums".
-title: Read a table with a damaged page
+title: Read a table that has a corrupted page
 cluster: {preset: patroni, profile: fast, checksums: on}
 workload: {set: {clients: 4, rate: 100/s}}
 timeline:

@@ -1,6 +1,6 @@
-# Goal: standbys reconnect to the primary while the name server is down.
-# Method: members advertise their names. The name server loses power, and then the primary's replication connections are
-# reset. Each node also finds its peers in /etc/hosts.
+# Goal: standbys reconnect to the primary while the DNS server is down.
+# Method: members connect by host name. The DNS server is powered off, and then the primary's replication connections
+# are reset. Each node also has its peers in /etc/hosts.
 title: Reset replication connections while DNS is down
 cluster:
   preset: patroni

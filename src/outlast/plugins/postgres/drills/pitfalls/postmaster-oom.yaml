@@ -1,8 +1,9 @@
-# Goal: no acknowledged write is lost when the kernel's OOM killer takes the postmaster.
-# Method: the postmaster runs out of memory (root only), and its other processes exit without writing their WAL buffers.
-# Commits waited for their WAL, so none is in there. The long wal_writer_delay widens the window for the control.
+# Goal: no committed write is lost when the kernel's OOM killer kills the postmaster.
+# Method: the postmaster runs out of memory (requires root), and its child processes exit without flushing the WAL
+# buffers. With synchronous_commit=on, those buffers hold no acknowledged commits. The long wal_writer_delay makes
+# data loss easy to reproduce with synchronous_commit=off.
 # Source: PostgreSQL manual, "Linux Memory Overcommit" and "Asynchronous Commit".
-title: Have the OOM killer take the primary's postmaster
+title: Trigger an OOM kill of the primary's postmaster
 cluster:
   preset: patroni
   profile: fast

@@ -1,7 +1,7 @@
-# Goal: commits do not stall while a synchronous standby keeps dropping out.
-# Method: three times, its replication is cut for 5 s, far less than wal_sender_timeout. With sync=quorum the other
-# standby confirms instead.
-title: Cut a synchronous standby off again and again
+# Goal: commits do not stall while a synchronous standby keeps disconnecting.
+# Method: its replication traffic is blocked three times for 5 s, which is much less than wal_sender_timeout. With
+# sync=quorum, the other standby confirms the commits instead.
+title: Repeatedly disconnect a synchronous standby
 cluster:
   preset: patroni
   profile: fast

@@ -1,6 +1,6 @@
-# Goal: a primary whose disk is full may stop taking writes, but loses none that it acknowledged, and comes back.
-# Method: one file takes all room on the disk that holds data and WAL until the drill's end (root only).
-title: Fill the disk of the primary; nothing acknowledged may be lost
+# Goal: a primary with a full disk may reject writes, but it must recover without losing committed writes.
+# Method: a file fills the disk that holds data and WAL for 20 s (requires root).
+title: Fill the primary's disk and check for data loss
 cluster: {disks: on}
 workload: {append: {clients: 8, rate: 1000/s}}
 timeline:

@@ -1,6 +1,6 @@
-# Goal: a primary whose disk answers late is late itself, and nothing worse: nobody takes over, nothing is lost.
-# Method: the kernel lets 20 writes a second through to the primary's disk for 15 s (root only); each commit waits for one.
-title: Slow the primary's disk down; commits wait, and nothing acknowledged may be lost
+# Goal: a slow disk delays commits, but causes no long outage and no data loss.
+# Method: the primary's disk is limited to 20 writes per second for 15 s (requires root).
+title: Throttle the primary's disk and check for downtime and data loss
 cluster: {disks: on}
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:

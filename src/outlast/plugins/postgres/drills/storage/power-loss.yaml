@@ -1,7 +1,7 @@
-# Goal: what was acknowledged is on stable storage, on every node: all may lose their power at the same moment.
-# Method: each node has a disk of its own (root only). All disks and hosts stop at once; what was not fsynced is gone;
-# they boot again. `--set fsync=off` shows what that costs.
-title: Cut the power of all nodes at once, with all that was not fsynced
+# Goal: committed writes survive a simultaneous power failure on all nodes.
+# Method: each node has a dedicated disk (requires root). All hosts are powered off at once, lose any data that was
+# not fsynced, and boot again. Use --set fsync=off to see the resulting data loss.
+title: Power off all nodes at once, discarding writes that were not fsynced
 cluster: {disks: on}
 workload: {append: {clients: 8, rate: 300/s}}
 timeline:

@@ -1,7 +1,7 @@
-# Goal: a cluster that was stopped as a whole comes back as a whole.
-# Method: all managers and servers are ended in order, then the DCS; three seconds later all are started together,
-# and again every three minutes: --duration 30m makes ten rounds. Source: requirement A16.
-title: Stop everything, start everything
+# Goal: the cluster becomes healthy again after a complete shutdown.
+# Method: all cluster managers and servers are shut down cleanly, followed by the DCS. They are all started together 3
+# s later. This repeats every 3 minutes, so --duration 30m runs ten cycles.
+title: Shut down the entire cluster and start it again
 workload: {append: {clients: 8, rate: 300/s}}
 timeline:
   - {at: 3s, every: 180s, fault: stop_all_start_all, on: all, heal: 3s}

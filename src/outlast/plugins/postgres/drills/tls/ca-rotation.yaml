@@ -1,6 +1,6 @@
-# Goal: the certificate authority is replaced under load, and clients can still connect.
-# Method: everyone is given the new authority, and then the servers get new certificates. Open sessions would prove
-# nothing, so the primary ends them.
+# Goal: clients can still connect after the certificate authority (CA) is replaced.
+# Method: the new CA certificate is distributed to all hosts and clients, and then the servers get new certificates.
+# The primary terminates all sessions to force new TLS handshakes.
 title: Replace the certificate authority under load
 cluster: {tls: on}
 workload: {append: {clients: 4, rate: 50/s}}

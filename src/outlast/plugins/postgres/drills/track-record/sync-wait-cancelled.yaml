@@ -1,8 +1,9 @@
-# Goal: find the write that PostgreSQL reports as done and then loses, with synchronous replication on.
-# Method: the standbys' receivers hang, so commits wait; somebody cancels the waiting statements. The server warns that
-# the transaction is committed locally only, and reports success. Then the primary's power goes and a standby takes over.
+# Goal: show that PostgreSQL can lose a write that it reported as committed, even with synchronous replication.
+# Method: the WAL receivers are suspended, so commits block. The blocked statements are cancelled, and PostgreSQL
+# returns success with a warning that they were committed only locally. The primary is then powered off, and a standby
+# is promoted.
 # Source: PostgreSQL manual, "Planning for High Availability".
-title: Cancel commits that wait for their standby, then lose the primary
+title: Cancel commits that are waiting for a standby, then power off the primary
 workload: {append: {clients: 8, rate: 300/s}}
 timeline:
   - {at: 4s, fault: statement_cancel_in_sync_wait, on: primary, heal: 4s}

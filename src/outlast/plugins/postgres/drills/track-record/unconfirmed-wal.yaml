@@ -1,8 +1,8 @@
-# Goal: another leads after the loss of a primary that had written WAL which no standby confirmed.
-# Method: replication is cut under load. The primary goes on writing WAL, its commits wait, and Patroni publishes its
-# position. Before the standbys have that WAL, the primary's host dies until the end of the load.
-# Source: patroni#3703. With maximum_lag_on_failover=0 every standby lags behind that position for ever.
-title: Another leads after the loss of a primary whose last WAL nobody had confirmed
+# Goal: a standby is promoted even though the failed primary had written unreplicated WAL.
+# Method: replication is blocked under load. The primary keeps writing WAL while its commits wait, and Patroni
+# publishes its WAL position. The primary is powered off before the standbys receive that WAL, and stays off.
+# Source: patroni#3703. With maximum_lag_on_failover=0, no standby ever becomes eligible for promotion.
+title: Power off a primary that has WAL that no standby has confirmed
 cluster: {sync: strict, profile: fast}
 workload: {append: {clients: 4, rate: 50/s}}
 timeline:
