@@ -43,9 +43,10 @@ class Live:
     """A run at one moment.
 
     phase: what it is at, in a word or few (``load``, ``judging``, ``done``). at_ns: when this was written, monotonic.
-    ok, fail, info, open: operations so far. rate_per_s: acks a second, since the last look. outage_s: seconds since
-    the newest ack, outage_worst_s the longest such gap seen. p50_ms, p99_ms: latency of the acks since the last look,
-    None without one. verdict: None until there is one.
+    ok, fail, info, open: operations so far. rate_per_s: acks a second, since the last look. outage_s: how long
+    clients have been waiting for an ack; outage_worst_s: the longest outage so far, or the verdict's.
+    p50_ms, p99_ms: latency of the acks since the last look, None without one.
+    verdict: None until there is one.
     """
 
     run: str

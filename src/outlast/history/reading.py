@@ -99,6 +99,27 @@ def read_new(path: Path, batches: int = 0) -> tuple[Ops, int]:
     return _merge([recorded]), count
 
 
+def read_recent(paths: Iterable[Path], since_ns: int) -> Ops:
+    """Return the ops of these recordings that are open or completed after since_ns, as far as their tails go back.
+
+    The cost does not grow with the length of the run. Raises HistoryError.
+    """
+    nothing = {name: np.empty(0, np.int64) for name in COLUMNS}
+    recorded = [_Recording(_Names([], [_OPEN]), nothing, None)]
+    for path in paths:
+        if (tail := open_tail(path / TAIL_FILE)) is None:
+            continue
+        parts = _steady_parts(path, tail)[0]
+        rows = np.concatenate([part.rows for part in parts])
+        rows["client"] += tail.first_process
+        kept = np.flatnonzero((rows["tag"] == 0) | (rows["complete_ns"] > since_ns))
+        columns = {name: rows[row_name][kept] for name, row_name in zip(COLUMNS, ROW_COLUMNS, strict=True)}
+        texts = _payloads([], parts)
+        payloads = None if texts is None else [texts[row] for row in kept.tolist()]
+        recorded.append(_Recording(_names(path / NAMES_FILE), columns, payloads))
+    return _merge(recorded)
+
+
 def live_counts(folder: Path) -> tuple[LiveCounts, ...]:
     """Return what each worker in folder has recorded so far, by name, also while they write.
 
@@ -148,6 +169,16 @@ def _count(path: Path, tail: Tail) -> LiveCounts:
     return LiveCounts(path.name, ok, fail, info, local, len(rows) - len(done), last_ack_ns)
 
 
+def _steady_parts(path: Path, tail: Tail) -> tuple[list[_Part], tuple[int, int, int]]:
+    """Return copies of both halves, taken while neither was replaced, and the tail's generations at that time."""
+    for _ in range(_ATTEMPTS_MAX):
+        generations = tail.generations()
+        parts = _parts(tail, 0)
+        if tail.generations() == generations:
+            return parts, generations
+    raise HistoryError("is written faster than it can be read", file=str(path / TAIL_FILE))
+
+
 def _parts(tail: Tail, sealed: int) -> list[_Part]:
     """Return copies of what counts in the halves newer than generation sealed, by the rules in ``tail``."""
     older, newest = sorted(tail.halves, key=lambda half: int(half.state[0]))
@@ -174,13 +205,7 @@ def _read(path: Path, skipped: int = 0) -> tuple[_Recording, int]:
     if tail is None:  # stopped before it had recorded anything
         nothing = {name: np.empty(0, np.int64) for name in COLUMNS}
         return _Recording(_names(path / NAMES_FILE), nothing, None), 0
-    for _ in range(_ATTEMPTS_MAX):
-        generations = tail.generations()
-        parts = _parts(tail, 0)
-        if tail.generations() == generations:
-            break
-    else:
-        raise HistoryError("is written faster than it can be read", file=str(path / TAIL_FILE))
+    parts, generations = _steady_parts(path, tail)
     newest = max(generations[1:])
     batches = _batches(path / OPS_FILE, newest - 1)  # a live writer may have sealed our copy meanwhile
     if len(batches) < newest - 2:

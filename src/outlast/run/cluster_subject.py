@@ -65,12 +65,15 @@ class ClusterSubject(Subject):
             cluster.spec.system,
             drill.duration_s,
             announced(cluster.lab),
+            checkers=prepared.checkers,
         )
 
     async def run(self, driver: RunDriver) -> RunResult:
         """Go through the loop while the live feed is published. Raises what ``run_loop`` raises."""
         async with self._feed.publishing():
             result = await run_loop(self, driver, self.request.say)
+            outages = (finding.value for finding in result.document.findings if finding.name == "outage")
+            self._feed.outage_s = next((value for value in outages if isinstance(value, float)), None)
             self._feed.phase, self._feed.verdict = "done", result.verdict
         return result
 

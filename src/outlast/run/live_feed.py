@@ -1,6 +1,6 @@
 """Publishes what a run shows while it lasts, for ``live``'s readers.
 
-Writing costs about a millisecond, twice a second, in a thread of its own: the counts are read from the tails that the
+Writing costs a few milliseconds, twice a second, in a thread of its own: the counts are read from the tails that the
 workers map, and the file is replaced as a whole.
 """
 
@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
+import threading
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
@@ -16,13 +17,16 @@ from typing import Final
 
 import numpy as np
 
+from outlast.checkers.base import Checker
 from outlast.clock import now_ns, seconds_between
 from outlast.errors import HistoryError
 from outlast.files import write_atomic
 from outlast.history.history import FaultRecord
 from outlast.history.live import FILE, POINTER, Live, LiveFault
+from outlast.history.live_samples import SampleWriter
 from outlast.history.reading import LiveCounts, live_counts, recent_latencies_ms
 from outlast.hosts.base import Lab
+from outlast.run.live_outage import OutageMeter
 
 PUBLISH_S: Final = 0.5
 
@@ -30,7 +34,10 @@ PUBLISH_S: Final = 0.5
 @dataclass(slots=True)
 class LiveFeed:
     """Publishes one run. folder: the run's; recordings: where its workers record; announce: folders that get the
-    pointer. Whatever can't be written is left out: nothing of this may end or delay a run."""
+    pointer. Whatever can't be written is left out: nothing of this may end or delay a run.
+
+    checkers: the run's, which define its outage. outage_s: the verdict's outage, once there is one.
+    """
 
     folder: Path
     recordings: Path
@@ -47,9 +54,16 @@ class LiveFeed:
     _counts: tuple[LiveCounts, ...] = ()
     _last: tuple[int, int] = field(default=(0, 0))
     _worst_s: float = 0.0
+    checkers: Sequence[Checker] = ()
+    outage_s: float | None = None
+    _outage: OutageMeter | None = None
+    _measured_ns: int = 0
+    _samples: SampleWriter | None = None
+    _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def begin(self, start_ns: int, faults: Sequence[FaultRecord]) -> None:
         """The load has begun. faults: grows, and changes, while the run lasts."""
+        self._outage = OutageMeter(self.recordings, start_ns, self.checkers)
         self.start_ns, self._faults, self.phase = start_ns, faults, "load"
 
     def end(self, end_ns: int) -> None:
@@ -74,7 +88,11 @@ class LiveFeed:
 
     def publish(self) -> None:
         """Write what the run shows now."""
-        _replace(self.folder / FILE, json.dumps(asdict(self.look())))
+        with self._lock:  # the last call may overlap one that is still running in its thread
+            live = self.look()
+            _replace(self.folder / FILE, json.dumps(asdict(live)))
+            self._samples = self._samples or SampleWriter(self.folder)
+            self._samples.add(live)
 
     def look(self) -> Live:
         """Return what the run shows now."""
@@ -86,15 +104,12 @@ class LiveFeed:
             self._counts = counts
         counts = counts or self._counts  # once they are stored, the recordings are gone
         ok = sum(worker.ok + worker.local for worker in counts)
-        last_ack_ns = max((worker.last_ack_ns for worker in counts), default=0)
         before_ns, before = self._last
         rate = (ok - before) / max(seconds_between(before_ns, now), 1e-3) if before_ns else 0.0
         p50_ms, p99_ms = self._latencies(before_ns) if before_ns and not self.end_ns else (None, None)
         self._last = (now, ok)
         is_loading = bool(self.start_ns) and not self.end_ns
-        # A worker of its own process may have noted an ack after now was taken.
-        outage_s = max(0.0, seconds_between(last_ack_ns, now)) if is_loading and last_ack_ns else 0.0
-        self._worst_s = max(self._worst_s, outage_s)
+        outage_s = self._measure_outage(now)
         return Live(
             run=self.folder.name,
             lab=self.lab,
@@ -110,12 +125,25 @@ class LiveFeed:
             open=sum(worker.open for worker in counts),
             rate_per_s=round(max(0.0, rate), 1) if is_loading else 0.0,
             outage_s=round(outage_s, 3),
-            outage_worst_s=round(self._worst_s, 3),
+            outage_worst_s=round(self._worst_s if self.outage_s is None else self.outage_s, 3),
             faults=tuple(self._fault(record) for record in tuple(self._faults)),
             verdict=self.verdict,
             p50_ms=p50_ms,
             p99_ms=p99_ms,
         )
+
+    def _measure_outage(self, now: int) -> float:
+        """Update the longest outage, and return the current one."""
+        if self._outage is None:
+            return 0.0
+        until_ns = self.end_ns or now
+        if self.phase in ("load", "recovering") and self._measured_ns < until_ns:
+            with contextlib.suppress(OSError, HistoryError, ValueError, IndexError):
+                self._outage.advance(until_ns)
+                self._measured_ns = until_ns
+        first_fault_ns = min((record.started_ns for record in tuple(self._faults)), default=0)
+        self._worst_s = self._outage.longest_s(self._measured_ns, first_fault_ns)
+        return 0.0 if self.end_ns else self._outage.current_s(self._measured_ns)
 
     def _latencies(self, since_ns: int) -> tuple[float | None, float | None]:
         """Return median and 99th percentile of the acks since then, in ms; None where there was none."""

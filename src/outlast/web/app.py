@@ -22,6 +22,7 @@ import outlast
 from outlast.errors import ClusterError, ConfigError, HostError, OutlastError, UnavailableError
 from outlast.history.store import load_run
 from outlast.hosts.state import run_folder
+from outlast.plugins.monitoring.page import PAGE_FILES, SHARED_FILES
 from outlast.report.html import page_of
 from outlast.web.api import drills, labs
 from outlast.web.api.actions import HubDependency
@@ -42,13 +43,14 @@ def make_app(guard: Guard) -> FastAPI:
 
     @contextlib.asynccontextmanager
     async def living(_app: FastAPI) -> AsyncIterator[None]:
+        hub.start()
         yield
         await hub.end()
 
     app = FastAPI(
         title="Outlast",
         version=outlast.__version__,
-        description="Watch a lab and break it. Send the token as a bearer.",
+        description="Monitor labs and inject faults. Authenticate with the header `Authorization: Bearer TOKEN`.",
         openapi_url="/api/v1/openapi.json",
         docs_url=None,  # it would load scripts from another machine
         redoc_url=None,
@@ -73,17 +75,19 @@ async def page() -> Response:
 @pages.get("/static/{name}", include_in_schema=False)
 async def static(name: str) -> Response:
     """A file of the page's."""
+    if name in SHARED_FILES:
+        return FileResponse(PAGE_FILES / name)
     if name not in _STATIC_FILES:
-        return JSONResponse({"error": "there is no such file"}, 404)
+        return JSONResponse({"error": "file not found"}, 404)
     return FileResponse(STATIC / name)
 
 
 @pages.post("/api/v1/session", status_code=204)
 async def session(request: Request, body: SessionRequest) -> Response:
-    """Trade the token for a cookie."""
+    """Exchange the token for a session cookie."""
     guard: Guard = request.app.state.guard
     if not guard.admits(body.token):
-        return JSONResponse({"error": "wrong token"}, 401)
+        return JSONResponse({"error": "invalid token"}, 401)
     response = Response(status_code=204)
     response.set_cookie(guard.cookie, guard.open_session(), httponly=True, samesite="strict", path="/")
     return response
@@ -91,7 +95,7 @@ async def session(request: Request, body: SessionRequest) -> Response:
 
 @pages.get("/api/v1/stream", response_class=StreamingResponse)
 async def stream(hub: HubDependency, lab: Name | None = None) -> Response:
-    """Server-sent events: hello, then scene, figures, event, job, labs, runs as they change."""
+    """Stream server-sent events: hello first, then history, scene, figures, event, job, labs and runs."""
     return StreamingResponse(
         hub.stream(lab), media_type="text/event-stream", headers={"X-Accel-Buffering": "no"}
     )
@@ -99,10 +103,10 @@ async def stream(hub: HubDependency, lab: Name | None = None) -> Response:
 
 @pages.get("/runs/{run}/report", response_class=HTMLResponse)
 async def report(run: Name) -> Response:
-    """A run's report, the page that ``outlast report --html`` writes."""
+    """Get a run's HTML report, as written by ``outlast report --html``."""
     folder = run_folder(run)
     if not _RUN_NAME.fullmatch(run) or not (folder / "run.json").is_file():
-        return JSONResponse({"error": f"there is no run {run}"}, 404)
+        return JSONResponse({"error": f"run {run} not found"}, 404)
     text = await asyncio.to_thread(lambda: page_of([(load_run(folder), folder)]))
     # Its own policy is inside it, and is stricter than ours: that one script, by its hash.
     return HTMLResponse(text, headers={"Content-Security-Policy": "frame-ancestors 'none'"})

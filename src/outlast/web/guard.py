@@ -64,20 +64,20 @@ class Guard:
         """Return why a request is not answered, as an HTTP status and a sentence; None when it is."""
         own = {f"127.0.0.1:{self.port}", f"localhost:{self.port}"}
         if request.headers.get("host") not in own:
-            return 403, "the Host header names another machine"
+            return 403, "the Host header does not match this server"
         origin = request.headers.get("origin")
         if origin is not None and origin.removeprefix("http://") not in own:
-            return 403, "this page takes no requests from other sites"
+            return 403, "cross-origin requests are not allowed"
         changes = request.method not in SAFE
         if changes and request.headers.get("content-type", "").split(";")[0].strip() != "application/json":
-            return 415, "send JSON"
+            return 415, "the Content-Type must be application/json"
         if request.url.path in OPEN or request.url.path.startswith("/static/"):
             return None
         if not self.token:
-            return (403, "this page was started without a token and is read-only") if changes else None
+            return (403, "the server was started with --no-token and is read-only") if changes else None
         scheme, _, given = request.headers.get("authorization", "").partition(" ")
         if scheme.lower() == "bearer":
-            return None if self.admits(given.strip()) else (401, "wrong token")
+            return None if self.admits(given.strip()) else (401, "invalid token")
         session = request.cookies.get(self.cookie, "")
         if not any(hmac.compare_digest(session.encode(), known.encode()) for known in self._sessions):
             return 401, "the token is missing"

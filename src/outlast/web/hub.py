@@ -1,4 +1,8 @@
-"""Hands messages from what is watched to whoever looks; nothing is watched while nobody does."""
+"""Hands messages from what is watched to whoever looks.
+
+Local labs are watched from the start, so that a page opened later has their history. An attached cluster is queried
+only while a page shows it.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from typing import Final
 
 from outlast.clusters import lookup
 from outlast.history.history import JSON
-from outlast.hosts.state import runs_folder
+from outlast.hosts.state import labs_folder, runs_folder
 from outlast.web.jobs import CommandJob, JobList
 from outlast.web.lab_watch import LabWatch
 from outlast.web.run_index import RunIndex
@@ -20,7 +24,7 @@ WAITING_MAX: Final = 500
 LISTS_S: Final = 1.0
 QUIET_S: Final = 15.0
 LINGER_S: Final = 10.0
-"""How long a lab is watched on after the last reader has gone: pages are loaded again."""
+"""How long an attached cluster is watched on after the last reader has gone: pages are loaded again."""
 
 Message = tuple[str, str]
 
@@ -41,20 +45,24 @@ class Hub:
         self._lists_task: asyncio.Task[None] | None = None
         self._labs: list[str] = []
 
+    def start(self) -> None:
+        """Start watching the list of labs, and every local lab in it."""
+        if self._lists_task is None or self._lists_task.done():
+            self._lists_task = asyncio.create_task(self._watch_lists())
+
     async def stream(self, lab: str | None) -> AsyncIterator[bytes]:
         """Yield messages for one page: of one lab, or of the house alone, first of all what there is."""
         queue: asyncio.Queue[bytes | None] = asyncio.Queue(WAITING_MAX)
-        self._readers[queue] = lab or ""
         try:
-            self._labs = await asyncio.to_thread(_labs)
-            watch = self._watched(lab) if lab is not None and lab in self._labs else None
-            if self._lists_task is None or self._lists_task.done():
-                self._lists_task = asyncio.create_task(self._watch_lists())
+            labs = await asyncio.to_thread(_labs)
+            watch = self._watched(lab) if lab is not None and lab in labs else None
+            self.start()
             runs = await asyncio.to_thread(self.runs.newest)
+            self._readers[queue] = lab or ""  # only now, or what hello contains would be sent twice
             yield encode_event(
                 "hello",
                 {
-                    "labs": list(self._labs),
+                    "labs": list(labs),
                     "lab": lab,
                     "runs": list(runs),
                     "jobs": [job.document() for job in self.jobs.all()],
@@ -114,28 +122,34 @@ class Hub:
         return lab in self._readers.values()
 
     def _forget(self, lab: str) -> None:
-        if lab in self._watches and not self._is_read(lab):
+        if lab in self._watches and not self._is_read(lab) and not _is_local(lab):
             self._watches.pop(lab)[1].cancel()
 
     def _job_changed(self, job: CommandJob) -> None:
         self.send(None, "job", job.document())
 
     async def _watch_lists(self) -> None:
-        """Tell of labs that come and go, and of new runs, while anybody looks."""
+        """Tell of labs that come and go, and of new runs."""
         runs_at = 0.0
-        while self._readers:
+        while True:
             labs = await asyncio.to_thread(_labs)
             if labs != self._labs:
-                for gone in set(self._labs) - set(labs):
-                    if gone in self._watches:
-                        self._watches.pop(gone)[1].cancel()
                 self._labs = labs
                 self.send(None, "labs", list(labs))
-            changed = self.runs.changed_at(runs_folder())
+            for gone in self._watches.keys() - labs:
+                self._watches.pop(gone)[1].cancel()
+            for lab in filter(_is_local, labs):
+                self._watched(lab)
+            changed = self.runs.changed_at(runs_folder()) if self._readers else runs_at
             if changed != runs_at:
                 runs_at = changed
                 self.send(None, "runs", list(await asyncio.to_thread(self.runs.newest)))
             await asyncio.sleep(LISTS_S)
+
+
+def _is_local(lab: str) -> bool:
+    """Return whether a lab is known to be local. Until its specification is written, it may yet be an attached one."""
+    return (labs_folder() / lab / lookup.SPEC_NAME).exists() and not lookup.is_attached(lab)
 
 
 def _labs() -> list[str]:

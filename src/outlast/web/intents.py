@@ -42,10 +42,12 @@ async def switchover_intent(lab: str, target: str | None) -> Intent:
     """Return what a switchover would do. Raises OutlastError when the system cannot do one."""
     cluster = _switchable(lab, "switchover", target)
     primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
-    to = target or "the standby that the manager prefers"
+    to = target or "a standby chosen by the cluster manager"
     says = (
-        f"Moves the primary from {primary or 'nobody: there is no primary now'} to {to}, in order.",
-        "Writes pause while it moves, as a rule for a few seconds. Nothing acknowledged is lost.",
+        f"Switches the primary role from {primary} to {to}."
+        if primary
+        else f"The cluster has no primary. Requests a switchover to {to}.",
+        "Writes usually pause for a few seconds. No committed write is lost.",
     )
     arguments = ("switchover", *_to(target), f"--lab={lab}")
     return Intent("switchover", lab, arguments, says)
@@ -56,11 +58,11 @@ async def failover_intent(lab: str, target: str | None) -> Intent:
     cluster = _switchable(lab, "failover", target)
     primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
     says = [
-        f"Has {target or 'the healthiest standby'} promoted, whether {primary or 'the primary'} is well or not.",
-        "Connections to the old primary break.",
+        f"Promotes {target or 'the healthiest standby'}, even if {primary or 'the primary'} is healthy.",
+        "Connections to the old primary are dropped.",
     ]
     if cluster.spec.sync == "off":
-        says.append("sync is off: what the old primary acknowledged and has not passed on is lost.")
+        says.append("Replication is asynchronous, so commits that have not reached the standby will be lost.")
     return Intent("failover", lab, ("failover", *_to(target), f"--lab={lab}"), tuple(says), harm=True)
 
 
@@ -73,7 +75,7 @@ async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JS
     check_injection(kind, on, given, cluster)
     try:
         hit = ", ".join(await resolve(on, cluster, random.Random(0)))
-        chosen = on if hit == on else f"{on} (now {hit})"
+        chosen = on if hit == on else f"{on} (currently {hit})"
         if on in (
             "one-standby",
             "sync-standby",
@@ -83,18 +85,18 @@ async def injection_intent(lab: str, name: str, on: str, params: Mapping[str, JS
             "dcs-majority",
             "watchdog-standby",
         ):
-            chosen = f"{on} (drawn when it is injected, for example {hit})"
+            chosen = f"{on} (chosen at random, for example {hit})"
     except OutlastError as error:
         chosen = f"{on} ({error.message})"
-    shown = ", ".join(f"{key} {value}" for key, value in given.items() if value not in (None, ""))
+    shown = ", ".join(f"{key}={value}" for key, value in given.items() if value not in (None, ""))
     says = (
         f"{name}: {kind.about}",
-        f"On {chosen}" + (f", with {shown}." if shown else "."),
-        "It is healed after half a minute."
+        f"Target: {chosen}" + (f". Parameters: {shown}." if shown else "."),
+        "The fault is healed after 30 seconds."
         if lookup.is_attached(lab)
-        else "It lasts until it is healed."
+        else "The fault stays active until you heal it."
         if kind.lasts
-        else "It happens at once; healing puts right what stays.",
+        else "This is a one-time fault. Heal it to repair any remaining effects.",
     )
     sets = tuple(f"--set={key}={_word(value)}" for key, value in params.items())
     return Intent(
@@ -110,8 +112,8 @@ async def healing_intent(lab: str) -> Intent:
         for entry in journal.entries(cluster.lab)
     ]
     says = (
-        f"Heals {'; '.join(open_)}." if open_ else "No fault is open.",
-        "Then waits, a minute at most, until the cluster is whole.",
+        f"Heals {'; '.join(open_)}." if open_ else "There are no active faults.",
+        "Then waits up to a minute for the cluster to become healthy.",
     )
     return Intent("heal", lab, ("heal", f"--lab={lab}"), says)
 
@@ -121,28 +123,30 @@ def drill_intent(
 ) -> Intent:
     """Return what a drill would do."""
     if name not in drill_names():
-        raise ConfigError(f"there is no drill {name}", hint="GET /api/v1/drills lists them")
+        raise ConfigError(f"unknown drill {name}", hint="list the drills with GET /api/v1/drills")
     if system is not None and system not in preset_names():
-        raise ConfigError(f"there is no preset {system}", hint=f"choose one of: {', '.join(preset_names())}")
+        raise ConfigError(f"unknown preset {system}", hint=f"choose one of: {', '.join(preset_names())}")
     for_cluster, for_drill = split_overrides(list(sets))
     drill = load_drill_to_run(name, for_drill)
     if lab is not None:
-        where = f"on {lookup.attach(lab, 'load').lab.name}, which is up; it stays up"
+        where = f"Uses the running lab {lookup.attach(lab, 'load').lab.name} and leaves it running."
     else:
         spec = requested_cluster(drill, RunRequest(0, system=system, overrides=for_cluster))
-        where = f"on a new lab of its own: {spec.system} with {len(spec.nodes)} nodes, sync {spec.sync}; removed after"
+        shape = f"{spec.system}, {len(spec.nodes)} nodes, sync={spec.sync}"
+        where = f"Creates a temporary lab ({shape}) and removes it afterwards."
     steps = [
-        f"at {step.at_s:g} s{f' and every {step.every_s:g} s' if step.every_s else ''} "
-        f"{step.fault or step.action} on {step.on or 'primary'}"
+        f"{step.fault or step.action} on {step.on or 'primary'} "
+        f"at {step.at_s:g} s{f', then every {step.every_s:g} s' if step.every_s else ''}"
         for step in drill.timeline
     ]
     loads = ", ".join(drill.workload)
     length = "until the cluster has recovered, for at most" if drill.until == "recovered" else "for"
     says = (
         f"{drill.title}.",
-        f"Runs {loads} {length} {drill.duration_s:g} s {where}.",
-        f"{'; '.join(steps)}." if steps else "No fault.",
-        "Then everything is healed, read back and judged.",
+        where,
+        f"Runs the workload ({loads}) {length} {drill.duration_s:g} s.",
+        f"Schedule: {'; '.join(steps)}." if steps else "No faults are injected.",
+        "Finally, heals all faults, reads the data back and gives a verdict.",
     )
     arguments = ["drill"]
     arguments += [f"--lab={lab}"] if lab is not None else []
@@ -176,9 +180,9 @@ def _fault_document(kind: Fault, cluster: Cluster) -> dict[str, JSON]:
 def _switchable(lab: str, act: str, target: str | None) -> Cluster:
     cluster = lookup.attach(lab, act)
     if not isinstance(cluster, Switchable):
-        raise UnavailableError(f"{cluster.spec.system} cannot move its primary on demand")
+        raise UnavailableError(f"{cluster.spec.system} does not support manual switchover or failover")
     if target is not None and target not in {node.name for node in cluster.spec.nodes}:
-        raise ConfigError(f"there is no node {target!r}", key="target")
+        raise ConfigError(f"unknown node {target!r}", key="target")
     return cluster
 
 

@@ -74,7 +74,7 @@ class JobList:
         """Start ``outlast WORDS --json`` and return its job. Raises ConfigError when too many run."""
         if len(self._processes) >= RUNNING_MAX:
             raise ConfigError(
-                f"{RUNNING_MAX} commands are already running", hint="wait for one to end, or stop one"
+                f"{RUNNING_MAX} commands are already running", hint="wait for one to finish, or stop one"
             )
         job = CommandJob(secrets.token_hex(4), what, lab, shlex.join(["outlast", *arguments]), wall_ms())
         process = await asyncio.create_subprocess_exec(

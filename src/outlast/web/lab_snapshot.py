@@ -45,6 +45,13 @@ class OpenFault:
     key: str
 
 
+_NOUNS: Final = {"read-only": "read-only replica"}
+_PHASES: Final = {
+    "load": "the workload is running",
+    "recovering": "waiting for the cluster to recover",
+    "judging": "checking the results",
+}
+
 UNKNOWN: Final = "?"
 """Who holds the lock before anybody has looked."""
 
@@ -78,11 +85,11 @@ class LabSnapshot:
         primaries = [node.name for node in self.nodes if node.role == "primary"]
         silent = [node.name for node in self.nodes if node.role == "silent"]
         if len(primaries) > 1:
-            return f"{' and '.join(primaries)} take writes"
+            return f"split brain: {' and '.join(primaries)} accept writes"
         if self.primary is None:
-            return "no node takes writes"
+            return "the cluster has no primary"
         if silent:
-            return f"{', '.join(silent)} {'does' if len(silent) == 1 else 'do'} not answer"
+            return f"{', '.join(silent)} {'is' if len(silent) == 1 else 'are'} unreachable"
         return self.missing
 
     def with_node(self, node: NodeSnapshot) -> LabSnapshot:
@@ -100,6 +107,16 @@ class LogEntry:
     text: str
 
 
+def fault_entry(fault: str, targets: tuple[str, ...]) -> LogEntry:
+    """Return the log entry for an injected fault."""
+    return LogEntry("fault", f"injected {fault} on {', '.join(targets)}")
+
+
+def heal_entry(fault: str, targets: tuple[str, ...]) -> LogEntry:
+    """Return the log entry for a healed fault."""
+    return LogEntry("heal", f"healed {fault} on {', '.join(targets)}")
+
+
 def _by_timeline(nodes: tuple[NodeSnapshot, ...]) -> list[NodeSnapshot]:
     return sorted(nodes, key=lambda node: node.timeline, reverse=True)
 
@@ -111,58 +128,62 @@ def log_entries(before: LabSnapshot, now: LabSnapshot) -> Iterator[LogEntry]:
         yield from _node_entries(was.get(node.name), node)
     primaries = [node.name for node in now.nodes if node.role == "primary"]
     if len(primaries) > 1 and len([node for node in before.nodes if node.role == "primary"]) < 2:
-        yield LogEntry("bad", f"several nodes take writes: {', '.join(primaries)}")
+        yield LogEntry("bad", f"split brain: {' and '.join(primaries)} accept writes")
     if now.primary is None and before.primary is not None:
-        yield LogEntry("bad", f"no node takes writes: {before.primary} was the last")
+        yield LogEntry("bad", f"the cluster has no primary (the last one was {before.primary})")
     if now.lock != before.lock and UNKNOWN not in (now.lock, before.lock):
         change = (
-            f"the leader's lock goes to {now.lock}"
+            f"{now.lock} acquired the leader lock"
             if now.lock
-            else f"the leader's lock of {before.lock} is free"
+            else f"{before.lock} no longer holds the leader lock"
         )
         yield LogEntry("role", change)
     open_before, open_now = ({fault.key: fault for fault in scene.faults} for scene in (before, now))
     for key, fault in open_now.items():
         if key not in open_before:
-            yield LogEntry("fault", f"{fault.fault} on {', '.join(fault.targets)}")
+            yield fault_entry(fault.fault, fault.targets)
     for key, fault in open_before.items():
         if key not in open_now:
-            yield LogEntry("heal", f"{fault.fault} on {', '.join(fault.targets)} is healed")
+            yield heal_entry(fault.fault, fault.targets)
     leaderless = now.primary is None and now.missing
     if bool(now.missing) != bool(before.missing) and not leaderless:
-        yield LogEntry("bad", now.missing) if now.missing else LogEntry("good", "the cluster is whole")
-    yield from _run_entries(before.run, now.run)
+        yield LogEntry("bad", now.missing) if now.missing else LogEntry("good", "the cluster is healthy")
+    yield from run_entries(before.run, now.run)
 
 
 def _node_entries(before: NodeSnapshot | None, now: NodeSnapshot) -> Iterator[LogEntry]:
     if before is None or before.role == "":
         return
     if now.role == "silent" and before.role != "silent":
-        yield LogEntry("bad", f"{now.name} stops answering")
+        yield LogEntry("bad", f"{now.name} is unreachable")
     elif now.role == "primary" and (before.role != "primary" or now.timeline != before.timeline):
-        yield LogEntry("role", f"{now.name} is primary, on timeline {now.timeline}")
+        yield LogEntry("role", f"{now.name} is now the primary on timeline {now.timeline}")
     elif now.role != before.role:
         yield LogEntry(
             "role",
-            f"{now.name} answers as {now.role}" + (f", on timeline {now.timeline}" if now.timeline else ""),
+            f"{now.name} is now a {_NOUNS.get(now.role, now.role)}"
+            + (f" on timeline {now.timeline}" if now.timeline else ""),
         )
     elif now.timeline > before.timeline > 0:
-        yield LogEntry("role", f"{now.name} follows to timeline {now.timeline}")
+        yield LogEntry("role", f"{now.name} switched to timeline {now.timeline}")
     elif now.role not in ("primary", "standby", "read-only", "silent") and now.healthy != before.healthy:
         yield LogEntry("good" if now.healthy else "bad", f"{now.name} is {now.state or 'unreachable'}")
 
 
-def _run_entries(before: Live | None, now: Live | None) -> Iterator[LogEntry]:
+def run_entries(before: Live | None, now: Live | None) -> Iterator[LogEntry]:
+    """Yield what a run did between two samples."""
     if now is None:
         return
     if before is None or before.run != now.run:
         if now.verdict is None:
-            yield LogEntry("plain", f"{now.drill} begins")
+            yield LogEntry("plain", f"{now.drill} started")
         return
     if now.verdict is not None and before.verdict is None:
-        yield LogEntry("good" if now.verdict == "pass" else "bad", f"{now.drill}: {now.verdict}")
+        yield LogEntry(
+            "good" if now.verdict == "pass" else "bad", f"{now.drill} finished with the verdict {now.verdict}"
+        )
     elif now.phase != before.phase:
-        yield LogEntry("plain", f"{now.drill}: {now.phase}")
+        yield LogEntry("plain", f"{now.drill}: {_PHASES.get(now.phase, now.phase)}")
 
 
 @dataclass(frozen=True, slots=True)

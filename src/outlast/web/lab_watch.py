@@ -1,4 +1,4 @@
-"""Watches one lab for the page, as long as somebody looks: roles three times a second, figures every second.
+"""Watches one lab for the page: roles three times a second, figures every second.
 
 A connection a node is kept; what costs more (the manager's word, the consensus store's members) is asked every few
 seconds and whenever a role has changed.
@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import json
 from collections import deque
 from collections.abc import Callable
 from dataclasses import asdict, replace
@@ -21,7 +20,8 @@ from outlast.clusters import lookup
 from outlast.errors import OutlastError
 from outlast.faults import journal
 from outlast.history.history import JSON
-from outlast.history.live import read_live
+from outlast.history.live import Live, read_live
+from outlast.hosts.state import labs_folder
 from outlast.net.base import Rule
 from outlast.plugins.monitoring.exporter.sample import QUERY, NodeSample, sample_of
 from outlast.plugins.postgres.servers.refused import allowed_rows
@@ -37,6 +37,7 @@ from outlast.web.lab_snapshot import (
     figures,
     log_entries,
 )
+from outlast.web.recorded import recorded, run_document
 
 LOOK_S: Final = 0.33
 FIGURES_EVERY: Final = 3
@@ -49,7 +50,9 @@ UNWHOLE_S: Final = 1.0
 
 SOON_S: Final = 0.3
 LOOK_TIMEOUT_S: Final = 1.0
-FIGURES_KEPT: Final = 300
+FIGURES_KEPT: Final = 900
+"""Chart points, one per second."""
+
 LOG_ENTRIES_MAX: Final = 200
 LINKS_MAX: Final = 400
 
@@ -72,20 +75,35 @@ class LabWatch:
 
     async def run(self) -> None:
         """Watch until cancelled or the lab has gone. A lab that is replaced or resized is looked at anew."""
+        points, events = await asyncio.to_thread(recorded, self.name, wall_ms() - FIGURES_KEPT * 1000)
+        self.figures.extend(points)
+        self.events.extend(events)
+        live = read_live(labs_folder() / self.name) if points else None
+        if live is not None and (live.is_running or live.verdict):  # its start is already in the log
+            self.scene = replace(self.scene, run=live)
+        self._send("history", {"figures": list(self.figures), "events": list(self.events)})
+        failure = ""
         while True:
             try:
                 cluster = await asyncio.to_thread(lookup.attach, self.name, lookup.LOOK)
                 self._begin(cluster)
                 await self._watch(cluster)
             except OutlastError as error:
-                self._say(LogEntry("bad", error.message))
-                await asyncio.sleep(SLOW_S)
+                has_started = bool(
+                    self.scene.nodes
+                )  # until then, the error is that the lab is still starting
+                if error.message != failure:
+                    self._say(LogEntry("bad" if has_started else "plain", error.message))
+                failure = error.message
+                await asyncio.sleep(SLOW_S if has_started else UNWHOLE_S)
 
     def _begin(self, cluster: Cluster) -> None:
         spec = cluster.spec
         nodes = [NodeSnapshot(member.name, "", member.address) for member in spec.nodes]
         nodes += [NodeSnapshot(member.name, "dcs", member.address) for member in spec.dcs]
-        self.scene = LabSnapshot(self.name, spec.system, spec.profile, spec.sync, tuple(nodes))
+        self.scene = LabSnapshot(
+            self.name, spec.system, spec.profile, spec.sync, tuple(nodes), run=self.scene.run
+        )
 
     async def _watch(self, cluster: Cluster) -> None:
         """Run the looks side by side until the cluster's shape has changed, or one of them finds it gone."""
@@ -275,25 +293,30 @@ class LabWatch:
                 "at_ms": wall_ms(),
                 "nodes": dict(self._latest),
                 "lag": {node.name: node.lag_bytes for node in self.scene.nodes if node.lag_bytes is not None},
-                "run": None if run is None or not run.is_running else json.loads(json.dumps(asdict(run))),
+                "faults": [f"{fault.fault} on {', '.join(fault.targets)}" for fault in self.scene.faults],
+                "run": None if run is None or not run.is_running else run_document(run, _published_ms(run)),
             }
             self.figures.append(point)
             self._send("figures", point)
+
+
+def _published_ms(run: Live) -> int:
+    return wall_ms() - round(seconds_between(run.at_ns, now_ns()) * 1000)
 
 
 def link_states(rule: Rule) -> list[LinkSnapshot]:
     """Return what a rule does to each link it is about, in words."""
     what = rule.conditions
     if what.cuts:
-        kind, state = "cut", "cut" + (f" for port {', '.join(map(str, rule.ports))}" if rule.ports else "")
+        kind, state = "cut", "blocked" + (f" on port {', '.join(map(str, rule.ports))}" if rule.ports else "")
     else:
-        parts = [f"+{what.delay_ms:g} ms"] if what.holds else []
-        parts += [f"{what.rate_kbit} kbit/s"] if what.rate_kbit else []
+        parts = [f"{what.delay_ms:g} ms delay"] if what.holds else []
+        parts += [f"limited to {what.rate_kbit} kbit/s"] if what.rate_kbit else []
         kind = "slow" if parts else "lossy"
-        parts += [f"{what.loss_percent:g} % lost"] if what.loss_percent else []
-        parts += [f"{what.duplicate_percent:g} % doubled"] if what.duplicate_percent else []
-        parts += [f"{what.corrupt_percent:g} % corrupted"] if what.corrupt_percent else []
-        state = ", ".join(parts) or "touched"
+        parts += [f"{what.loss_percent:g}% packet loss"] if what.loss_percent else []
+        parts += [f"{what.duplicate_percent:g}% duplicated"] if what.duplicate_percent else []
+        parts += [f"{what.corrupt_percent:g}% corrupted"] if what.corrupt_percent else []
+        state = ", ".join(parts) or "degraded"
     return [
         LinkSnapshot(source, destination, kind, state)
         for source in rule.sources

@@ -39,12 +39,16 @@ def read_token(path: Path) -> str:
         mode = path.stat().st_mode
         token = path.read_text().strip()
     except (OSError, UnicodeDecodeError) as error:
-        raise ConfigError(f"cannot be read: {error}", file=str(path), key="--token-file") from error
+        raise ConfigError(
+            f"cannot read the token file: {error}", file=str(path), key="--token-file"
+        ) from error
     if mode & (stat.S_IRWXG | stat.S_IRWXO):
-        raise ConfigError("can be read by others", file=str(path), hint=f"chmod 600 {path}")
+        raise ConfigError(
+            "the token file is accessible to other users", file=str(path), hint=f"run: chmod 600 {path}"
+        )
     if len(token) < TOKEN_CHARS_MIN or not token.isprintable() or " " in token:
         raise ConfigError(
-            f"does not contain a token of at least {TOKEN_CHARS_MIN} characters", file=str(path)
+            f"expected a token of at least {TOKEN_CHARS_MIN} characters, without spaces", file=str(path)
         )
     return token
 
@@ -66,8 +70,10 @@ async def serve(port: int, token: str, ready: Callable[[str], None]) -> None:
         listening.listen()
     except OSError as error:
         listening.close()
-        message = f"port {port} of {ADDRESS} is not available: {os.strerror(error.errno or 0)}"
-        raise UnavailableError(message, hint="choose another with --port, or 0 for any") from error
+        message = f"cannot listen on {ADDRESS}:{port}: {os.strerror(error.errno or 0)}"
+        raise UnavailableError(
+            message, hint="choose another port with --port, or use --port 0 to pick a free one"
+        ) from error
     bound = int(listening.getsockname()[1])
     logging.getLogger("uvicorn.error").setLevel(logging.CRITICAL)
     app = make_app(Guard(token, bound))

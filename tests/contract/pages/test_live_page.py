@@ -66,15 +66,15 @@ def test_pressing_switchover_moves_the_primary_of_a_real_cluster(
 ) -> None:
     page = opened(open_page, served)
     before = served.ask("api/v1/labs/lab")[1]["primary"]
-    assert f"{before} leads" in page.locator("#whole").inner_text()
+    assert f"primary is {before}" in page.locator("#whole").inner_text()
     assert "token" not in page.url
     assert serious(page, axe) == []
     press(page, "Switchover…")
-    page.wait_for_selector("#log li:has-text('is primary, on timeline')", timeout=scaled(60_000))
+    page.wait_for_selector("#log li:has-text('is now the primary on timeline')", timeout=scaled(60_000))
     page.wait_for_selector("#whole.good", timeout=scaled(60_000))
     after = served.ask("api/v1/labs/lab")[1]["primary"]
     assert after != before
-    assert f"{after} leads" in page.locator("#whole").inner_text()
+    assert f"primary is {after}" in page.locator("#whole").inner_text()
     assert page.locator("#nodes tr", has_text=after).locator(".role.primary").count() == 1
     assert page.locator("#topology .primary .name").text_content() == after
     page.wait_for_selector("#jobs li:has-text('done')", timeout=scaled(30_000))
@@ -115,14 +115,14 @@ def test_a_drill_is_started_watched_and_stopped(open_page: OpenPage, served: Ser
     page.wait_for_selector("#log li.fault:has-text('process_kill')", timeout=scaled(40_000))
     assert int(page.locator("#run-facts dd").first.inner_text().replace(",", "")) > 0
     page.get_by_role("button", name="Stop").click()
-    page.wait_for_selector("#jobs li:has-text('ended with 130')", timeout=scaled(60_000))
+    page.wait_for_selector("#jobs li:has-text('exit code 130')", timeout=scaled(60_000))
     assert served.ask("api/v1/labs/lab")[0] == 200  # the lab was there before, and stays
     assert not list((served.state / "labs/lab/injections").glob("*.json"))
 
 
 def test_a_wrong_token_is_refused_and_shown_nothing(open_page: OpenPage, served: Served) -> None:
     page = open_page(f"{served.url}#token=not-the-token")
-    page.wait_for_selector("#gate-error:has-text('wrong token')")
+    page.wait_for_selector("#gate-error:has-text('invalid token')")
     assert not page.locator("#house").is_visible()
     assert "pg-node" not in page.content()
     page.locator("#token").fill(served.token)

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import json
+import re
 from collections.abc import Callable, Iterator
-from dataclasses import replace
+from dataclasses import asdict, replace
 from typing import Any
 
 import pytest
 from pages import serious
 from served import Served, serving
 
-from outlast.clock import now_ns
-from outlast.history.live import Live
+from outlast.clock import now_ns, wall_ms
+from outlast.history import live_samples
+from outlast.history.live import FILE, Live, LiveFault
+from outlast.history.live_samples import SampleWriter
 from outlast.web.lab_snapshot import LabSnapshot, NodeSnapshot
+from outlast.web.recorded import recorded
 
 OpenPage = Callable[..., Any]
 PHONE_PX = 390
@@ -99,7 +104,7 @@ def test_the_page_connects_until_there_is_something_to_show(open_page: OpenPage,
         assert not page.locator(part).is_visible(), part
     say(page, "scene", LOOKED.document())
     assert not page.locator("#wait").is_visible()
-    assert page.locator("#whole").inner_text() == "✓ whole, pg-node-1 leads"
+    assert page.locator("#whole").inner_text() == "✓ healthy, primary is pg-node-1"
     assert page.locator("#panels").is_visible()
 
 
@@ -111,15 +116,47 @@ def test_no_length_of_time_is_less_than_none(open_page: OpenPage, empty: Served)
     assert "0.0 s" in page.locator("#run").inner_text()
 
 
+def test_charts_have_a_time_axis_and_show_what_a_run_recorded_before_the_server_started(
+    open_page: OpenPage, empty: Served, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("OUTLAST_STATE", str(empty.state))
+    folder = empty.state / "runs" / "20260101T000000Z-earlier"
+    folder.mkdir(parents=True)
+    kill = LiveFault("process_kill", ("pg-node-1",), 20.0, 30.0, True)
+    live = Live(folder.name, "lab", "earlier", "patroni", "load", now_ns(), faults=(kill,), rate_per_s=200.0)
+    (folder / FILE).write_text(json.dumps(asdict(live)))
+    start_ms, writer = wall_ms() - 240_000, SampleWriter(folder)
+    for second in range(60):
+        monkeypatch.setattr(live_samples, "wall_ms", lambda second=second: start_ms + second * 1000)
+        writer.add(replace(live, elapsed_s=second))
+    figures, events = recorded("lab", start_ms)
+    assert recorded("another-lab", start_ms) == ([], [])
+    page = told_page(open_page, empty)
+    say(page, "hello", {**hello(LOOKED), "figures": figures, "events": events})
+    assert page.locator("#log li span:last-child").all_inner_texts() == [
+        "earlier started",
+        "injected process_kill on pg-node-1",
+        "healed process_kill on pg-node-1",
+    ]
+    throughput = page.locator(".panel", has_text="Throughput")
+    assert throughput.locator(".line").first.get_attribute("d").count("L") == 59
+    assert throughput.locator(".band").count() == 1
+    for panel in page.locator(".panel").all():
+        times = panel.locator("text.time").all_text_contents()
+        assert times and all(re.fullmatch(r"\d\d:\d\d(:\d\d)?", time) for time in times)
+    page.locator("#range").select_option(label="Last minute")
+    assert throughput.locator(".band").count() == 0
+
+
 def test_the_badge_says_what_the_table_says(open_page: OpenPage, empty: Served) -> None:
     page = told_page(open_page, empty)
     silent = LOOKED.with_node(replace(LOOKED.nodes[1], role="silent"))
     say(page, "hello", hello(silent))
-    assert page.locator("#whole").inner_text() == "✕ pg-node-2-with-a-long-name does not answer"
+    assert page.locator("#whole").inner_text() == "✕ pg-node-2-with-a-long-name is unreachable"
     assert page.locator("#whole.bad").count() == 1
     two = LOOKED.with_node(replace(LOOKED.nodes[1], role="primary", timeline=3))
     say(page, "scene", two.document())
-    assert "take writes" in page.locator("#whole.bad").inner_text()
+    assert "accept writes" in page.locator("#whole.bad").inner_text()
 
 
 def test_tables_fit_a_phone_and_say_what_each_figure_is(open_page: OpenPage, empty: Served, axe: str) -> None:
@@ -131,5 +168,13 @@ def test_tables_fit_a_phone_and_say_what_each_figure_is(open_page: OpenPage, emp
             assert box["x"] >= 0 and box["x"] + box["width"] <= PHONE_PX, cell.inner_text()
     assert page.evaluate("document.documentElement.scrollWidth") <= PHONE_PX
     labels = page.locator("#runs tbody td").evaluate_all("(cells) => cells.map((cell) => cell.dataset.label)")
-    assert labels == ["verdict", "on", "outage", "acked lost", "two writers", "started", "report"]
+    assert labels == [
+        "verdict",
+        "cluster",
+        "downtime (RTO)",
+        "lost writes (RPO)",
+        "split brain",
+        "started (UTC)",
+        "report",
+    ]
     assert serious(page, axe) == []

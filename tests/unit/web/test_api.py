@@ -62,7 +62,7 @@ def test_the_token_is_traded_for_a_cookie_that_scripts_cannot_read(client: TestC
 def test_what_there_is_not_is_404_with_a_reason(client: TestClient, path: str) -> None:
     answer = client.get(path)
     assert answer.status_code == 404
-    assert "there is no" in error_of(answer)
+    assert "not found" in error_of(answer)
 
 
 @pytest.mark.parametrize(
@@ -113,7 +113,7 @@ def test_no_json_at_all_is_refused(client: TestClient) -> None:
 def test_a_drill_says_first_what_it_would_do(client: TestClient) -> None:
     asked = {"drill": "postgres-kill", "sets": ["sync=off"], "preview": True}
     said = client.post("/api/v1/drills", json=asked).json()
-    assert "a new lab of its own" in " ".join(said["says"])
+    assert "Creates a temporary lab" in " ".join(said["says"])
     assert "process_kill on primary" in " ".join(said["says"])
     assert said["command"] == "outlast drill --set=sync=off -- postgres-kill"
     assert client.get("/api/v1/jobs").json() == {"jobs": []}

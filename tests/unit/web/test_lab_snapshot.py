@@ -27,9 +27,9 @@ def told(before: LabSnapshot, now: LabSnapshot) -> list[str]:
 def test_what_is_wrong_is_what_the_nodes_show_and_not_what_the_manager_last_said() -> None:
     assert LAB.trouble == ""
     assert replace(LAB, missing="n2 lags").trouble == "n2 lags"
-    assert LAB.with_node(replace(LAB.nodes[1], role="silent")).trouble == "n2 does not answer"
-    assert LAB.with_node(replace(LAB.nodes[0], role="silent")).trouble == "no node takes writes"
-    assert "n1 and n2 take writes" in LAB.with_node(replace(LAB.nodes[1], role="primary")).trouble
+    assert LAB.with_node(replace(LAB.nodes[1], role="silent")).trouble == "n2 is unreachable"
+    assert LAB.with_node(replace(LAB.nodes[0], role="silent")).trouble == "the cluster has no primary"
+    assert "n1 and n2 accept writes" in LAB.with_node(replace(LAB.nodes[1], role="primary")).trouble
     assert LAB.document()["trouble"] == ""
 
 
@@ -40,34 +40,34 @@ def test_nothing_new_is_nothing_told() -> None:
 
 def test_a_failover_is_told_in_order() -> None:
     gone = LAB.with_node(replace(LAB.nodes[0], role="silent"))
-    assert told(LAB, gone) == ["n1 stops answering", "no node takes writes: n1 was the last"]
+    assert told(LAB, gone) == ["n1 is unreachable", "the cluster has no primary (the last one was n1)"]
     taken = replace(gone.with_node(NodeSnapshot("n2", "primary", timeline=2)), lock="n2")
-    assert told(gone, taken) == ["n2 is primary, on timeline 2", "the leader's lock goes to n2"]
+    assert told(gone, taken) == ["n2 is now the primary on timeline 2", "n2 acquired the leader lock"]
     back = taken.with_node(NodeSnapshot("n1", "standby", timeline=2))
-    assert told(taken, back) == ["n1 answers as standby, on timeline 2"]
+    assert told(taken, back) == ["n1 is now a standby on timeline 2"]
 
 
 def test_two_writable_nodes_are_told_of() -> None:
     both = LAB.with_node(NodeSnapshot("n2", "primary", timeline=2))
-    assert "several nodes take writes: n1, n2" in told(LAB, both)
+    assert "split brain: n1 and n2 accept writes" in told(LAB, both)
     assert both.primary == "n2"
 
 
 def test_faults_come_and_go_by_their_entries() -> None:
     one, two = OpenFault("net_delay", ("n1",), "1"), OpenFault("net_delay", ("n1",), "2")
-    assert told(LAB, replace(LAB, faults=(one,))) == ["net_delay on n1"]
+    assert told(LAB, replace(LAB, faults=(one,))) == ["injected net_delay on n1"]
     assert told(replace(LAB, faults=(one,)), replace(LAB, faults=(two,))) == [
-        "net_delay on n1",
-        "net_delay on n1 is healed",
+        "injected net_delay on n1",
+        "healed net_delay on n1",
     ]
 
 
 def test_a_run_begins_and_ends() -> None:
     live = Live("r", "lab", "d", "patroni", "settling", 1)
     begun = replace(LAB, run=live)
-    assert told(LAB, begun) == ["d begins"]
+    assert told(LAB, begun) == ["d started"]
     ended = replace(LAB, run=replace(live, phase="done", verdict="fail"))
-    assert told(begun, ended) == ["d: fail"]
+    assert told(begun, ended) == ["d finished with the verdict fail"]
 
 
 def test_links_are_told_by_what_a_packet_meets() -> None:
@@ -75,7 +75,7 @@ def test_links_are_told_by_what_a_packet_meets() -> None:
         (link,) = link_states(Rule(("a",), ("b", "a"), Conditions(**given)))  # type: ignore[arg-type]
         return link.kind, link.words
 
-    assert words(loss_percent=100) == ("cut", "cut")
-    assert words(delay_ms=150) == ("slow", "+150 ms")
-    assert words(rate_kbit=64) == ("slow", "64 kbit/s")
-    assert words(loss_percent=20) == ("lossy", "20 % lost")
+    assert words(loss_percent=100) == ("cut", "blocked")
+    assert words(delay_ms=150) == ("slow", "150 ms delay")
+    assert words(rate_kbit=64) == ("slow", "limited to 64 kbit/s")
+    assert words(loss_percent=20) == ("lossy", "20% packet loss")

@@ -34,12 +34,12 @@ PORT: Final = 8432
 @json_option
 @asynchronous
 async def serve(port: int, token_file: str | None, no_token: bool, as_json: bool) -> None:
-    """Serve the live page on 127.0.0.1: watch labs, break them, read past runs. Until Ctrl-C."""
+    """Start a local web page to watch labs, inject faults and browse past runs."""
     require("web")
     from outlast.web import server
 
     if no_token and token_file is not None:
-        raise ConfigError("--no-token and --token-file do not go together")
+        raise ConfigError("--no-token and --token-file cannot be used together")
     token = "" if no_token else server.new_token()
     if token_file is not None:
         token = server.read_token(Path(token_file))
@@ -51,7 +51,7 @@ async def serve(port: int, token_file: str | None, no_token: bool, as_json: bool
             return
         # The token stands in the fragment: a browser keeps that to itself, and so no log gets it.
         where = f"{address}#token={shown}" if shown else address
-        ERR.print(literal_text(f"{where}\nCtrl-C ends it."))
+        ERR.print(literal_text(f"{where}\nPress Ctrl-C to stop."))
 
     with contextlib.suppress(asyncio.CancelledError):  # to be stopped is how it ends
         await server.serve(port, token, ready)

@@ -18,7 +18,7 @@ router = APIRouter(prefix="/api/v1")
 
 @router.get("/drills")
 async def drills() -> dict[str, Any]:
-    """The drills, by suite, and the presets that they can run on."""
+    """List the drills by suite, and the presets that they can run on."""
     return {"suites": drill_suites(), "presets": list(preset_names())}
 
 
@@ -33,28 +33,28 @@ async def drill(hub: HubDependency, body: DrillRequest) -> Any:
 
 @router.get("/jobs")
 async def jobs(hub: HubDependency) -> dict[str, list[Any]]:
-    """The commands that were started here."""
+    """List the commands started through this server."""
     return {"jobs": [job.document() for job in hub.jobs.all()]}
 
 
 @router.get("/jobs/{job}", responses={404: {}})
 async def job(hub: HubDependency, job: Name) -> JSONResponse:
-    """One of them."""
+    """Get one job."""
     command = hub.jobs.job(job)
     if command is None:
-        return JSONResponse({"error": f"there is no job {job}"}, 404)
+        return JSONResponse({"error": f"job {job} not found"}, 404)
     return JSONResponse(command.document())
 
 
 @router.post("/jobs/{job}/stop", status_code=202, responses={404: {}})
 async def stop(hub: HubDependency, job: Name) -> JSONResponse:
-    """Ask one to end early: it heals and removes what it made."""
+    """Stop a job. It heals its faults and removes any lab that it created."""
     if not hub.jobs.stop(job):
-        return JSONResponse({"error": f"no job {job} runs"}, 404)
+        return JSONResponse({"error": f"job {job} is not running"}, 404)
     return JSONResponse({"stopping": job}, 202)
 
 
 @router.get("/runs")
 async def runs(hub: HubDependency) -> dict[str, list[Any]]:
-    """The newest stored runs."""
+    """List the most recent runs."""
     return {"runs": await asyncio.to_thread(hub.runs.newest)}

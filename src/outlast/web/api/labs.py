@@ -18,7 +18,7 @@ router = APIRouter(prefix="/api/v1/labs")
 
 def _there(lab: Name) -> str:
     if lab not in lookup.labs():
-        raise HTTPException(404, f"there is no lab {lab}")
+        raise HTTPException(404, f"lab {lab} not found")
     return lab
 
 
@@ -27,13 +27,13 @@ Lab = Annotated[str, Depends(_there)]
 
 @router.get("")
 async def labs() -> dict[str, list[str]]:
-    """The labs that are up, a person's own first."""
+    """List the running labs. Temporary labs created by drills come last."""
     return {"labs": list(lookup.labs_to_show())}
 
 
 @router.get("/{lab}")
 async def status(lab: Lab) -> dict[str, Any]:
-    """A lab's nodes, as ``outlast status --json`` shows them."""
+    """Get a lab's nodes, in the format of ``outlast status --json``."""
     cluster = lookup.attach(lab, lookup.LOOK)
     view = await cluster.view()
     nodes = [
@@ -47,32 +47,32 @@ async def status(lab: Lab) -> dict[str, Any]:
 
 @router.get("/{lab}/faults")
 async def faults(lab: Lab) -> dict[str, Any]:
-    """Every fault, and whether it can be injected into this lab."""
+    """List every fault, and whether it can be injected into this lab."""
     return {"faults": await asyncio.to_thread(intents.fault_documents, lab)}
 
 
 @router.post("/{lab}/switchover", responses=ANSWERS)
 async def switchover(hub: HubDependency, lab: Lab, body: SwitchoverRequest | None = None) -> Any:
-    """Move the primary in order."""
+    """Perform a planned switchover."""
     body = body or SwitchoverRequest()
     return await start(hub, await intents.switchover_intent(lab, body.target), body.preview)
 
 
 @router.post("/{lab}/failover", responses=ANSWERS)
 async def failover(hub: HubDependency, lab: Lab, body: SwitchoverRequest | None = None) -> Any:
-    """Have a standby promoted."""
+    """Force a failover by promoting a standby."""
     body = body or SwitchoverRequest()
     return await start(hub, await intents.failover_intent(lab, body.target), body.preview)
 
 
 @router.post("/{lab}/inject", responses=ANSWERS)
 async def inject(hub: HubDependency, lab: Lab, body: InjectRequest) -> Any:
-    """Inject a fault, until it is healed."""
+    """Inject a fault. It stays active until it is healed."""
     intent = await intents.injection_intent(lab, body.fault, body.on, body.params)
     return await start(hub, intent, body.preview)
 
 
 @router.post("/{lab}/heal", responses=ANSWERS)
 async def heal(hub: HubDependency, lab: Lab, body: ActionRequest | None = None) -> Any:
-    """Heal all that was injected."""
+    """Heal all active faults."""
     return await start(hub, await intents.healing_intent(lab), body is not None and body.preview)

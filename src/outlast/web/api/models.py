@@ -10,20 +10,20 @@ Name = Annotated[str, Field(min_length=1, max_length=80, pattern=r"^[A-Za-z0-9][
 
 
 class ActionRequest(BaseModel):
-    """What a request asks for. preview: only say what would be done."""
+    """A request for an action. Set `preview` to describe the action without running it."""
 
     model_config = ConfigDict(extra="forbid")
     preview: bool = False
 
 
 class SwitchoverRequest(ActionRequest):
-    """target: the node that is to lead; the manager's choice without."""
+    """`target` is the node to promote. By default, the cluster manager chooses."""
 
     target: Name | None = None
 
 
 class InjectRequest(ActionRequest):
-    """fault: its name. on: a symbolic target or a node. params: over the fault's defaults."""
+    """`fault` is the fault's name, `on` is a symbolic target or a node, and `params` overrides the defaults."""
 
     fault: Name
     on: Name
@@ -31,9 +31,9 @@ class InjectRequest(ActionRequest):
 
 
 class DrillRequest(ActionRequest):
-    """drill: its name. lab: one that is up; without, the drill makes its own from system, a preset.
+    """`drill` is the drill's name. It runs on the running lab `lab`, or else on a new lab from the preset `system`.
 
-    sets: KEY=VALUE, as often as one likes.
+    `sets` is a list of KEY=VALUE overrides.
     """
 
     drill: Name
@@ -46,7 +46,7 @@ class DrillRequest(ActionRequest):
 
 
 class SessionRequest(BaseModel):
-    """token: as it was printed."""
+    """`token` is the token that `outlast serve` printed."""
 
     token: str = Field(max_length=200)
 
@@ -68,7 +68,7 @@ class JobDocument(BaseModel):
 
 
 class Preview(BaseModel):
-    """What would be done. harm: whether it breaks something."""
+    """A preview of an action. `harm` is true if the action disrupts the cluster."""
 
     what: str
     says: list[str]

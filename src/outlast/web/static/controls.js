@@ -74,7 +74,7 @@ export class Controls {
 
   moving(path) {
     const nodes = this.state.scene.nodes.filter((node) => ["standby", "read-only"].includes(node.role));
-    const target = this.choice("to", [option("", "the manager's choice"), ...nodes.map((node) => option(node.name))]);
+    const target = this.choice("new primary", [option("", "let the cluster manager choose"), ...nodes.map((node) => option(node.name))]);
     this.preview(path, () => (target.value ? { target: target.value } : {}), [target]);
   }
 
@@ -82,7 +82,7 @@ export class Controls {
     const { faults } = await api("GET", list);
     const there = faults.filter((one) => one.available), not = faults.filter((one) => !one.available);
     const group = document.createElement("optgroup");
-    group.label = "not available here";
+    group.label = "not available in this lab";
     group.append(...not.map((one) => option(one.name, `${one.name}: ${one.reason}`, true)));
     const chosen = this.choice("fault", [...there.map((one) => option(one.name)), group]);
     chosen.value = there.some((one) => one.name === "net_partition") ? "net_partition" : there[0].name;
@@ -115,10 +115,10 @@ export class Controls {
       group.append(...names.map((name) => option(name)));
       return group;
     }));
-    drill.value = "postgres-kill";
-    const where = this.choice("on", [...(this.state.lab ? [option(`lab:${this.state.lab}`, `the lab ${this.state.lab}`)] : []), ...presets.map((name) => option(`preset:${name}`, `a new lab: ${name}`))]);
+    drill.value = "primary-power-off";
+    const where = this.choice("on", [...(this.state.lab ? [option(`lab:${this.state.lab}`, `running lab: ${this.state.lab}`)] : []), ...presets.map((name) => option(`preset:${name}`, `new lab: ${name}`))]);
     if (!this.state.lab) where.value = "preset:patroni";
-    const sets = this.field("settings", document.createElement("input"), "key=value, more after a blank: sync=off profile=fast");
+    const sets = this.field("settings", document.createElement("input"), "KEY=VALUE pairs separated by spaces, for example: sync=off profile=fast");
     this.preview("/api/v1/drills", () => {
       const [kind, name] = where.value.split(/:(.*)/s);
       return { drill: drill.value, ...(kind === "lab" ? { lab: name } : { system: name }), sets: sets.value.split(/\s+/).filter(Boolean) };

@@ -1,11 +1,13 @@
 // The live page: one stream of events from the server, drawn as they come. All text from outside is set as text.
-import { drawLinks, drawTopology, bytes } from "/static/topology.js";
+import { bytes } from "/static/chart.js";
+import { drawLinks, drawTopology } from "/static/topology.js";
 import { Panels } from "/static/panels.js";
 import { Controls, api } from "/static/controls.js";
 
 const byId = (id) => document.getElementById(id);
 const SIGNS = { pass: "✓", fail: "✕", unknown: "?", invalid: "∅" };
 const KINDS = { fault: "▲", heal: "△", role: "→", bad: "✕", good: "✓", plain: "·" };
+const PHASES = { settling: "waiting for a healthy cluster", load: "workload running", recovering: "waiting for recovery", judging: "checking the results", done: "finished" };
 const state = { lab: null, scene: null, labs: [], jobs: new Map(), source: null, seen: false };
 let panels, controls;
 
@@ -46,7 +48,7 @@ function gate(words) {
   byId("house").hidden = true;
   byId("wait").hidden = true;
   byId("gate-error").textContent = words;
-  online("off", "not let in");
+  online("off", "not authenticated");
   byId("token").focus();
 }
 
@@ -56,7 +58,7 @@ function online(kind, words) {
 }
 
 async function begin() {
-  panels = new Panels(byId("panels"));
+  panels = new Panels(byId("panels"), byId("range"));
   controls = new Controls(state);
   byId("gate-form").addEventListener("submit", async (event) => {
     event.preventDefault();
@@ -94,12 +96,13 @@ async function listen(wanted) {
   const on = (kind, take) => source.addEventListener(kind, (event) => take(JSON.parse(event.data)));
   source.onopen = () => online("on", "live");
   source.onerror = async () => {
-    online("off", "lost; trying again");
+    online("off", "disconnected, reconnecting");
     if (source.readyState === EventSource.CLOSED) {
       try { await api("GET", "/api/v1/labs"); setTimeout(() => listen(state.lab), 1000); } catch (error) { if (error.status === 401) gate(""); else setTimeout(() => listen(state.lab), 2000); }
     }
   };
   on("hello", hello);
+  on("history", drawHistory);
   on("scene", (scene) => drawScene(scene));
   on("figures", (point) => panels.add(point));
   on("event", addEvent);
@@ -118,11 +121,15 @@ function hello(all) {
   drawRuns(all.runs);
   state.jobs = new Map(all.jobs.map((job) => [job.id, job]));
   drawJobs();
-  byId("log").replaceChildren();
-  all.events.forEach(addEvent);
-  panels.reset(all.figures);
+  drawHistory(all);
   if (there) drawScene(all.scene);
   document.documentElement.dataset.ready = "yes";
+}
+
+function drawHistory({ events, figures }) {
+  byId("log").replaceChildren();
+  events.forEach(addEvent);
+  panels.reset(figures);
 }
 
 // ── the picture ──
@@ -131,7 +138,7 @@ function hello(all) {
 function reveal(there) {
   const waits = there && !state.seen;
   byId("wait").hidden = !waits;
-  for (const id of ["head", "columns", "panels"]) byId(id).hidden = !there || waits;
+  for (const id of ["head", "columns", "range-bar", "panels"]) byId(id).hidden = !there || waits;
 }
 
 // A length of time, never less than none: clocks of two processes differ by a hair.
@@ -155,9 +162,9 @@ function drawScene(scene) {
   if (known && !state.seen) { state.seen = true; reveal(true); panels.draw(); }
   document.title = `${scene.lab} · Outlast`;
   byId("lab-name").textContent = scene.lab;
-  byId("lab-what").textContent = `${scene.system}, profile ${scene.profile}, sync ${scene.sync}`;
+  byId("lab-what").textContent = `${scene.system}, profile=${scene.profile}, sync=${scene.sync}`;
   byId("whole").className = `pill ${!known ? "" : scene.trouble ? "bad" : "good"}`;
-  byId("whole").textContent = !known ? "looking" : scene.trouble ? `✕ ${scene.trouble}` : `✓ whole, ${scene.primary} leads`;
+  byId("whole").textContent = !known ? "checking" : scene.trouble ? `✕ ${scene.trouble}` : `✓ healthy, primary is ${scene.primary}`;
   if (scene.nodes.length) drawTopology(byId("topology"), scene);
   drawLinks(byId("links"), scene.links);
   fill(byId("nodes"), scene.nodes.map((node) => {
@@ -165,11 +172,11 @@ function drawScene(scene) {
     cell(row, node.name, "", "th");
     const role = document.createElement("span");
     role.className = `role ${["primary", "silent", "standby", "read-only"].includes(node.role) ? node.role : "other"}`;
-    role.textContent = node.role === "silent" ? "no answer" : node.role || "…";
+    role.textContent = node.role === "silent" ? "unreachable" : node.role || "…";
     cell(row, "").append(role);
-    cell(row, [node.state, node.sync, scene.lock === node.name ? "holds the lock" : ""].filter(Boolean).join(", ") + (node.healthy ? "" : " (!)"));
+    cell(row, [node.state, node.sync, scene.lock === node.name ? "holds the leader lock" : ""].filter(Boolean).join(", ") + (node.healthy || node.role === "silent" ? "" : " (unhealthy)"));
     cell(row, node.timeline || "", "num");
-    cell(row, bytes(node.lag_bytes), "num");
+    cell(row, node.lag_bytes === null ? "" : bytes(node.lag_bytes), "num");
     return row;
   }));
   drawRun(scene.run);
@@ -187,14 +194,16 @@ function fact(list, name, value, kind = "") {
 function drawRun(run) {
   byId("run").hidden = !run;
   if (!run) return;
-  byId("run-title").replaceChildren(`${run.drill}: ${run.phase} `, ...(run.verdict ? [verdict(run.verdict)] : []));
+  byId("run-title").replaceChildren(`${run.drill}: ${PHASES[run.phase] ?? run.phase} `, ...(run.verdict ? [verdict(run.verdict)] : []));
   const facts = [];
-  fact(facts, "acknowledged", run.ok.toLocaleString("en"));
-  fact(facts, "refused", run.fail.toLocaleString("en"));
-  fact(facts, "unknown", run.info.toLocaleString("en"));
-  fact(facts, "per second", Math.round(run.rate_per_s).toLocaleString("en"));
-  fact(facts, "since the last ack", seconds(run.outage_s), run.outage_s > 1 ? "bad" : "");
-  fact(facts, "longest so far", seconds(run.outage_worst_s));
+  fact(facts, "successful operations", run.ok.toLocaleString("en"));
+  fact(facts, "failed", run.fail.toLocaleString("en"));
+  fact(facts, "outcome unknown", run.info.toLocaleString("en"));
+  if (!run.verdict) {
+    fact(facts, "operations per second", Math.round(run.rate_per_s).toLocaleString("en"));
+    fact(facts, "current downtime", seconds(run.outage_s), run.outage_s > 1 ? "bad" : "");
+  }
+  fact(facts, run.verdict ? "longest downtime (RTO)" : "longest downtime so far", seconds(run.outage_worst_s));
   byId("run-facts").replaceChildren(...facts);
   const whole = run.duration_s || 1;
   byId("run-progress").style.width = `${Math.min(100, (run.elapsed_s / whole) * 100)}%`;
@@ -233,11 +242,11 @@ function drawJobs() {
       const stop = document.createElement("button");
       stop.type = "button";
       stop.textContent = "Stop";
-      stop.title = "Asks it to end early: it heals and removes what it made.";
+      stop.title = "Stop the command. It heals its faults and removes any lab that it created.";
       stop.addEventListener("click", async () => { stop.disabled = true; try { await api("POST", `/api/v1/jobs/${job.id}/stop`); } catch { stop.disabled = false; } });
       end.append(stop);
     } else if (job.verdict) end.append(verdict(job.verdict));
-    else end.textContent = job.code === 0 ? "✓ done" : `✕ ended with ${job.code}`;
+    else end.textContent = job.code === 0 ? "✓ done" : `✕ exit code ${job.code}`;
     said.className = "said";
     said.textContent = job.error || job.said || (job.code === null ? "starting" : "");
     if (job.run) {
@@ -258,10 +267,10 @@ function drawRuns(runs) {
     const row = document.createElement("tr");
     cell(row, "").append(verdict(run.verdict));
     cell(row, run.drill, "", "th");
-    cell(row, `${run.system}, ${run.profile}, sync ${run.sync ?? "?"}`);
-    cell(row, run.outage_s === null || run.outage_s === undefined ? "–" : `${figure(run.outage_s, 3)} s`, "num");
+    cell(row, `${run.system}, ${run.profile}, sync=${run.sync ?? "?"}`);
+    cell(row, run.outage_s === null || run.outage_s === undefined ? "–" : `${figure(run.outage_s, 1)} s`, "num");
     cell(row, figure(run.acked_lost, 0), "num");
-    cell(row, run.two_writers_s === null || run.two_writers_s === undefined ? "–" : `${figure(run.two_writers_s, 3)} s`, "num");
+    cell(row, run.two_writers_s === null || run.two_writers_s === undefined ? "–" : run.two_writers_s === 0 ? "none" : `${figure(run.two_writers_s, run.two_writers_s < 0.1 ? 3 : 1)} s`, "num");
     cell(row, run.started.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/, "$1-$2-$3 $4:$5:$6"));
     const link = document.createElement("a");
     link.href = `/runs/${encodeURIComponent(run.run)}/report`;

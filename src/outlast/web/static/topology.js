@@ -1,4 +1,5 @@
 // Draws a lab: the primary in the middle of the upper row, what serves it below, and what is done to its wires.
+import { bytes } from "/static/chart.js";
 
 const NS = "http://www.w3.org/2000/svg";
 const BOX = 150, HIGH = 46;
@@ -8,12 +9,6 @@ function make(name, attributes, text) {
   for (const [key, value] of Object.entries(attributes)) element.setAttribute(key, value);
   if (text !== undefined) element.textContent = text;
   return element;
-}
-
-export function bytes(value) {
-  if (value === null || value === undefined) return "";
-  for (const [unit, size] of [["GB", 1e9], ["MB", 1e6], ["kB", 1e3]]) if (value >= size) return `${(value / size).toPrecision(3)} ${unit}`;
-  return `${value} B`;
 }
 
 const shortened = (text, most) => (text.length > most ? `${text.slice(0, most - 1)}…` : text);
@@ -52,7 +47,7 @@ export function drawTopology(holder, scene) {
     const to = found.get(node.name);
     if (!primary || node.name === scene.primary || !isServer(node) || node.lag_bytes === null) continue;
     svg.append(make("path", { class: `way${node.lag_bytes > 1e6 ? " behind" : ""}`, d: `M${primary.x} ${primary.y + HIGH / 2}L${to.x} ${to.y - HIGH / 2 - 3}`, "marker-end": "url(#to)" }));
-    tags.push(make("text", { class: `tag${node.lag_bytes > 1e6 ? " bad" : ""}`, x: (primary.x + to.x * 2) / 3, y: (primary.y + to.y * 2) / 3 - 4 }, node.lag_bytes > 0 ? `−${bytes(node.lag_bytes)}` : "in step"));
+    tags.push(make("text", { class: `tag${node.lag_bytes > 1e6 ? " bad" : ""}`, x: (primary.x + to.x * 2) / 3, y: (primary.y + to.y * 2) / 3 - 4 }, node.lag_bytes > 0 ? `lag ${bytes(node.lag_bytes)}` : "no lag"));
   }
   for (const [key, link] of harmed) {
     const [a, b] = key.split("\n").map((name) => found.get(name));
@@ -70,7 +65,7 @@ export function drawTopology(holder, scene) {
     group.append(
       make("rect", { x: at.x - BOX / 2, y: at.y - HIGH / 2, width: BOX, height: HIGH }),
       make("text", { class: "name", x: at.x, y: at.y - 4 }, shortened(node.name, 18)),
-      make("text", { x: at.x, y: at.y + 14 }, node.role === "silent" ? "no answer" : [node.role || "…", node.timeline ? `timeline ${node.timeline}` : node.healthy ? "" : node.state].filter(Boolean).join(" · ")),
+      make("text", { x: at.x, y: at.y + 14 }, node.role === "silent" ? "unreachable" : [node.role || "…", node.timeline ? `timeline ${node.timeline}` : node.healthy ? "" : node.state].filter(Boolean).join(" · ")),
     );
     svg.append(group);
   }
@@ -89,8 +84,8 @@ function pairs(links) {
 }
 
 function told(scene) {
-  const nodes = scene.nodes.map((node) => `${node.name} ${node.role === "silent" ? "does not answer" : node.role}`).join(", ");
-  return `${nodes}. ${scene.links.length ? `${scene.links.length} directions of links are harmed.` : "All links are clear."}`;
+  const nodes = scene.nodes.map((node) => `${node.name} ${node.role === "silent" ? "unreachable" : node.role}`).join(", ");
+  return `${nodes}. ${scene.links.length ? "A network fault is active." : "No network fault is active."}`;
 }
 
 // Rules are many, what they do is little: a line for each source and effect.

@@ -1,0 +1,8 @@
+"""The built-in dashboard page, which shows the Grafana dashboards' panels where Grafana is not installed."""
+
+from pathlib import Path
+from typing import Final
+
+PAGE_FILES: Final = Path(__file__).parent / "static"
+SHARED_FILES: Final = ("theme.css", "chart.css", "chart.js")
+"""The files that the live page uses too."""

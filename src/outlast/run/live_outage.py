@@ -1,0 +1,137 @@
+"""Measures the outage while a run is in progress, by the same definition as its verdict.
+
+Only the final read shows which acknowledged writes were lost, so the verdict's figure can be higher.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import numpy as np
+
+from outlast.checkers.availability.outage import OPEN_NS_MIN, Outage, longest_gap
+from outlast.checkers.availability.requests import REQUESTS, Access, OnRequests, Requests
+from outlast.checkers.base import Checker
+from outlast.checkers.combined import Combined
+from outlast.checkers.durability.writes import acks_of
+from outlast.clock import seconds_between
+from outlast.history.access import writes
+from outlast.history.history import History
+from outlast.history.op import NEVER, Ops
+from outlast.history.reading import read_recent, recordings
+from outlast.run.load import is_probe_name
+
+
+@dataclass(slots=True)
+class _Meter:
+    """The gaps between the acknowledgements of one selection of operations.
+
+    Attributes:
+        waiting_ns: When the current gap began; 0 if no client has been waiting.
+        gaps: Finished gaps as (start, end), each longer than every later one. The others can never be the longest,
+            wherever counting starts.
+    """
+
+    outage: Outage
+    requests: Requests | None
+    last_ack_ns: int
+    waiting_ns: int = 0
+    gaps: list[tuple[int, int]] = field(default_factory=list)
+
+    def advance(self, ops: Ops, now_ns: int) -> None:
+        """Take in the operations that are open or completed after the last acknowledgement."""
+        history = History(ops) if self.requests is None else self.requests.view(History(ops))
+        acks = ops.complete_ns[acks_of(history, self.outage.workload)]
+        acks = acks[acks > self.last_ack_ns]
+        if len(acks):
+            if self.waiting_ns:
+                self._keep(self.waiting_ns, int(acks.min()))
+            newest_ns, self.waiting_ns = int(acks.max()), 0
+            while self.last_ack_ns < newest_ns:
+                start_ns, end_ns = self._longest(history, newest_ns)
+                self._keep(start_ns, end_ns)
+                # A long gap may turn out to precede the first fault, and must not hide the ones after it.
+                self.last_ack_ns = end_ns if end_ns - start_ns >= OPEN_NS_MIN else newest_ns
+        # The first failed operations of a long outage leave the recording's tail, so its start is remembered.
+        if not self.waiting_ns and now_ns > self.last_ack_ns:
+            start_ns, end_ns = self._longest(history, now_ns)
+            self.waiting_ns = start_ns if end_ns > start_ns else 0
+
+    def _longest(self, history: History, end_ns: int) -> tuple[int, int]:
+        window = replace(history, start_ns=self.last_ack_ns, end_ns=end_ns)
+        lasting = self.outage.lasting and not self.outage.always_asking
+        gap = longest_gap(window, self.outage.workload, lasting=lasting)
+        return gap.start_ns, gap.end_ns
+
+    def _keep(self, start_ns: int, end_ns: int) -> None:
+        while self.gaps and self.gaps[-1][1] - self.gaps[-1][0] <= end_ns - start_ns:
+            self.gaps.pop()
+        self.gaps.append((start_ns, end_ns))
+
+
+class OutageMeter:
+    """The current and the longest outage of a running load.
+
+    Args:
+        folder: Where the workers record.
+        start_ns: When the load began.
+        checkers: The run's checkers. Without an outage check, the writes are measured, or the reads if none writes.
+    """
+
+    def __init__(self, folder: Path, start_ns: int, checkers: Sequence[Checker] = ()) -> None:
+        self._folder = folder
+        self._start_ns = start_ns
+        self._parts = [
+            part for checker in checkers if checker.name == Outage.name for part in _parts(checker)
+        ]
+        self._meters: dict[object, _Meter] = {}
+        self._has_writes = False
+
+    def advance(self, now_ns: int) -> None:
+        """Read what the workers have recorded since the last call. Raises HistoryError and OSError."""
+        workers = recordings(self._folder)
+        clients = [path for path in workers if not is_probe_name(path.name)] or workers
+        for number, part in enumerate(self._parts or [None]):
+            if isinstance(part, Outage):
+                self._advance(number, part, None, clients, now_ns)
+            elif isinstance(part, OnRequests) and isinstance(part.checker, Outage):
+                self._advance(number, part.checker, part.requests, clients, now_ns)
+            elif part is not None:  # a workload whose clients are checked one by one
+                each = Outage(REQUESTS, always_asking=True)
+                for path in clients:
+                    self._advance(path, each, Requests(access=Access.WRITES), [path], now_ns)
+            else:
+                self._has_writes = self._has_writes or bool(writes(read_recent(clients, 0)).any())
+                access = Access.WRITES if self._has_writes else Access.READS
+                self._advance(number, Outage(REQUESTS), Requests(access=access), clients, now_ns)
+
+    def current_s(self, now_ns: int) -> float:
+        """Return how long clients have been waiting for an acknowledgement."""
+        since = [meter.waiting_ns for meter in self._meters.values() if meter.waiting_ns]
+        return max(0.0, seconds_between(min(since, default=now_ns), now_ns))
+
+    def longest_s(self, now_ns: int, first_fault_ns: int = 0) -> float:
+        """Return the longest outage so far. As in the verdict, time before the first fault does not count."""
+        gaps = [gap for meter in self._meters.values() for gap in meter.gaps]
+        gaps += [(meter.waiting_ns, now_ns) for meter in self._meters.values() if meter.waiting_ns]
+        return max([0.0, *(seconds_between(max(start, first_fault_ns), end) for start, end in gaps)])
+
+    def _advance(
+        self, key: object, outage: Outage, requests: Requests | None, workers: list[Path], now_ns: int
+    ) -> None:
+        meter = self._meters.setdefault(key, _Meter(outage, requests, self._start_ns))
+        meter.requests = requests
+        ops = read_recent(workers, meter.last_ack_ns)
+        # In a finished history, an operation that never completed has lost its client. Here it is still waiting.
+        is_open = ops.complete_ns == NEVER
+        meter.advance(replace(ops, complete_ns=np.where(is_open, NEVER - 1, ops.complete_ns)), now_ns)
+
+
+def _parts(checker: Checker) -> Iterator[Checker]:
+    if isinstance(checker, Combined):
+        for part in checker.parts.values():
+            yield from _parts(part)
+    else:
+        yield checker

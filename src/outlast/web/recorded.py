@@ -1,0 +1,50 @@
+"""Chart points and log entries from a lab's recent runs, for the time before the lab was watched."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from dataclasses import asdict
+from typing import Final
+
+from outlast.history.history import JSON
+from outlast.history.live import Live
+from outlast.history.live_samples import read_samples
+from outlast.hosts.state import run_folders
+from outlast.web.lab_snapshot import LogEntry, fault_entry, heal_entry, run_entries
+
+RUNS_MAX: Final = 60
+
+
+def run_document(live: Live, at_ms: int) -> JSON:
+    """Return a run's part of a chart point. at_ms: the wall time at which the run published it."""
+    document: JSON = json.loads(json.dumps({**asdict(live), "at_ms": at_ms}))
+    return document
+
+
+def recorded(lab: str, since_ms: int) -> tuple[list[JSON], list[JSON]]:
+    """Return the chart points and the log entries that runs on a lab have recorded since then, oldest first."""
+    runs = [read_samples(folder, lab, since_ms) for folder in run_folders()[-RUNS_MAX:]]
+    samples = sorted((sample for run in runs for sample in run), key=lambda sample: sample[0])
+    entries = sorted((entry for run in runs for entry in _entries(run)), key=lambda entry: entry[0])
+    return (
+        [
+            {"at_ms": at_ms, "nodes": {}, "lag": {}, "run": run_document(live, at_ms)}
+            for at_ms, live in samples
+        ],
+        [{"at_ms": at_ms, **asdict(entry)} for at_ms, entry in entries if at_ms >= since_ms],
+    )
+
+
+def _entries(samples: list[tuple[int, Live]]) -> Iterator[tuple[int, LogEntry]]:
+    # Of a long run only the end is left, and its first sample is not its start.
+    before = samples[0][1] if samples and samples[0][1].elapsed_s else None
+    for at_ms, live in samples:
+        yield from ((at_ms, entry) for entry in run_entries(before, live))
+        before = live
+        start_ms = at_ms - round(live.elapsed_s * 1000)
+        for fault in live.faults:
+            began_s = fault.at_s if fault.start_s is None else fault.start_s
+            yield start_ms + round(began_s * 1000), fault_entry(fault.fault, fault.targets)
+            if fault.healed_s is not None:
+                yield start_ms + round(fault.healed_s * 1000), heal_entry(fault.fault, fault.targets)
