@@ -72,7 +72,7 @@ class ClusterSubject(Subject):
         """Go through the loop while the live feed is published. Raises what ``run_loop`` raises."""
         async with self._feed.publishing():
             result = await run_loop(self, driver, self.request.say)
-            outages = (finding.value for finding in result.document.findings if finding.name == "outage")
+            outages = (found.get("value") for found in result.document.findings if found["name"] == "outage")
             self._feed.outage_s = next((value for value in outages if isinstance(value, float)), None)
             self._feed.phase, self._feed.verdict = "done", result.verdict
         return result

@@ -107,16 +107,6 @@ class LogEntry:
     text: str
 
 
-def fault_entry(fault: str, targets: tuple[str, ...]) -> LogEntry:
-    """Return the log entry for an injected fault."""
-    return LogEntry("fault", f"injected {fault} on {', '.join(targets)}")
-
-
-def heal_entry(fault: str, targets: tuple[str, ...]) -> LogEntry:
-    """Return the log entry for a healed fault."""
-    return LogEntry("heal", f"healed {fault} on {', '.join(targets)}")
-
-
 def _by_timeline(nodes: tuple[NodeSnapshot, ...]) -> list[NodeSnapshot]:
     return sorted(nodes, key=lambda node: node.timeline, reverse=True)
 
@@ -141,10 +131,10 @@ def log_entries(before: LabSnapshot, now: LabSnapshot) -> Iterator[LogEntry]:
     open_before, open_now = ({fault.key: fault for fault in scene.faults} for scene in (before, now))
     for key, fault in open_now.items():
         if key not in open_before:
-            yield fault_entry(fault.fault, fault.targets)
+            yield LogEntry("fault", f"injected {fault.fault} on {', '.join(fault.targets)}")
     for key, fault in open_before.items():
         if key not in open_now:
-            yield heal_entry(fault.fault, fault.targets)
+            yield LogEntry("heal", f"healed {fault.fault} on {', '.join(fault.targets)}")
     leaderless = now.primary is None and now.missing
     if bool(now.missing) != bool(before.missing) and not leaderless:
         yield LogEntry("bad", now.missing) if now.missing else LogEntry("good", "the cluster is healthy")

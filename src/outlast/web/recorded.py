@@ -11,7 +11,7 @@ from outlast.history.history import JSON
 from outlast.history.live import Live
 from outlast.history.live_samples import read_samples
 from outlast.hosts.state import run_folders
-from outlast.web.lab_snapshot import LogEntry, fault_entry, heal_entry, run_entries
+from outlast.web.lab_snapshot import LogEntry, run_entries
 
 RUNS_MAX: Final = 60
 
@@ -44,7 +44,10 @@ def _entries(samples: list[tuple[int, Live]]) -> Iterator[tuple[int, LogEntry]]:
         before = live
         start_ms = at_ms - round(live.elapsed_s * 1000)
         for fault in live.faults:
+            what = (
+                f"{fault.fault} on {', '.join(fault.targets)}"  # a fault, or an action such as a switchover
+            )
             began_s = fault.at_s if fault.start_s is None else fault.start_s
-            yield start_ms + round(began_s * 1000), fault_entry(fault.fault, fault.targets)
+            yield start_ms + round(began_s * 1000), LogEntry("fault", f"{what} started")
             if fault.healed_s is not None:
-                yield start_ms + round(fault.healed_s * 1000), heal_entry(fault.fault, fault.targets)
+                yield start_ms + round(fault.healed_s * 1000), LogEntry("heal", f"{what} ended")

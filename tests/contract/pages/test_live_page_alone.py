@@ -135,8 +135,8 @@ def test_charts_have_a_time_axis_and_show_what_a_run_recorded_before_the_server_
     say(page, "hello", {**hello(LOOKED), "figures": figures, "events": events})
     assert page.locator("#log li span:last-child").all_inner_texts() == [
         "earlier started",
-        "injected process_kill on pg-node-1",
-        "healed process_kill on pg-node-1",
+        "process_kill on pg-node-1 started",
+        "process_kill on pg-node-1 ended",
     ]
     throughput = page.locator(".panel", has_text="Throughput")
     assert throughput.locator(".line").first.get_attribute("d").count("L") == 59
