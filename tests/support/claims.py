@@ -1,4 +1,4 @@
-"""What README and docs say beside a command: each claim as a look at the command's JSON."""
+"""The results that the docs promise for a command, as conditions on its JSON."""
 
 from __future__ import annotations
 
@@ -120,29 +120,8 @@ CLAIMS = (
     Claim("chaos --duration 60 --seed 7", 0, alive, took_s=600),
 )
 
-ELSEWHERE = {
-    "drill alerts": "tests/proof/test_monitoring.py",
-    "soak": "tests/drills/test_soak.py, with seconds instead",
-    "load bank": "tests/e2e/test_balancers.py",
-    "check RUN": "tests/smoke/test_commands.py",
-    "check FILE": "tests/smoke/test_commands.py",
-    "load command": "tests/e2e/test_own_cluster.py",
-    "load log --bootstrap": "tests/e2e/test_testing_guide.py",
-    "drill examples/drill.yaml": "tests/tidy/test_examples.py",
-}
-"""Claims that other tests hold, by how the command begins."""
 
-_IN_A_TABLE = re.compile(r"`outlast (drill [^`]+)`")
-_CLAIM = re.compile(r"^    outlast ((?:drill|suite|chaos|soak|check|load) .*?)\s{2,}# ", re.MULTILINE)
-
-
-def claimed() -> dict[str, str]:
-    """Return the commands of README and docs beside which something is said, each with its page."""
-    pages = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
-    found = {
-        re.sub(r" --junit \S+", "", words).strip(): page.name
-        for page in pages
-        for words in _CLAIM.findall(page.read_text())
-    }
-    table = ROOT / "docs/track-record.md"
-    return found | dict.fromkeys(_IN_A_TABLE.findall(table.read_text()), table.name)
+def claimed() -> set[str]:
+    """Return the drills of the track record. The commands of the guides are run by tests/e2e/test_manual.py."""
+    (page,) = (ROOT / "docs").rglob("track-record.md")
+    return set(re.findall(r"`outlast (drill [^`]+)`", page.read_text()))

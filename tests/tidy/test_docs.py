@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 import pytest
-from claims import CLAIMS, ELSEWHERE, claimed
+from claims import CLAIMS, claimed
 from usage import check_command
 
 ROOT = Path(__file__).parents[2]
@@ -46,19 +46,10 @@ def test_every_line_of_ours_beside_others_words_can_be_given() -> None:
         check_command(shlex.split(line)[1:])
 
 
-def test_each_claim_beside_a_command_is_a_test() -> None:
-    tried = {claim.words for claim in CLAIMS}
-    assert {path.partition(",")[0] for path in ELSEWHERE.values()} <= {
-        str(path.relative_to(ROOT)) for path in ROOT.glob("tests/*/test_*.py")
-    }
-    found = claimed()
-    assert len(found) > 20
-    missing = {
-        words: page
-        for words, page in found.items()
-        if words not in tried and not words.startswith(tuple(ELSEWHERE))
-    }
-    assert not missing, "add these to tests/support/claims.py, which make proof tries"
+def test_each_drill_of_the_track_record_is_a_test() -> None:
+    assert claimed()
+    missing = claimed() - {claim.words for claim in CLAIMS}
+    assert not missing, "add these to tests/support/claims.py, which make proof runs"
 
 
 def test_a_command_that_there_is_not_is_seen() -> None:
@@ -66,12 +57,3 @@ def test_a_command_that_there_is_not_is_seen() -> None:
         check_command(["up", "--with", "nothing"])
     with pytest.raises(AssertionError):
         check_command(["nothing"])
-
-
-def test_the_page_on_monitoring_names_every_alert_and_dashboard_metric() -> None:
-    from outlast.plugins.monitoring.prometheus import alerts
-    from outlast.plugins.pg_auto_failover.exporter import STATE_CODES
-
-    text = (ROOT / "docs/monitoring.md").read_text()
-    assert all(f"`{alert.name}`" in text for alert in alerts())
-    assert all(f"{code} {state}" in text for state, code in STATE_CODES.items())

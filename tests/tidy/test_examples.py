@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 import pytest
+from manual import commands
 from ruamel.yaml import YAML
 from usage import check_command
 
@@ -17,7 +18,7 @@ from outlast.config import drill_suites
 
 ROOT = Path(__file__).parents[2]
 CI = sorted((ROOT / "examples/ci").glob("*.yml"))
-PAGE = ROOT / "docs/testing-your-application.md"
+PAGE = ROOT / "docs/guides/test-your-application.md"
 
 
 def scripts(node: object) -> list[str]:
@@ -79,14 +80,14 @@ def test_a_line_that_is_wrong_is_seen(line: str) -> None:
         check(line)
 
 
-def test_the_page_on_applications_names_every_setting_and_its_commands_are_ours() -> None:
+def test_the_page_on_applications_names_every_setting_and_its_commands_parse() -> None:
     text = PAGE.read_text()
     assert all(f"`{name}`" in text for name in pytest_plugin.INI)
     for option in re.findall(
-        r'addoption\(\s*"(--[a-z-]+)"', (ROOT / "src/outlast/pytest_plugin.py").read_text()
+        r'addoption\(\s*"(--ha-[a-z-]+)"', (ROOT / "src/outlast/pytest_plugin.py").read_text()
     ):
         assert option in text, option
-    lines = re.findall(r"^ {4}((?:outlast|pytest) .+?)(?:  #.*)?$", text, re.M)
+    lines = commands(PAGE)
     assert lines
     for line in lines:
         check(line)
@@ -95,9 +96,9 @@ def test_the_page_on_applications_names_every_setting_and_its_commands_are_ours(
 def test_the_python_of_the_page_compiles_and_its_names_are_offered() -> None:
     import outlast.api
 
-    blocks = re.findall(r"```python\n(.*?)```", PAGE.read_text(), re.S)
+    blocks = re.findall(r"```python[^\n]*\n(.*?)```", PAGE.read_text(), re.S)
     assert len(blocks) >= 3
     for block in blocks:
         compile(block, str(PAGE), "exec")
-        for name in re.findall(r"\b(?:c|ha_cluster)\.([a-z_]+)", block):
+        for name in re.findall(r"\b(?:cluster|ha_cluster)\.([a-z_]+)", block):
             assert hasattr(outlast.api.OwnCluster, name), name

@@ -66,9 +66,11 @@ def test_the_workload_of_the_page_yields_ops_that_a_seed_repeats() -> None:
 
 def test_the_drill_of_the_page_can_be_planned_and_judged(tmp_path: Path) -> None:
     path = tmp_path / "short-pauses.yaml"
-    path.write_text(re.findall(r"```yaml\n(.*?)```", (DOCS / "drills.md").read_text(), re.DOTALL)[0])
+    path.write_text(
+        re.findall(r"```yaml[^\n]*\n(.*?)```", (DOCS / "guides/write-a-drill.md").read_text(), re.DOTALL)[0]
+    )
     drill = load_drill(str(path))
-    assert [step.at_s for step in make_plan(drill)] == [3.0, 12.0]
+    assert [step.at_s for step in make_plan(drill)] == [2.0, 8.0]
     assert make_checkers(Terms(drill, 30.0, 2, {}))
 
 

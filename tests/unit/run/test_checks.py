@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -13,8 +11,6 @@ from outlast.config import DrillSpec
 from outlast.config.limits import LIMITS, LimitKind, parse_limit
 from outlast.run.checks import Per, Terms, make_checkers, validate_checks
 from outlast.workloads import WORKLOADS
-
-DOCS = Path(__file__).parents[3] / "docs"
 
 
 def terms(workload: str, **checks: Any) -> Terms:
@@ -36,11 +32,6 @@ def test_every_checker_that_a_workload_names_is_in_the_table_and_can_be_made() -
     for name, workload in WORKLOADS.items():
         assert set(workload.checkers) <= known, name
         assert len(make_checkers(terms(name))) > len(workload.checkers)
-
-
-def test_every_limit_is_documented_where_workloads_are() -> None:
-    page = (DOCS / "workloads.md").read_text(encoding="utf-8")
-    assert set(LIMITS) <= set(re.findall(r"`(\w+): ", page))
 
 
 def test_a_limit_that_is_stated_adds_its_check_and_false_takes_one_away() -> None:

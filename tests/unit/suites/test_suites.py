@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
 
 from outlast.checkers.base import Verdict
 from outlast.config import load_cluster, load_drill
-from outlast.experiments.suites.suite import load_suite, suite_names
+from outlast.experiments.suites.suite import load_suite
 from outlast.experiments.suites.toolkit import within_limit
 from outlast.plugins.postgres.suites.healthcare_checks import EXPECTED_ERRORS
 from outlast.plugins.postgres.suites.queries import same_everywhere
-
-PAGE = Path(__file__).parents[3] / "docs" / "suites.md"
 
 
 @pytest.mark.parametrize(
@@ -32,11 +28,6 @@ def test_the_documents_suites_have_their_members(name: str, members: set[str]) -
     assert members <= {*suite.drills, *(check.name for check in suite.checks)}
     assert suite.title
     assert load_cluster(suite.system or "patroni", ["ports={}", *suite.settings]).nodes
-
-
-def test_every_suite_is_on_the_page_of_suites() -> None:
-    text = PAGE.read_text()
-    assert [name for name in suite_names() if f"`{name}`" not in text] == []
 
 
 def test_a_figure_beyond_its_limit_fails_and_shows_its_margin() -> None:

@@ -1,4 +1,4 @@
-"""The founding documents' own command lines, in their order, each with the line that does the same here."""
+"""Sessions with Docker Compose, patronictl, pg_autoctl and PCP, each command replaced by Outlast's equivalent."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ LINE_TIMEOUT_S = 120
 
 @dataclass(frozen=True)
 class Line:
-    """What a document tells people to type; what is typed here, in a shell; a pattern of what that prints."""
+    """Another tool's command, the shell command that replaces it, and a pattern for its output."""
 
     theirs: str
     ours: str
@@ -119,7 +119,7 @@ SIX_NODES = (
 
 
 @pytest.mark.slow
-def test_the_six_nodes_steps() -> None:
+def test_six_nodes_can_be_inspected_as_with_compose() -> None:
     with brought_up("six-node"):
         play(SIX_NODES)
 
@@ -215,7 +215,7 @@ CLINIC_AFTER = (
 
 @needs("pg_autoctl")
 @pytest.mark.slow
-def test_the_clinics_guide(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pg_auto_failover_can_be_operated_as_with_compose(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / ".env").write_text(ENV)
     (tmp_path / "load_test.sql").write_text(LOAD)
     monkeypatch.chdir(tmp_path)
@@ -278,7 +278,7 @@ PATRONI = (
 
 
 @pytest.mark.slow
-def test_patronis_guide_and_its_own_words(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_patroni_can_be_operated_as_with_patronictl(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     with brought_up("patroni-3dcs"):
         play(PATRONI)
@@ -368,6 +368,6 @@ RAFT = (
 
 
 @pytest.mark.slow
-def test_the_raft_guides_lines() -> None:
+def test_raftlog_serves_metrics_and_survives_a_killed_leader() -> None:
     with brought_up("raftlog"):
         play(RAFT)

@@ -1,0 +1,178 @@
+"""Takes the commands out of the README, the install page, the tutorials and the guides, and runs them.
+
+A page is one shell session, run from top to bottom:
+
+- A code block with a ``title`` is saved under that name.
+- Each command in an ``sh`` block, or in an indented block of commands, must exit with 0. A trailing
+  ``# exits with N`` expects another code, and ``# runs until Ctrl-C`` interrupts the command.
+- Each line of a ``text`` block that follows must be printed. Numbers and ``...`` match any value.
+- Any other block is only an illustration.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import signal
+import subprocess
+import sys
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from program import outlast
+from verdicts import assert_sound
+from waiting import until
+
+from outlast.pace import scaled
+
+ROOT = Path(__file__).parents[2]
+README = ROOT / "README.md"
+INSTALL = ROOT / "docs/install.md"
+TUTORIALS = tuple(
+    ROOT / f"docs/tutorial/{name}.md"
+    for name in ("first-drill", "your-application", "your-cluster", "your-ci")
+)
+GUIDES = {page.stem: page for page in sorted((ROOT / "docs/guides").glob("*.md"))}
+PAGES = (README, INSTALL, *TUTORIALS, *GUIDES.values())
+
+NOT_RUN = {
+    "outlast drill by-hand": "it waits for someone to break the cluster; tests/drills/test_attached.py tests it",
+}
+"""Commands that no test takes from a page, by how they begin, with the reason."""
+
+COMMAND_TIMEOUT_S = 1500
+_CHECKOUT_COMMANDS = ("git clone ", "cd ", "make ", "sudo make ", ". .venv/")
+_OFFLINE = re.compile(r"outlast (ls|show|validate|examples|import|export|check|dashboards)\b")
+_BLOCK = re.compile(
+    r'^```(\w*)(?: title="(.+?)")?\n(.*?)^```\n(?:\n[^`]*?```text\n(.*?)^```\n)?'
+    r"|^\n( {4}(?:outlast|make|git) [^\n]+\n(?: {4}[^\n]+\n)*)",
+    re.M | re.S,
+)
+
+
+@dataclass(frozen=True)
+class ExampleFile:
+    """A file that the reader is asked to save."""
+
+    name: str
+    text: str
+
+
+@dataclass(frozen=True)
+class ExampleBlock:
+    """Commands that the reader is asked to type, and the lines that they should print."""
+
+    commands: tuple[str, ...]
+    output: tuple[str, ...] = ()
+
+
+def examples(page: Path) -> Iterator[ExampleFile | ExampleBlock]:
+    for language, title, body, output, indented in _BLOCK.findall(page.read_text()):
+        if title:
+            yield ExampleFile(title, body)
+        elif language == "sh" or indented:
+            yield ExampleBlock(tuple(_split(body or indented)), tuple(output.splitlines()))
+
+
+def commands(page: Path) -> list[str]:
+    return [line for block in examples(page) if isinstance(block, ExampleBlock) for line in block.commands]
+
+
+def is_offline(command: str) -> bool:
+    """Whether a command needs neither a lab nor a stored run."""
+    return bool(_OFFLINE.match(command)) and not {"last", "--lab"} & set(command.split())
+
+
+def is_checkout_setup(command: str) -> bool:
+    """Whether a command prepares or tests a clone, which the environment of the tests has done already."""
+    return command.startswith(_CHECKOUT_COMMANDS)
+
+
+def is_printed(line: str, output: str) -> bool:
+    pattern = re.escape(" ".join(line.split())).replace(re.escape("..."), ".*")
+    pattern = re.sub(r"\d(?:,\d|\\\.\d|\d)*", lambda _: r"\d[\d,.]*", pattern)
+    return re.search(pattern, " ".join(output.split())) is not None
+
+
+def _split(script: str) -> Iterator[str]:
+    command = ""
+    for line in script.splitlines():
+        command += line + "\n"
+        if not line.endswith("\\") and _has_closed_quotes(command):
+            if command.strip():
+                yield command.strip()
+            command = ""
+    assert not command, f"incomplete command: {command}"
+
+
+def _has_closed_quotes(command: str) -> bool:
+    try:
+        shlex.split(command, comments=True)
+    except ValueError:
+        return False
+    return True
+
+
+@dataclass
+class ManualReader:
+    """Follows examples in a directory.
+
+    Args:
+        directory: The working directory.
+        replacements: Addresses on the page, and those of the test's own servers that take their place.
+        programs: The directory that comes first in PATH.
+    """
+
+    directory: Path
+    replacements: Mapping[str, str] = field(default_factory=dict)
+    programs: Path = Path(sys.executable).parent
+
+    def follow(self, steps: Iterable[ExampleFile | ExampleBlock], *, in_clone: bool = False) -> None:
+        """Save the files and run the commands. Those that set up a checkout run only in a clone."""
+        for step in steps:
+            if isinstance(step, ExampleFile):
+                (self.directory / step.name).parent.mkdir(parents=True, exist_ok=True)
+                (self.directory / step.name).write_text(step.text)
+                continue
+            outputs = [
+                self.run(command)
+                for command in step.commands
+                if not command.startswith(tuple(NOT_RUN)) and (in_clone or not is_checkout_setup(command))
+            ]
+            if outputs and None not in outputs:
+                output = "".join(filter(None, outputs))
+                assert [line for line in step.output if not is_printed(line, output)] == [], output
+
+    def run(self, command: str) -> str | None:
+        """Run a command and return its output, or None for a drill that only overload made invalid."""
+        for shown, actual in self.replacements.items():
+            command = command.replace(shown, actual)
+        log = self.directory / ".output"
+        environment = {**os.environ, "PATH": f"{self.programs}:{os.environ['PATH']}", "COLUMNS": "200"}
+        with (
+            log.open("w") as file,
+            subprocess.Popen(
+                ["bash", "-eo", "pipefail", "-c", command],
+                cwd=self.directory,
+                env=environment,
+                stdin=subprocess.DEVNULL,
+                stdout=file,
+                stderr=file,
+            ) as process,
+        ):
+            try:
+                if command.endswith("# runs until Ctrl-C"):
+                    until(log.read_text, "its first output", 60)
+                    process.send_signal(signal.SIGINT)
+                code = process.wait(scaled(COMMAND_TIMEOUT_S))
+            finally:
+                process.kill()
+        stated = re.search(r"# exits with (\d+)$", command)
+        expected = int(stated[1]) if stated else 0
+        if (expected, code) == (0, 2) and command.startswith("outlast drill "):
+            assert_sound(outlast("report", "last", "--json").json["checks"])
+            return None
+        assert code == expected, f"{command}\nexited with {code}\n{log.read_text()}"
+        return log.read_text()
