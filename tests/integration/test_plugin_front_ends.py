@@ -47,7 +47,7 @@ async def _nothing(stage):
 CHECK = SuiteCheck("acme-check", "A check", _nothing)
 SCENARIO = Scenario("packets are lost", (Choice("acme_loss", "primary"),))
 """,
-    "acme/presets/acme.yaml": "system: acme\nnodes: 3\n",
+    "acme/presets/acme.yaml": "# Three Acme nodes. More text.\nsystem: acme\nnodes: 3\n",
     "acme/drills/acme-drills/acme-drill.yaml": "cluster: acme\nworkload: log\nduration: 5s\n",
     "acme/suites/acme-suite.yaml": "title: Acme\nsystem: acme\ndrills: [acme-drill]\nchecks: ['.parts:CHECK']\n",
 }
@@ -70,10 +70,10 @@ def outlast(tmp_path):
 @pytest.mark.parametrize(
     ("kind", "rows"),
     [
-        ("systems", [{"name": "acme"}]),
-        ("presets", [{"name": "acme"}]),
+        ("systems", [{"name": "acme", "about": ""}]),
+        ("presets", [{"name": "acme", "about": "Three Acme nodes"}]),
         ("routes", [{"name": "acme-route"}]),
-        ("drills", [{"name": "acme-drill", "suite": "acme-drills"}]),
+        ("drills", [{"name": "acme-drill", "suite": "acme-drills", "title": ""}]),
         (
             "suites",
             [
