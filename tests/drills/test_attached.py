@@ -122,7 +122,7 @@ async def test_a_schema_of_our_name_and_a_view_on_our_table_are_not_dropped(
 ) -> None:
     stranger = await attached(cluster, tmp_path, monkeypatch, "postgres")
     await sql(cluster, "CREATE SCHEMA outlast_load")
-    with pytest.raises(UnavailableError, match="did not create"):
+    with pytest.raises(UnavailableError, match="not created by Outlast"):
         async with in_use(stranger):
             await prepare_load(stranger)
     await sql(cluster, "DROP SCHEMA outlast_load")
@@ -147,7 +147,7 @@ async def test_clients_end_with_a_killed_tool_and_another_machine_drops_its_sche
         await until_async(lambda: clients(cluster), "the load")
         assert "another outlast command" in outlast("load", "append").err
         await attached(cluster, tmp_path / "other", monkeypatch, "postgres")
-        assert "another Outlast is running a load" in outlast("load", "append").err
+        assert "another Outlast process is running a workload" in outlast("load", "append").err
     finally:
         tool.kill()
         await tool.wait()
@@ -195,7 +195,7 @@ async def test_by_hand_finds_what_somebody_else_did_and_is_invalid_when_nobody_d
         ({"limits": {"disk_mb": 0}}, 2, "limits.disk_mb is 0"),
         ({"limits": {"duration": "10s"}}, 64, "limits.duration is 10 s"),
         ({"abort_when": {"lag": 0}}, 2, "abort_when.lag is 0"),
-        ({"abort_when": {"prometheus": "http://127.0.0.1:1"}}, 2, "no Prometheus answers"),
+        ({"abort_when": {"prometheus": "http://127.0.0.1:1"}}, 2, "cannot query Prometheus"),
     ],
 )
 async def test_a_run_stops_at_its_limits(

@@ -88,7 +88,7 @@ async def set_up(db1: Host, db2: Host) -> None:
 async def check_discovery(host: Host) -> None:
     untrusted = await run_outlast(host, "attach", DSN, "--name=untrusted")
     assert "manager: none" in untrusted.out
-    assert "patroni seems to manage" in untrusted.err and "--api-ca" in untrusted.err
+    assert "patroni appears to manage" in untrusted.err and "--api-ca" in untrusted.err
     anonymous = await run_outlast(host, "attach", DSN, *CA)
     assert anonymous.code != 0 and "--api-cert" in anonymous.err
     mixed = await run_outlast(host, "attach", CLONE, f"https://{DB1}:8008", *CA, *CLIENT, "--name=mixed")

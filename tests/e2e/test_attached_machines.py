@@ -191,10 +191,10 @@ def test_what_stands_in_the_way_of_a_fault_is_named(staging: Staging) -> None:
         "--allow faults=net_partition": {"allow": ["load"]},
         "no-python.* not found": {"python": "no-python"},
         "Host key verification failed": {"ssh_options": ["-oHostKeyAlias=unknown", *options]},
-        "does not run on the machine": {"nodes": [node | {"via": nodes[0]["via"]} for node in nodes]},
-        "no way into": {"nodes": [node | {"via": ""} for node in nodes]},
-        "where its etcd": {"dcs": []},
-        "is `dcs` right": {"dcs": [f"{staging.ours.spec.dcs[0].address}:1"]},
+        "is not running on the machine": {"nodes": [node | {"via": nodes[0]["via"]} for node in nodes]},
+        "no access to the machine": {"nodes": [node | {"via": ""} for node in nodes]},
+        "address of etcd": {"dcs": []},
+        "check `dcs`": {"dcs": [f"{staging.ours.spec.dcs[0].address}:1"]},
     }
     for words, keys in cases.items():
         with (
@@ -211,7 +211,9 @@ def test_a_dry_run_and_doctor_need_no_permission_and_change_nothing(staging: Sta
     print(done.out)
     for words in (f"{primary}: SIGKILL to patroni", "to undo: nftables", "--allow faults=net_partition"):
         assert words in done.out, done
-    assert outlast("doctor", "--lab", "staging", "--json").out.count("signals and packet filters") == 3
+    assert (
+        outlast("doctor", "--lab", "staging", "--json").out.count("can send signals and filter packets") == 3
+    )
     assert asyncio.run(staging.ours.view()).primary == primary
 
 
@@ -265,7 +267,7 @@ def test_a_matrix_and_the_live_page_take_it_as_a_lab(staging: Staging) -> None:
         assert str(primary) in (await intents.switchover_intent("staging", None)).says[0]
         with pytest.raises(UnavailableError, match="faults=process_kill"):
             await intents.injection_intent("staging", "process_kill", "primary", {})
-        with pytest.raises(UnavailableError, match="not offered"):
+        with pytest.raises(UnavailableError, match="failover is not available"):
             await intents.failover_intent("staging", None)
 
     asyncio.run(watch())

@@ -67,7 +67,7 @@ def test_up_finds_the_cluster_of_a_project_and_down_removes_only_what_it_added(
         up = outlast("up", "--compose", file, "--json", timeout_s=300)
         assert up.code == 0, up.err
         assert {node["name"] for node in up.json["nodes"]} == {node.name for node in spec.nodes}
-        assert "has containers already" in outlast("up", "--compose", file, "--name=again").err
+        assert "already has containers" in outlast("up", "--compose", file, "--name=again").err
         written = tmp_path / "found.yaml"
         attached = outlast(
             "attach", "--compose=shop", "--name=second", "--allow=switchover", "-o", str(written), "--json"

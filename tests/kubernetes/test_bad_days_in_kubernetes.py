@@ -121,13 +121,13 @@ def test_ctrl_c_stores_the_run_and_cleans_up(database: Database) -> None:
 
 def test_an_image_that_cannot_be_pulled_is_named(database: Database) -> None:
     done = outlast("attach", database.url, "--relay-image", "outlast.test/absent:1")
-    assert done.code == 64 and "outlast.test/absent:1 cannot be pulled" in done.err, done
+    assert done.code == 64 and "cannot pull the relay image outlast.test/absent:1" in done.err, done
     assert not relays(database)
 
 
 def test_an_image_without_python_is_named(database: Database) -> None:
     done = outlast("attach", database.url, "--relay-image", images.PATRONI_WITHOUT_PYTHON)
-    assert done.code == 64 and "has no python3" in done.err and "--relay-image" in done.err, done
+    assert done.code == 64 and "does not contain python3" in done.err and "--relay-image" in done.err, done
     assert not relays(database)
 
 
@@ -135,7 +135,7 @@ def test_a_relay_that_stays_pending_is_given_up(database: Database) -> None:
     for node in database.cluster.nodes:
         database.api.request("PATCH", f"/api/v1/nodes/{node}", {"spec": {"unschedulable": True}})
     done = outlast("attach", database.url)
-    assert done.code == 64 and "stays Pending" in done.err and "unschedulable" in done.err, done
+    assert done.code == 64 and "is still Pending" in done.err and "unschedulable" in done.err, done
     assert not relays(database)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -101,7 +102,7 @@ def test_only_an_asynchronous_primary_loses_writes_when_it_is_cut_off(
 @pytest.mark.slow
 def test_a_paused_postgres_gives_a_verdict(attached: Database) -> None:
     run = drill("primary-pause", heal="4s")
-    assert "processes of postgres are stopped" in run["faults"][0]["evidence"]
+    assert re.search(r"stopped \d+ postgres processes", run["faults"][0]["evidence"])
     assert {check["name"]: check["verdict"] for check in run["checks"]}["lost_writes"] == "pass"
     assert run["verdict"] == "pass", run["checks"]
 
@@ -132,7 +133,7 @@ def test_patroni_is_paused_below_process_1_and_goes_on_when_outlast_is_killed(at
     target = min(set(attached.pods()) - {attached.primary()})
     stopped = "import glob; print(sum(') T ' in open(f).read() for f in glob.glob('/proc/[0-9]*/stat')))"
     command = "inject", "process_kill", "--on", target, "--set", "process=manager", "--lab", LAB
-    assert "patroni is process 1" in program.outlast(*command).err
+    assert "patroni is PID 1" in program.outlast(*command).err
     before = containers(attached)
     with injected("process_pause", target, "--set", "process=manager"):
         assert run_in(attached, target, "postgres", stopped) == "1"

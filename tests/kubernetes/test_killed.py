@@ -109,7 +109,7 @@ def test_another_machine_removes_what_is_left_when_the_janitors_die_too(
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path / "elsewhere"))
     attach(database)
     done = outlast("detach", "--lab", "orders")
-    assert done.code == 0 and "the cordon of the node" in done.out + done.err, done
+    assert done.code == 0 and "the cordon on node" in done.out + done.err, done
     assert traces.objects(database) + traces.in_database(database) == []
 
 

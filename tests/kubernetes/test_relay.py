@@ -73,7 +73,7 @@ def test_a_deleted_relay_makes_the_run_invalid_and_the_schema_is_dropped(
             printed, _ = load.communicate(timeout=180)
         finally:
             load.kill()
-    assert load.returncode == 2 and "not the database's fault" in printed, printed
+    assert load.returncode == 2 and "not a database failure" in printed, printed
     assert database.sql(SCHEMAS) == "0"
     secret = database.api.get(f"{database.path}/secrets/{database.name}")["data"]["superuser-password"]
     files = [path for path in file.parent.rglob("*") if path.is_file()]
@@ -118,4 +118,8 @@ def test_without_python_the_public_image_is_tried_and_named(database: Database, 
     stored.write_text(json.dumps(json.loads(stored.read_text()) | {"python": "no-python"}))
     done = program.outlast("status", timeout_s=240)
     assert done.code == 64, done.err
-    assert "python:3.13-alpine cannot be pulled" in done.err and "--relay-image" in done.err
+    assert (
+        "cannot pull the relay image" in done.err
+        and "python:3.13-alpine" in done.err
+        and "--relay-image" in done.err
+    )

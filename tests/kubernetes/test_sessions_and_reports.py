@@ -144,5 +144,5 @@ def test_a_missing_service_and_denied_logs_are_noted(
         pass
     assert load.result.acked_lost == 0
     shown = outlast("report", str(load.result.store)).out
-    for note in ("no Service", "may not get pods/log", "may not list events"):
+    for note in ("no Service", "permission to get pods/log", "permission to list events"):
         assert note in " ".join(shown.split())

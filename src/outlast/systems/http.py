@@ -1,6 +1,7 @@
 """HTTP/1.1, as all of Outlast speaks it: load clients and pollers over kept connections, others one request each.
 
-One connection, one request at a time. Why it is no library: docs/adr/one-http-client.md. Source: RFC 9112.
+One connection, one request at a time. docs/contributing/design-notes.md says why no library is used.
+Source: RFC 9112.
 """
 
 from __future__ import annotations

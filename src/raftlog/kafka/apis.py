@@ -1,6 +1,7 @@
 """Which requests are served, and in which versions.
 
-Versions with tagged fields only where they say more: clients take any. Which clients are satisfied: docs/raftlog.md.
+Versions with tagged fields only where they say more: clients take any.
+Which clients are satisfied: docs/systems/raftlog.md.
 """
 
 from __future__ import annotations

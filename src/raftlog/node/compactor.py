@@ -5,7 +5,7 @@
 A pass may end after any step: a record goes only if a later one has its key, and a tombstone only if an earlier,
 complete pass has removed what it deletes. A pass stops at the first open transaction. Before that it removes aborted
 batches and markers and makes committed batches plain ones, oldest first, so no batch outlives the marker that decided
-it. Why through the log: docs/adr/raftlog-compacts-through-the-log.md.
+it. Why through the log: docs/contributing/design-notes.md.
 Source: Kafka documentation, "Log Compaction".
 """
 

@@ -3,7 +3,7 @@
     init ─▶ add partitions, add a group ─▶ append, commit offsets ─▶ end, or time out ─▶ add partitions …
 
 Everything is checked when its entry is applied, and one entry ends a transaction in all its partitions and groups, so
-there is no state between open and ended. Why, and what else differs from Kafka: docs/adr/raftlog-transactions.md.
+there is no state between open and ended. Why, and what else differs from Kafka: docs/contributing/design-notes.md.
 Source: Kafka KIP-98, KIP-360 (epochs), KIP-447 (offsets), KIP-890 (verification).
 """
 

@@ -118,9 +118,9 @@ def doctor() -> tuple[int, dict[str, Any]]:
 @pytest.mark.parametrize(
     ("changes", "message"),
     [
-        ({"context": "gone"}, "no such context"),
-        ({"secret": "gone"}, "/gone, which holds the database's password, does not exist"),
-        ({"password_key": "gone"}, "has no key gone; it has password"),
+        ({"context": "gone"}, "does not exist in the kubeconfig"),
+        ({"secret": "gone"}, "/gone, which should contain the database password, does not exist"),
+        ({"password_key": "gone"}, "has no key gone (available keys: password"),
         ({"selector": "app=gone"}, "no pod with the labels app=gone"),
         ({"namespace": "gone"}, "namespace gone"),
     ],
@@ -164,8 +164,8 @@ def test_a_suite_that_cannot_reach_the_cluster_is_invalid_and_skips_nothing(orde
 def test_a_context_that_now_leads_to_another_cluster_is_never_contacted(orders: Orders) -> None:
     with socket.create_server(("127.0.0.1", 0)) as other:
         point_context_at(url := f"https://127.0.0.1:{other.getsockname()[1]}")
-        orders.refuses_drill(f"now leads to {url}")
-        assert f"now leads to {url}" in doctor()[1]["kubernetes"]["said"]
+        orders.refuses_drill(f"now points to {url}")
+        assert f"now points to {url}" in doctor()[1]["kubernetes"]["said"]
         assert outlast("detach", "orders", "--force").code == 0
         other.setblocking(False)
         with pytest.raises(BlockingIOError):
@@ -184,13 +184,13 @@ def test_an_api_server_that_is_down_is_reported(orders: Orders) -> None:
         closed.bind(("127.0.0.1", 0))
         point_context_at(url := f"https://127.0.0.1:{closed.getsockname()[1]}")
         orders.record("load", "faults=pod_delete", server=url)
-        orders.refuses_drill("the API server does not answer")
+        orders.refuses_drill("the API server is unreachable")
 
 
 def test_a_call_to_an_api_server_that_hangs_is_given_up(namespace: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         point_context_at(f"https://127.0.0.1:{silent.getsockname()[1]}")
-        with pytest.raises(KubectlError, match=r"the API server does not answer.*no answer within"):
+        with pytest.raises(KubectlError, match=r"the API server is unreachable.*no response within"):
             asyncio.run(Kubectl("outlast-test", namespace).run("get", "pods", timeout_s=0.5))
 
 
@@ -228,12 +228,15 @@ def test_doctor_lists_what_the_role_edit_and_pod_security_leave_possible(orders:
     code, checks = doctor()
     assert code == 1, checks
     assert checks["fault pod_delete"]["said"] == "possible and allowed"
-    assert checks["fault pod_evict"]["said"] == "possible; --allow faults=pod_evict allows it"
+    assert (
+        checks["fault pod_evict"]["said"]
+        == "possible, but not allowed yet; enable it with --allow faults=pod_evict"
+    )
     drain, partition = checks["fault node_drain"], checks["fault net_blackhole"]
     assert drain["state"] == "bad" and "patch nodes" in drain["said"] and "ClusterRole" in drain["remedy"]
     assert partition["state"] == "missing"
     assert "patch pods/ephemeralcontainers" in partition["said"] and "Pod Security" in partition["said"]
-    assert "only by NetworkPolicy" in checks["fault net_partition"]["said"]
+    assert "only with a NetworkPolicy" in checks["fault net_partition"]["said"]
     assert "exceeded quota" in checks["relay"]["said"]
     assert orders.pods() == PODS
 

@@ -102,7 +102,7 @@ async def test_patroni_with_labels_and_ports_of_its_own_is_found(objects: Object
 async def test_a_selector_takes_pods_that_nothing_recognises(objects: Objects) -> None:
     for name in ("a", "b"):
         objects.pod(name, {"app": "db"}, [{"name": "db", "env": variables(POSTGRES_USER="shop")}])
-    with pytest.raises(OutlastError, match="no PostgreSQL pod of a cluster orders; its pods are a, b"):
+    with pytest.raises(OutlastError, match="no PostgreSQL pod in a cluster named orders; its pods are a, b"):
         await find(objects)
     found = await find(objects, selector="app in (db)", user="shop")
     assert (pods(found), found.manager, found.user) == (["a", "b"], "none", "shop")
@@ -181,12 +181,15 @@ async def test_each_option_is_honoured_or_refused(objects: Objects) -> None:
     assert section(found, "service", "service_port", "relay_image") == ["pooler", 6432, "mirror/python:3"]
     assert section(await find(objects, secret="", service=""), "secret", "service") == ["", ""]
     for options, reason in (
-        ({"context": "absent"}, "no such context"),
-        ({"container": "absent"}, "no container absent; it has orders"),
+        ({"context": "absent"}, "does not exist in the kubeconfig"),
+        ({"container": "absent"}, "no container absent; its containers are orders"),
         ({"secret": "absent"}, "has no Secret absent"),
-        ({"secret": "shop/absent"}, "no key absent; it has password, username"),
-        ({"secret": "shop", "user": "other"}, "that of another user"),
-        ({"service": "absent"}, "no Service absent; the namespace has headless, orders, "),
+        ({"secret": "shop/absent"}, r"no key absent \(available keys: password, username"),
+        ({"secret": "shop", "user": "other"}, "belongs to a user other than"),
+        (
+            {"service": "absent"},
+            r"Service absent does not exist \(Services in this namespace: headless, orders, ",
+        ),
         ({"service": "headless"}, "no cluster IP"),
         ({"service": "pooler:1"}, "has the ports 6432"),
     ):
@@ -200,7 +203,7 @@ async def test_without_one_match_the_namespaces_clusters_are_listed(objects: Obj
     objects.custom("cloudnative-pg", {"instances": 1}, {})
     objects.allow("cloudnative-pg")
     both = r"one \(Patroni: one-0, one-1\), two \(Patroni: two-0, two-1\)"
-    with pytest.raises(OutlastError, match=rf"it has {both}, orders \(CloudNativePG: no pods\)"):
+    with pytest.raises(OutlastError, match=rf"its clusters are {both}, orders \(CloudNativePG: no pods\)"):
         await find(objects)
     with pytest.raises(OutlastError, match=f"matches several clusters in {objects.namespace}: {both}"):
         await find(objects, selector="application=patroni")
@@ -223,9 +226,9 @@ async def test_attaching_again_follows_the_pods_and_keeps_edits(
     assert read_file(file) == found and "# agreed" in file.read_text()
     assert (pods(found), found.connection) == (["orders-1", "orders-3", "orders-5"], {"sslmode": "require"})
     assert section(found, "relay_image", "service") == ["mine", "orders-ro"]
-    assert notes == ["not found, and removed from the file: orders-2"]
+    assert notes == ["removed nodes that no longer exist from the file: orders-2"]
     elsewhere = replace(found, kubernetes=replace(found.kubernetes, server="https://127.0.0.1:1"))
-    with pytest.raises(OutlastError, match="describes another cluster: it is in the context"):
+    with pytest.raises(OutlastError, match="describes a different cluster: it is in the context"):
         await find(objects, earlier=elsewhere)
 
 
@@ -233,11 +236,11 @@ async def test_attaching_again_follows_the_pods_and_keeps_edits(
     ("arguments", "reason"),
     [
         (["k8s://--all"], "NAMESPACE/CLUSTER"),
-        (["k8s://db/orders?colour=red"], "no option 'colour'"),
-        (["k8s://db/orders?user=a", "--user", "b"], "given twice"),
+        (["k8s://db/orders?colour=red"], "unknown option 'colour'"),
+        (["k8s://db/orders?user=a", "--user", "b"], "specified twice"),
         (["k8s://db/orders", "--selector", ""], "must be a label selector"),
         (["k8s://db/orders", "--ssh", "root"], "does not go with k8s://"),
-        (["k8s://db/orders", "host=127.0.0.1"], "names the whole cluster"),
+        (["k8s://db/orders", "host=127.0.0.1"], "identifies the entire cluster"),
         (["host=127.0.0.1", "--context", "prod"], "--context: goes only with k8s://"),
         (["orders.yaml", "--relay-image", "python"], "--relay-image: goes only with k8s://"),
     ],

@@ -66,13 +66,13 @@ async def test_cloudnative_pg_gets_the_status_that_its_own_plugin_writes(objects
     path = objects.path("cloudnative-pg")
     before, manager = objects.api.get(path), await manager_in(objects.namespace)
     assert (await manager.leadership()).leader == "orders-1"
-    with pytest.raises(OutlastError, match="denies the switchover") as denied:
+    with pytest.raises(OutlastError, match="denied the switchover") as denied:
         await manager.switchover("orders-1", None)
     assert "patch on clusters/status" in str(denied.value.hint)
     objects.allow("cloudnative-pg", switchover=True)
     server = ServerIdentity("8", "orders", None, is_standby=False, slots=frozenset(), shows_slots=False)
     await manager.verify({"orders-1": server})
-    with pytest.raises(OutlastError, match="another system identifier"):
+    with pytest.raises(OutlastError, match="a different system identifier"):
         await manager.switchover("orders-1", None)
     assert objects.api.get(path) == before
 
@@ -88,7 +88,7 @@ async def test_cloudnative_pg_gets_the_status_that_its_own_plugin_writes(objects
     assert [(one["type"], one["status"]) for one in status["conditions"]] == [
         *(("ContinuousArchiving", "True"), ("Ready", "False"))
     ]
-    with pytest.raises(OutlastError, match="has not settled"):
+    with pytest.raises(OutlastError, match="as a stable primary"):
         await manager.switchover("orders-1", "orders-2")
 
 

@@ -78,7 +78,7 @@ async def test_neither_a_replacement_nor_a_dry_run_removes_a_pod(
     victim = Victim.of("db-0", pod)
     earlier = replace(victim, uid="00000000-0000-0000-0000-000000000000")
     for request in (delete(kubectl, earlier, force=True), evict(kubectl, earlier, 0)):
-        with pytest.raises(HostError, match="Outlast removed no pod"):
+        with pytest.raises(HostError, match="Outlast did not remove any pod"):
             await request
     await delete(kubectl, victim, force=True, dry_run=True)
     await evict(kubectl, victim, 0, dry_run=True)
@@ -109,12 +109,12 @@ async def test_a_refused_eviction_names_the_budget(api_server: Api, kubectl: Kub
 @pytest.mark.parametrize("owners", [[], [{"kind": "ReplicaSet", "controller": True}]])
 def test_a_pod_that_would_not_come_back_is_refused(owners: list[dict[str, Any]]) -> None:
     document = {"metadata": {"name": "db", "ownerReferences": owners}, "status": {"phase": "Running"}}
-    with pytest.raises(HostError, match="no pod of that name would replace it"):
+    with pytest.raises(HostError, match="would not be recreated under the same name"):
         Victim.of("db", Pod.of(document))
 
 
 async def test_the_role_edit_may_not_cordon(kubectl: Kubectl) -> None:
-    with pytest.raises(KubectlError, match="Kubernetes denies this"):
+    with pytest.raises(KubectlError, match="Kubernetes denied the request"):
         await cordon.check_allowed(kubectl, "any")
 
 
@@ -163,7 +163,7 @@ async def test_another_machine_undoes_a_cordon_only_once_its_heartbeat_stops(
     monkeypatch.setattr(cordon, "HEARTBEAT_S", 0.2)
     before = asyncio.all_tasks()
     await cordon.cordon(kubectl, node, "live")
-    with pytest.raises(HostError, match=f"another Outlast is draining the node {node}"):
+    with pytest.raises(HostError, match=f"another Outlast process is draining the node {node}"):
         await cordon.uncordon_abandoned(kubectl)
     (heartbeat,) = (task for task in asyncio.all_tasks() - before if task.get_name() == "heartbeat")
     heartbeat.cancel()

@@ -75,7 +75,7 @@ def test_a_pod_of_another_name_is_reported() -> None:
     )
     assert renamed_pods(attached, {}) is None, "it may come back"
     error = renamed_pods(attached, {"db-2": Pod.of(database_pod("db-2"))})
-    assert error is not None and "no longer has the pod db-1, and has the new pod db-2" in error.message
+    assert error is not None and "have changed (removed: db-1; new: db-2)" in error.message
     assert "k8s://shop/db" in str(error.hint)
 
 

@@ -163,7 +163,7 @@ def test_a_lag_limit_that_cannot_be_watched_is_refused(servers: PlainServers) ->
     attach(servers.dsn())
     FILE.write_text(FILE.read_text().replace("\nlimits:", "\nabort_when: {lag: 5s}\nlimits:"))
     assert outlast_in_process("attach", str(FILE), "--allow", "load").code == 0
-    assert "abort_when.lag cannot be watched" in outlast_in_process("load", "append", "--duration", "2s").err
+    assert "cannot monitor abort_when.lag" in outlast_in_process("load", "append", "--duration", "2s").err
 
 
 def test_attaching_again_keeps_edits_and_grants_nothing(servers: PlainServers) -> None:
@@ -187,7 +187,7 @@ def test_attaching_again_keeps_edits_and_grants_nothing(servers: PlainServers) -
     [
         ("name: shop\nsystem: patroni\nnodes: 3\n", "not a valid attach file"),
         ("", "not a valid attach file"),
-        ("name: shop\nnodes: [{name: db1, host: 127.0.0.1, port: 1}]\n", "another cluster"),
+        ("name: shop\nnodes: [{name: db1, host: 127.0.0.1, port: 1}]\n", "a different cluster"),
         ("name: shop\nsystem_id: '7'\nnodes: [{name: db1, host: 127.0.0.1, port: PORT}]\n", "system_id is 7"),
     ],
 )
@@ -215,5 +215,8 @@ def test_an_assessment_copies_the_servers_settings_but_no_command_or_address(ser
     parameters = POSTGRESQL.of(spec).parameters
     assert [(parameters["wal_sender_timeout"],)] == servers.sql("SHOW wal_sender_timeout")
     assert parameters.keys() <= {*PARAMETERS, "synchronous_commit"}
-    assert any("its servers show no manager; --system" in warning for warning in by_lab.warnings)
+    assert any(
+        "no cluster manager was detected on the servers; specify one with --system" in warning
+        for warning in by_lab.warnings
+    )
     assert "127.0.0.1" not in f"{to_document(spec)} {by_lab.warnings}"

@@ -97,10 +97,10 @@ def test_a_project_that_is_written_again_keeps_its_passwords(tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("cluster", "setting", "why"),
     [
-        ("etcd", "profile=default", "not for etcd"),
-        ("pgpool", "services=[{name: lb, kind: haproxy}]", "not haproxy"),
-        ("patroni", "services=[{name: bouncer, kind: pgbouncer}]", "not pgbouncer"),
-        ("patroni", "version=18", "not 18"),
+        ("etcd", "profile=default", "cannot export etcd"),
+        ("pgpool", "services=[{name: lb, kind: haproxy}]", "cannot export the haproxy"),
+        ("patroni", "services=[{name: bouncer, kind: pgbouncer}]", "cannot export the pgbouncer"),
+        ("patroni", "version=18", "cannot export PostgreSQL 18"),
         ("patroni", "watchdog=on", "watchdog=on"),
         ("patroni", "disks=on", "disks=on"),
     ],

@@ -78,7 +78,7 @@ def test_the_file_that_a_person_mends_says_the_same_again(tmp_path: Path) -> Non
     assert read_file(path) == SPEC
     with pytest.raises(ConfigError, match="File exists") as told:
         write_file(path, SPEC)
-    assert told.value.hint is not None and "attaches what it says" in told.value.hint
+    assert told.value.hint is not None and "to use the existing file" in told.value.hint
 
 
 @pytest.mark.parametrize(
@@ -86,15 +86,15 @@ def test_the_file_that_a_person_mends_says_the_same_again(tmp_path: Path) -> Non
     [
         ("nodes: []", "at least one node"),
         ("nodes: [{name: a, host: 'x y'}]", "must be a host name"),
-        ("nodes: [{name: a, host: x}, {name: a, host: y}]", "is taken"),
-        ("nodes: [{name: a, host: x}]\nconnection: {password: x}", "has no place here"),
-        ("nodes: [{name: a, host: x}]\nclients: postgresql://u:secret@h/d", "holds a password"),
+        ("nodes: [{name: a, host: x}, {name: a, host: y}]", "duplicate node name"),
+        ("nodes: [{name: a, host: x}]\nconnection: {password: x}", "is not allowed here"),
+        ("nodes: [{name: a, host: x}]\nclients: postgresql://u:secret@h/d", "must not contain a password"),
         ("nodes: [{name: a, host: x}]\nmanager: patroni", "needs the api"),
         ("nodes: [{name: a, host: x}]\nallow: [everything]", "must be one of"),
-        ("nodes: [{name: a, host: x}]\nallow: [faults=process_kill,disk_full]", "no fault disk_full"),
+        ("nodes: [{name: a, host: x}]\nallow: [faults=process_kill,disk_full]", "disk_full is not available"),
         ("nodes: [{name: a, host: x, via: 'ssh://u:secret@h'}]", "without a password"),
         ("nodes: [{name: a, host: x, via: 'ssh://-oProxyCommand=x'}]", "must be ssh://"),
-        ("nodes: [{name: a, host: x}]\nstart: systemctl start patroni", "list of words"),
+        ("nodes: [{name: a, host: x}]\nstart: systemctl start patroni", "list of arguments"),
         ("nodes: [{name: a, host: x}]\ndcs: [etcd]", "address and a port"),
         (
             "nodes: [{name: a, host: x}]\nhooks: {power_loss: {inject: [a], prove: [b], heal: []}}",
@@ -120,7 +120,7 @@ async def test_nothing_is_done_that_nobody_has_allowed(
     for act in GRANTS:
         refusal = SPEC.refusal(act)
         assert isinstance(refusal, UnavailableError)
-        assert refusal.hint == f"outlast attach staging --allow {act}"
+        assert refusal.hint == f"to allow it, run outlast attach staging --allow {act}"
     folder = lookup.lab_folder("staging")
     lab = AttachedLab.create(folder, ["a", "b"])
     lookup.write_spec(folder, SPEC.cluster())
@@ -128,7 +128,7 @@ async def test_nothing_is_done_that_nobody_has_allowed(
     assert lookup.is_attached("staging")
     assert lookup.attach("staging", lookup.LOOK).spec == SPEC.cluster()
     for act in ("", "switchover"):
-        with pytest.raises(UnavailableError, match="not ours"):
+        with pytest.raises(UnavailableError, match="is an attached cluster"):
             lookup.attach("staging", act)
     with pytest.raises(HostError, match="no access to its machine"):
         await lab.hosts["a"].processes()
@@ -141,7 +141,7 @@ async def test_where_no_server_answers_nothing_is_written_down(
 ) -> None:
     monkeypatch.setenv("OUTLAST_STATE", str(tmp_path))
     nobody = AttachedSpec(name="gone", nodes=(AttachedNode(name="a", host="127.0.0.1", port=1),))
-    with pytest.raises(ClusterError, match=r"no server answers: a at 127\.0\.0\.1:1"):
+    with pytest.raises(ClusterError, match=r"cannot connect to any server: a at 127\.0\.0\.1:1"):
         await attach(nobody, ())
     assert lookup.labs() == ()
 
@@ -229,7 +229,7 @@ async def test_only_the_alerts_that_are_named_abort_a_run() -> None:
     async with patroni({"/api/v1/query?query": firing}) as (url, _heard):
         await check_alerts(AbortWhen(prometheus=url, alerts=("CheckoutErrors",)))
         for alerts in ((), ("DiskFull",)):
-            with pytest.raises(AbortedError, match="firing DiskFull"):
+            with pytest.raises(AbortedError, match="firing: DiskFull"):
                 await check_alerts(AbortWhen(prometheus=url, alerts=alerts))
 
 

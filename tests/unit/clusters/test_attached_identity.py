@@ -54,7 +54,7 @@ async def test_a_target_that_does_not_answer_is_refused_but_a_cluster_may_have_n
 ) -> None:
     check = IdentityCheck({"a": f"host={tmp_path}"}, "1")
     assert await check.verify([]) == {}
-    with pytest.raises(WrongTargetError, match="a does not answer, so its identity cannot be verified"):
+    with pytest.raises(WrongTargetError, match="a is unreachable, so its identity cannot be verified"):
         await check.verify([], ["a"])
 
 
@@ -103,7 +103,7 @@ def test_certificate_paths_are_relative_to_the_file(tmp_path: Path) -> None:
         (PATRONI % "http" + "api_ca: ca.pem", "is not an https URL"),
         (PATRONI % "https" + "api_key: '-----BEGIN PRIVATE KEY----- secret'", "not its content"),
         ("name: x\nnodes: [{name: a, host: x}]\napi_ca: ca.pem", "no node has an api"),
-        ("name: x\nnodes: [{name: a, host: x}]\nscope: orders", "there is no manager"),
+        ("name: x\nnodes: [{name: a, host: x}]\nscope: orders", "requires a cluster manager"),
     ],
 )
 def test_keys_that_cannot_be_honoured_are_refused(tmp_path: Path, text: str, reason: str) -> None:
@@ -116,10 +116,10 @@ def test_keys_that_cannot_be_honoured_are_refused(tmp_path: Path, text: str, rea
 @pytest.mark.parametrize(
     ("tls", "reason"),
     [
-        (ApiTls(ca="absent"), "api_ca: there is no file"),
+        (ApiTls(ca="absent"), "api_ca: file not found"),
         (ApiTls(ca="text"), "api_ca: cannot read a PEM certificate"),
         (ApiTls(cert="text"), "api_cert: cannot load"),
-        (ApiTls(key="text"), "api_key: needs its certificate"),
+        (ApiTls(key="text"), "api_key: a client key requires a client certificate"),
     ],
 )
 def test_an_unusable_certificate_file_is_named(tmp_path: Path, tls: ApiTls, reason: str) -> None:

@@ -142,12 +142,12 @@ async def test_a_relay_that_keeps_failing_to_start_is_given_up(
     way = new_link()
     try:
         assert way.lasting_failure == ""
-        with pytest.raises(UnavailableError, match="does not answer"):
+        with pytest.raises(UnavailableError, match="is unreachable"):
             await way.open([])
         monkeypatch.setattr(link, "GIVE_UP_S", 3600)
         assert way.lasting_failure == ""
         monkeypatch.setattr(link, "GIVE_UP_S", 0)
-        assert "the API server does not answer" in way.lasting_failure
+        assert "the API server is unreachable" in way.lasting_failure
     finally:
         way._close_at_exit()
 
@@ -169,13 +169,13 @@ def test_jobs_and_bystanders_replace_no_pod() -> None:
     pods = {"backup": Pod.of(job), "other-0": Pod.of(pod("other-0"))}
     assert renamed_pods(attached, pods, ["other-0"]) is None
     error = renamed_pods(attached, pods)
-    assert error is not None and error.message.endswith("has the new pod other-0")
+    assert error is not None and error.message.endswith("new: other-0)")
     assert not error.is_skippable
 
 
 def test_an_api_on_another_host_is_refused() -> None:
     node = AttachedNode(name="db-0", host="db-0", api="http://patroni:8008")
-    with pytest.raises(ValidationError, match="must name the node's own pod"):
+    with pytest.raises(ValidationError, match="must refer to the node's own pod"):
         KubernetesSpec(name="db", nodes=(node,), kubernetes=SECTION)
 
 

@@ -12,8 +12,8 @@ from outlast.errors import ConfigError
 TLS_KEYS: Final = ("api_ca", "api_cert", "api_key")
 """The keys of the cluster's file, in the order of the fields of ``ApiTls``."""
 
-CA_OPTION: Final = "--api-ca FILE (api_ca in the cluster's file)"
-CERT_OPTION: Final = "--api-cert FILE and --api-key FILE (api_cert and api_key in the cluster's file)"
+CA_OPTION: Final = "--api-ca FILE (api_ca in the cluster file)"
+CERT_OPTION: Final = "--api-cert FILE and --api-key FILE (api_cert and api_key in the cluster file)"
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,9 +47,9 @@ class ApiTls:
         """Return a context that verifies the server and its name. It never prompts. Raises ConfigError."""
         for key, path in self.keys_given().items():
             if not Path(path).is_file():
-                raise ConfigError(f"there is no file {path}", key=key)
+                raise ConfigError(f"file not found: {path}", key=key)
         if self.key and not self.cert:
-            raise ConfigError("needs its certificate", key="api_key", hint=CERT_OPTION)
+            raise ConfigError("a client key requires a client certificate", key="api_key", hint=CERT_OPTION)
         try:
             context = ssl.create_default_context(cafile=self.ca or None)
         except OSError as error:
@@ -65,6 +65,6 @@ class ApiTls:
             raise ConfigError(
                 f"cannot load {self.cert} with the key in {self.key or 'that file'}: {error}",
                 key="api_cert",
-                hint="give a PEM certificate and its own key; an encrypted key also needs its password",
+                hint="specify a PEM certificate and its matching key; an encrypted key also requires its password",
             ) from None
         return context

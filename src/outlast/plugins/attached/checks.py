@@ -31,7 +31,14 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
         if one.survey is None
     ]
     return [
-        *(silent or [Diagnosis("servers answer", CheckState.OK, f"all {len(seen)} do")]),
+        *(
+            silent
+            or [
+                Diagnosis(
+                    "servers answer", CheckState.OK, f"{len(seen)} of {len(seen)} servers are reachable"
+                )
+            ]
+        ),
         *_replication(found, mine, refused),
         _sync(cluster.sync),
         await _leader(cluster, found),
@@ -48,12 +55,21 @@ async def _machine(cluster: AttachedServers, node: str) -> Diagnosis:
         facts = await machines.facts(node)
         offset_s, error_s = await (await machines.agent(node)).clock_offset()
     except HostError as error:
-        return Diagnosis(what, CheckState.UNSEEN, error.message, "check via, sudo and python in the file")
+        return Diagnosis(
+            what,
+            CheckState.UNSEEN,
+            error.message,
+            "check the via, sudo and python settings in the cluster file",
+        )
     finally:
         await machines.close()
-    can = "signals and packet filters" if facts.net_admin else "signals only (no CAP_NET_ADMIN)"
+    can = (
+        "can send signals and filter packets"
+        if facts.net_admin
+        else "can send signals but not filter packets (no CAP_NET_ADMIN)"
+    )
     return Diagnosis(
-        what, CheckState.OK, f"{can}; clock {offset_s * 1000:+.1f} ± {error_s * 1000:.1f} ms from ours"
+        what, CheckState.OK, f"{can}; clock offset {offset_s * 1000:+.1f} ± {error_s * 1000:.1f} ms"
     )
 
 
@@ -61,18 +77,20 @@ def _replication(
     found: ForeignCluster, nodes: Iterable[NodeView], refused: Collection[str]
 ) -> list[Diagnosis]:
     if found.primary is None:
-        return [Diagnosis("replication", CheckState.UNSEEN, f"could not look: {found.missing}", None)]
+        return [Diagnosis("replication", CheckState.UNSEEN, f"not checked: {found.missing}", None)]
     wrong = [node for node in nodes if not node.healthy and node.state != "unreachable"]
-    fine = Diagnosis("replication", CheckState.OK, "every standby that answers streams")
+    fine = Diagnosis("replication", CheckState.OK, "all reachable standbys are streaming")
     if not any(node.role is not Role.PRIMARY for node in found.nodes):
         fine = Diagnosis("replication", CheckState.NOTE, "no standby was found")
     elif PAUSED in refused:
         fine = Diagnosis(
-            "replication", CheckState.UNSEEN, "standbys stream; whether they replay is not shown"
+            "replication",
+            CheckState.UNSEEN,
+            "the standbys are streaming, but this user cannot see whether they replay WAL",
         )
     remedy = None if RECEIVER in refused else MAY_LOOK
     return [
-        Diagnosis("replication", CheckState.UNSEEN, f"could not look: {node.name} is {HIDDEN}", remedy)
+        Diagnosis("replication", CheckState.UNSEEN, f"not checked: {node.name} is {HIDDEN}", remedy)
         if node.state == HIDDEN
         else Diagnosis("replication", CheckState.BAD, f"{node.name} is {node.state}", None)
         for node in wrong
@@ -92,17 +110,22 @@ async def _leader(cluster: AttachedServers, found: ForeignCluster) -> Diagnosis:
     if found.primary is None:
         return Diagnosis(what, CheckState.BAD, "no node accepts writes")
     if not isinstance(cluster, HasLeaderRecord):
-        return Diagnosis(what, CheckState.NOTE, f"{found.primary} accepts writes; no manager is known")
+        return Diagnosis(
+            what, CheckState.NOTE, f"{found.primary} accepts writes; no cluster manager is configured"
+        )
     try:
         leader = await cluster.leader_record()
     except OSError as error:
         return Diagnosis(
-            what, CheckState.UNSEEN, f"could not look: {error}", f"mend api or monitor of {manager}"
+            what,
+            CheckState.UNSEEN,
+            f"not checked: {error}",
+            f"correct the api or monitor setting for {manager} in the cluster file",
         )
     if leader != found.primary:
-        said = f"{found.primary} accepts writes, and {manager} wants {leader} to"
+        said = f"{found.primary} accepts writes, but {manager} reports {leader} as the leader"
         return Diagnosis(what, CheckState.BAD, said)
-    return Diagnosis(what, CheckState.OK, f"{leader} accepts writes, as {manager} wants")
+    return Diagnosis(what, CheckState.OK, f"{leader} accepts writes, and {manager} reports it as the leader")
 
 
 def _failover(found: ForeignCluster, nodes: Iterable[NodeView], refused: Collection[str]) -> Diagnosis:
@@ -111,15 +134,21 @@ def _failover(found: ForeignCluster, nodes: Iterable[NodeView], refused: Collect
         if found.primary is None or REPLICATION in refused:
             return Diagnosis("failover", CheckState.UNSEEN, loss.why)
         if RECEIVER in refused and any(node.state == HIDDEN for node in nodes):
-            return Diagnosis("failover", CheckState.UNSEEN, "how the standbys replicate is not shown")
+            return Diagnosis(
+                "failover", CheckState.UNSEEN, "this user cannot see the replication state of the standbys"
+            )
         return Diagnosis("failover", CheckState.NOTE, loss.why)
     if loss.acked_safe:
-        return Diagnosis("failover", CheckState.OK, f"to {loss.to} loses nothing acknowledged: {loss.why}")
-    return Diagnosis("failover", CheckState.NOTE, f"to {loss.to} may lose acknowledged writes: {loss.why}")
+        return Diagnosis(
+            "failover", CheckState.OK, f"a failover to {loss.to} would lose no committed writes: {loss.why}"
+        )
+    return Diagnosis(
+        "failover", CheckState.NOTE, f"a failover to {loss.to} could lose committed writes: {loss.why}"
+    )
 
 
 def _remarks(remarks: Iterable[str]) -> list[Diagnosis]:
     told = [remark for remark in remarks if " does not answer: " not in remark]
     return [Diagnosis("settings", CheckState.NOTE, remark) for remark in told] or [
-        Diagnosis("settings", CheckState.OK, "nothing to remark")
+        Diagnosis("settings", CheckState.OK, "no problems found")
     ]

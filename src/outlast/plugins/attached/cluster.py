@@ -54,7 +54,7 @@ class AttachedServers(ProbedServers):
         self.spec = spec
         self.attached = attached
         self.credentials = Credentials({}, Path(os.devnull))
-        self.model = OutageModel(attached.outage_s, f"outage_s of {attached.name}")
+        self.model = OutageModel(attached.outage_s, f"the outage_s setting of {attached.name}")
         self.has_schema = False
         self.load_options = IN_SCHEMA
         self.route_options: str | None = None
@@ -170,7 +170,9 @@ class AttachedServers(ProbedServers):
             (LOAD_NAME,)
         ]:
             await connection.close()
-            raise psycopg.OperationalError(f"{node} ignores connection options: is it a pooler?")
+            raise psycopg.OperationalError(
+                f"{node} ignores connection options, so it may be a connection pooler rather than a server"
+            )
         return connection
 
     def pinned_dsn(self, node: str) -> str:

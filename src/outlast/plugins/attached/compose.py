@@ -61,11 +61,15 @@ async def discover_project(
         one for one in running if _runs(one, _SERVER) and not any(one is other for other, _ in monitors)
     ]
     if not servers:
-        what = "runs no PostgreSQL server" if running else "has no running container"
-        raise ClusterError(f"the Compose project {project} {what}", hint="docker compose ls shows what runs")
+        what = "has no running PostgreSQL server" if running else "has no running containers"
+        raise ClusterError(
+            f"the Compose project {project} {what}", hint="list the running projects with docker compose ls"
+        )
     for one in running:
         if whole and _runs(one, joining) and not _runs(one, _SERVER):
-            raise ClusterError(f"PostgreSQL has not started in {one.name}", hint=f"docker logs {one.name}")
+            raise ClusterError(
+                f"PostgreSQL has not started in {one.name}", hint=f"check docker logs {one.name}"
+            )
     places = {await asyncio.to_thread(_place, one): one for one in servers}
     user = os.environ.get("PGUSER") or next(iter(_logins(servers)), "postgres")
     sources = [_dsn(list(places), user, os.environ.get("PGDATABASE", "postgres"))]
@@ -144,7 +148,8 @@ def _place(server: ProjectContainer) -> Place:
                 if line.recv(1) in (b"S", b"N"):
                     return place
     raise ClusterError(
-        f"PostgreSQL in {server.name} cannot be reached from this machine", hint="publish its port"
+        f"PostgreSQL in {server.name} is unreachable from this machine",
+        hint="publish the container's PostgreSQL port",
     )
 
 

@@ -67,12 +67,12 @@ async def bring_up_project(file: Path, name: str | None, progress: Progress) -> 
     before = compose.resources(project)
     if any(resource.startswith("container ") for resource in before):
         raise ConfigError(
-            f"the Compose project {project} has containers already",
-            hint=f"outlast attach --compose {project} attaches it as it runs",
+            f"the Compose project {project} already has containers",
+            hint=f"to use the running project, run outlast attach --compose {project}",
         )
     folder = lab_folder(name or as_name(project))
     if folder.exists():
-        raise ConfigError(f"there is a lab {folder.name} already", hint="choose another --name")
+        raise ConfigError(f"lab {folder.name} already exists", hint="choose another --name")
     AttachedLab.create(folder, ())
     try:
         compose.record_start(folder, project, before)
@@ -103,8 +103,8 @@ async def _settled(project: str, name: str, start: int, progress: Progress) -> B
         except ClusterError as error:
             if now_ns() > deadline:
                 raise ClusterError(
-                    f"no cluster came up, so the project is removed: {error.message}",
-                    hint=f"start it with docker compose up, then: outlast attach --compose {project}",
+                    f"the cluster did not start, so the project was removed: {error.message}",
+                    hint=f"start it with docker compose up, then run outlast attach --compose {project}",
                 ) from error
             if last != error.message:
                 last = error.message

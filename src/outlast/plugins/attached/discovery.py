@@ -82,7 +82,11 @@ async def discover_on_platform(sources: Sequence[str], request: PlatformRequest)
     for source in sources:
         if platform := platform_of(source):
             if len(sources) > 1:
-                raise ConfigError(f"a {platform.scheme} URL names the whole cluster", hint="give it alone")
+                raise ConfigError(
+                    f"a {platform.scheme} URL identifies the entire cluster, so it cannot be combined with other "
+                    "sources",
+                    hint="pass only that URL",
+                )
             found: AttachedSpec = await platform.discover(replace(request, url=source))
             return found
     return None
@@ -115,12 +119,13 @@ async def _settle_identity(found: _Findings) -> None:
         listed = ", ".join(scopes or scopes_of(found.members))
         if not scopes:
             raise ClusterError(
-                f"this {found.manager} does not manage these servers: it has {listed}, with another system identifier"
+                f"this {found.manager} does not manage these servers: it manages {listed}, with a different system "
+                "identifier"
             )
         if len(scopes) > 1:
             raise ClusterError(
                 f"this {found.manager} manages several clusters: {listed}",
-                hint="add the connection string of the primary of the one that you mean",
+                hint="add the connection string of the primary of the cluster that you want to attach",
             )
         found.scope = scopes[0]
         found.members = [member for member in found.members if member.scope == found.scope]
@@ -211,7 +216,7 @@ def _spec(found: _Findings, name: str | None) -> AttachedSpec:
         )
     except ValidationError as error:
         said = error.errors()[0]["msg"].removeprefix("Value error, ")
-        raise ConfigError(f"what was found cannot be written down: {said}") from error
+        raise ConfigError(f"the discovered configuration is not valid: {said}") from error
 
 
 def _node(node: NodeView, listed: Sequence[ListedMember]) -> AttachedNode:

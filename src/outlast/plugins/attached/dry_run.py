@@ -25,7 +25,7 @@ async def dry_run(cluster: Cluster, plan: Sequence[PlannedInjection], seed: int)
     Raises what preparing the faults raises; ConfigError for a lab of ours.
     """
     if not isinstance(cluster, AttachedCluster):
-        raise ConfigError("is for attached clusters", key="--dry-run")
+        raise ConfigError("this option applies only to attached clusters", key="--dry-run")
     needed = ["load"] + [step.fault if step.fault in GRANTS else f"faults={step.fault}" for step in plan]
     missing = [grant for grant in dict.fromkeys(needed) if grant not in cluster.attached.allow]
     cluster = attached_cluster(cluster.lab, cluster.spec, amended(cluster.attached, allow=needed))
@@ -50,5 +50,6 @@ async def dry_run(cluster: Cluster, plan: Sequence[PlannedInjection], seed: int)
     finally:
         await machines.close()
     return lines + [
-        f"not allowed yet: outlast attach {cluster.lab.name} --allow {grant}" for grant in missing
+        f"not allowed yet; to allow it, run: outlast attach {cluster.lab.name} --allow {grant}"
+        for grant in missing
     ]

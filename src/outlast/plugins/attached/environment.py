@@ -24,7 +24,9 @@ async def opened_environment(lab: Lab, node: str | None) -> dict[str, str]:
     await cluster.reach()
     # A relay accepts connections even for a server that is down, and then libpq tries no other.
     if (node := node or await cluster.primary()) is None:
-        raise ClusterError("no node accepts writes now", hint="outlast status; or name one with --node")
+        raise ClusterError(
+            "no node currently accepts writes", hint="check outlast status, or choose a node with --node"
+        )
     return environment(cluster.reached(), node)
 
 
@@ -36,7 +38,7 @@ def environment(attached: AttachedSpec, node: str | None) -> dict[str, str]:
     nodes = [one for one in attached.nodes if node in (None, one.name)]
     if not nodes:
         names = ", ".join(one.name for one in attached.nodes)
-        raise ConfigError(f"there is no node {node}", hint=f"nodes: {names}")
+        raise ConfigError(f"unknown node {node}", hint=f"nodes: {names}")
     told = {
         **attached.connection,
         "user": attached.user,

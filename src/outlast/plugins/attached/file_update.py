@@ -25,7 +25,7 @@ from outlast.plugins.attached.managers import NO_MANAGER, UNKNOWN_OUTAGE_S
 from outlast.plugins.attached.spec import AttachedNode, AttachedSpec
 from outlast.plugins.attached.spec import attached as attached_spec
 
-_ELSEWHERE: Final = "write to another file with --out, or remove this one"
+_ELSEWHERE: Final = "write to another file with --out, or delete this file"
 _LINE_CHARS: Final = 4096
 
 
@@ -60,7 +60,7 @@ async def update_file(
     if found.platform:  # its discovery has taken over the user's edits
         merged = amended(found, system_id=found.system_id or old.system_id, **_outage(old, found, notes))
         if gone := {node.name for node in old.nodes} - {node.name for node in found.nodes}:
-            notes.append(f"not found, and removed from the file: {', '.join(sorted(gone))}")
+            notes.append(f"removed nodes that no longer exist from the file: {', '.join(sorted(gone))}")
     else:
         merged = amended(old, **_changes(old, found, stated, notes))
         merged = amended(merged, nodes=await _nodes(merged, found, stated, notes))
@@ -68,7 +68,7 @@ async def update_file(
     is_attached = lab is not None and lab.name == merged.name and lab.system_id == merged.system_id
     granted = lab.allow if lab is not None and is_attached else ()
     if withheld := [grant for grant in merged.allow if grant not in granted]:
-        notes.append(f"the file also allows {', '.join(withheld)}; to grant that: outlast attach {path}")
+        notes.append(f"the file also allows {', '.join(withheld)}; to apply that, run outlast attach {path}")
     return replace(merged, allow=tuple(grant for grant in merged.allow if grant in granted)), notes
 
 
@@ -82,7 +82,7 @@ def _read(path: Path) -> AttachedSpec:
         return read_file(path)
     except ConfigError as error:
         raise ConfigError(
-            f"exists and is not a valid attach file, so it is left alone: {error.message}",
+            f"the file exists but is not a valid attach file, so it was not changed: {error.message}",
             file=str(path),
             key=error.key,
             hint=_ELSEWHERE,
@@ -110,8 +110,10 @@ def _require_same(path: Path, old: AttachedSpec, found: AttachedSpec, lab: Attac
     elif _places(old) & _places(found) or old.platform or (found.platform and known == found.system_id != ""):
         return
     else:
-        reason = "none of its nodes' addresses was found; if the servers have moved, correct them in the file"
-    raise ConfigError(f"describes another cluster: {reason}", file=str(path), hint=_ELSEWHERE)
+        reason = (
+            "none of its node addresses match; if the servers have moved, update the addresses in the file"
+        )
+    raise ConfigError(f"the file describes a different cluster: {reason}", file=str(path), hint=_ELSEWHERE)
 
 
 def _changes(
@@ -147,7 +149,9 @@ def _outage(old: AttachedSpec, found: AttachedSpec, notes: list[str]) -> dict[st
     if old.outage_s == UNKNOWN_OUTAGE_S:
         return {"outage_s": found.outage_s}
     if found.outage_s not in (old.outage_s, UNKNOWN_OUTAGE_S):
-        notes.append(f"outage_s stays {old.outage_s:g}; the manager's timeouts give {found.outage_s:g}")
+        notes.append(
+            f"kept outage_s at {old.outage_s:g}, although the cluster manager's timeouts suggest {found.outage_s:g}"
+        )
     return {"outage_s": old.outage_s}
 
 
@@ -183,7 +187,9 @@ async def _nodes(
         new = _counterpart(node, left, old.nodes)
         if new is None:
             if node.name not in answering:
-                notes.append(f"{node.name} was not found and stays in the file; remove it if it is gone")
+                notes.append(
+                    f"{node.name} was not found, but was kept in the file; remove it if it no longer exists"
+                )
             nodes.append(node)
             continue
         left.remove(new)
@@ -226,7 +232,7 @@ def _rewrite(path: Path, old: AttachedSpec, new: AttachedSpec) -> None:
             temporary.write_text(text.getvalue(), encoding="utf-8")
             shutil.copymode(path, temporary)
     except (OSError, UnicodeError, YAMLError) as error:
-        raise ConfigError(f"cannot be updated: {error}", file=str(path)) from error
+        raise ConfigError(f"cannot update the file: {error}", file=str(path)) from error
 
 
 def _apply(target: MutableMapping[str, Any], before: Mapping[str, Any], after: Mapping[str, Any]) -> None:

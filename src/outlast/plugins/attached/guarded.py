@@ -136,16 +136,20 @@ class ManagedCluster(AttachedCluster):
         await self.verify()
         old = await self.primary()
         if old is None:
-            raise ClusterError("there is no primary to switch over from", hint="outlast status")
+            raise ClusterError("cannot switch over: the cluster has no primary", hint="check outlast status")
         if target == old:
-            raise ClusterError(f"{target} is the primary already")
+            raise ClusterError(f"{target} is already the primary")
         await self._manager.switchover(old, target)
         new: str | None = None
 
         async def unmet() -> str:
             nonlocal new
             new = await self.primary()
-            return f"the primary is {new}" if new in (None, old) else ""
+            return (
+                (f"the primary is still {new}" if new else "the cluster has no primary")
+                if new in (None, old)
+                else ""
+            )
 
         await wait_for(unmet, MOVE_TIMEOUT_S, "the new primary")
         assert new is not None
@@ -154,7 +158,7 @@ class ManagedCluster(AttachedCluster):
     async def failover(self, target: str | None) -> str:
         """Raise UnavailableError: a promotion past a healthy primary may lose what others have written."""
         self.attached.require("failover")
-        raise AssertionError("nobody can allow a failover")
+        raise AssertionError("a failover can never be allowed on an attached cluster")
 
 
 def attached_cluster(lab: Lab, spec: ClusterSpec, attached: AttachedSpec) -> AttachedCluster:

@@ -29,7 +29,7 @@ class WrongTargetError(UnavailableError):
     """An address leads to another cluster or node, or that cannot be ruled out. The action was not started."""
 
     def __init__(self, message: str, *, hint: str | None = None) -> None:
-        usual = "correct the address in the cluster's file, or attach the cluster again as you first did"
+        usual = "correct the address in the cluster file, or repeat the original outlast attach command"
         super().__init__(message, hint=hint or usual)
         self.is_skippable = False  # a suite would skip every later drill, and pass
 
@@ -105,7 +105,7 @@ async def identify_all(dsns: Mapping[str, str]) -> tuple[dict[str, ServerIdentit
         try:
             servers[name] = await identify(dsns[name])
         except (psycopg.Error, OSError) as error:
-            silent[name] = one_line(error) or "no answer"
+            silent[name] = one_line(error) or "no response"
 
     await asyncio.gather(*map(ask, dsns))
     return servers, silent
@@ -148,8 +148,8 @@ class IdentityCheck:
         for name, error in silent.items():
             if targets is not None and name not in self._verified:
                 raise WrongTargetError(
-                    f"{name} does not answer, so its identity cannot be verified: {error}",
-                    hint="outlast status",
+                    f"{name} is unreachable, so its identity cannot be verified: {error}",
+                    hint="check outlast status",
                 )
         for name, server in sorted(servers.items()):
             self._system_id = self._system_id or server.system_id
@@ -165,17 +165,18 @@ class IdentityCheck:
         Raises psycopg.Error or OSError when nothing answers there.
         """
         reached = await identify(dsn)
-        self._check_system_id("the clients' route", reached)
+        self._check_system_id("the client connection string", reached)
         # A proxy may send a read to a standby that is not attached.
         if not reached.is_standby and all(one.started_otherwise(reached.started) for one in servers.values()):
             raise WrongTargetError(
-                "the clients' route leads to a primary that is not an attached node, perhaps that of a clone",
-                hint="correct `clients` in the cluster's file",
+                "the client connection string points to a primary that is not an attached node, possibly in a clone "
+                "of this cluster",
+                hint="correct `clients` in the cluster file",
             )
 
     def _check_system_id(self, what: str, server: ServerIdentity) -> None:
         if server.system_id != self._system_id:
-            shown = server.system_id or "not shown to this user"
+            shown = server.system_id or "not visible to this user"
             raise WrongTargetError(
-                f"{what} leads to another cluster: its system identifier is {shown}, not {self._system_id}"
+                f"{what} points to a different cluster: its system identifier is {shown}, not {self._system_id}"
             )

@@ -48,17 +48,20 @@ async def create(primary: Connection, members: Collection[str]) -> bool:
     if not creates:
         privilege = f"CREATE ON DATABASE {database}"
         raise UnavailableError(
-            f"a load needs {privilege}, which {user} lacks", hint=f"GRANT {privilege} TO {user}"
+            f"running a workload requires {privilege}, which {user} does not have",
+            hint=f"GRANT {privilege} TO {user}",
         )
     if not monitors:
         LOG.warning(
-            "warning: %s lacks pg_monitor, so replication lag is not measured\nhint: GRANT pg_monitor TO %s",
+            "warning: %s is not a member of pg_monitor, so replication lag will not be measured\nhint: GRANT "
+            "pg_monitor TO %s",
             *(user, user),
         )
     for kind, comment in await _rows(primary, _EXISTING):
         if comment != MARK:
             raise UnavailableError(
-                f"there is a {kind} {LOAD_NAME} that Outlast did not create, and will not touch",
+                f"{kind} {LOAD_NAME} already exists and was not created by Outlast, so Outlast will not use or drop "
+                "it",
                 hint=f"rename that {kind}",
             )
     await drop(primary)

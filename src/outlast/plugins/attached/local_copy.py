@@ -81,7 +81,7 @@ class LiveImporter:
         assert survey is not None
         for path in [*draft.settings, *draft.defaults]:
             if path[0] in _REPLACED or path in live.settings:
-                draft.retract(path, "the running cluster decides it")
+                draft.retract(path, "overridden by the running cluster's setting")
         draft.take(at, ("name",), cluster_name(self.attached.name))
         self._take_manager(draft, at)
         self._take_nodes(draft, at)
@@ -106,7 +106,7 @@ class LiveImporter:
         if "haproxy" not in dict(draft.services.values()) and not setting_option(draft, ("services",)):
             draft.warn(
                 at,
-                "no proxy in front of it is copied; if clients use one, add its haproxy.cfg or pgbouncer.ini",
+                "no proxy was imported; if clients connect through one, add its haproxy.cfg or pgbouncer.ini",
             )
 
     def _take_manager(self, draft: Draft, at: At) -> None:
@@ -116,7 +116,9 @@ class LiveImporter:
             draft.unsupported_manager(self.attached.manager_name, at)
         elif not draft.claims:
             draft.claim("streaming", 1, at)
-            draft.assume(Fact.MANAGER, "its servers show no manager; --system names one")
+            draft.assume(
+                Fact.MANAGER, "no cluster manager was detected on the servers; specify one with --system"
+            )
 
     def _take_nodes(self, draft: Draft, at: At) -> None:
         draft.nodes.clear()
@@ -140,8 +142,9 @@ class LiveImporter:
             if policy is not None:
                 draft.warn(
                     at,
-                    "synchronous_standby_names is set by hand, so your manager may promote a standby that lacks "
-                    "acknowledged commits. In the lab the manager maintains it, which is safer",
+                    "synchronous_standby_names is set manually, so your cluster manager may promote a standby that "
+                    "is missing committed transactions. In the lab the cluster manager maintains this setting, "
+                    "which is safer",
                 )
         else:
             take_sync(draft, at, "off")
@@ -151,17 +154,17 @@ class LiveImporter:
         found = []
         for name, survey in self.surveys.items():
             if survey is None:
-                found.append(f"{name} does not answer, but is a healthy node in the lab")
+                found.append(f"{name} is unreachable, but will be a healthy node in the lab")
                 continue
             if other := [key for key in _DURABILITY if survey.settings.get(key) != primary.settings.get(key)]:
                 found.append(
-                    f"{name} differs from the primary in {', '.join(other)}; the lab has the primary's"
+                    f"{name} differs from the primary in {', '.join(other)}; the lab uses the primary's settings"
                 )
             if survey.settings.get("recovery_min_apply_delay", "0") != "0":
-                found.append(f"{name} has a recovery_min_apply_delay, but no standby of the lab is delayed")
+                found.append(f"{name} sets recovery_min_apply_delay, but the lab has no delayed standbys")
         if primary.own_commit:
             found.append(
-                "some roles or databases set their own synchronous_commit; the lab has the attached user's"
+                "some roles or databases override synchronous_commit; the lab uses the value of the attached user"
             )
         return found
 
@@ -178,7 +181,7 @@ async def live_readers(attached: AttachedSpec, file: str) -> list[tuple[Importer
         except (OSError, psycopg.Error) as error:
             raise ClusterError(
                 f"cannot read the configuration of {attached.name}: {one_line(error)}",
-                hint="check the cluster with outlast doctor --lab, or name its configuration files instead",
+                hint="check the cluster with outlast doctor --lab, or pass its configuration files instead",
             ) from error
     documents = [(IMPORTERS[name], Source(file, text)) for name, text in importer.live.documents.items()]
     return [*documents, (importer, Source(file, ""))]
@@ -203,13 +206,15 @@ async def _observed(cluster: AttachedCluster) -> LiveImporter:
     attached, seen = cluster.attached, await cluster.look()
     if all(one.survey is None for one in seen):
         errors = "; ".join(f"{one.name}: {one.error}" for one in seen)
-        raise ClusterError(f"no server of {attached.name} answers: {errors}", hint=attached.no_answer_hint)
+        raise ClusterError(
+            f"cannot connect to any server of {attached.name}: {errors}", hint=attached.no_answer_hint
+        )
     await cluster.verify([one.name for one in seen if one.survey])
     primary = await cluster.primary()
     if primary is None or all(one.survey is None for one in seen if one.name == primary):
         raise ClusterError(
-            f"{attached.name} has no primary whose settings could be read",
-            hint="try again when it is healthy, or name its configuration files instead",
+            f"cannot read the settings of {attached.name}: no primary is reachable",
+            hint="try again when the cluster is healthy, or pass its configuration files instead",
         )
     live = LiveConfiguration()
     async with await cluster.connect(primary, timeout_s=scaled(LOOK_TIMEOUT_S)) as connection:
@@ -228,6 +233,7 @@ async def _find_manager(attached: AttachedSpec, connection: Connection, live: Li
             await attachment.read_configuration(attached.access, connection, live)
         elif attachment.sign and await fetch_within(connection, attachment.sign, scaled(LOOK_TIMEOUT_S)):
             raise ClusterError(
-                f"{attached.name} seems to be managed by {attachment.name}, but was attached without it",
-                hint=f"attach it again and {attachment.how_to_reach}; or name its configuration files instead",
+                f"{attached.name} appears to be managed by {attachment.name}, but was attached without a cluster "
+                "manager",
+                hint=f"attach it again and {attachment.how_to_reach}, or pass its configuration files instead",
             )

@@ -141,7 +141,7 @@ class Machines:
         try:
             return self._facts.get(node) or await self._identify(node)
         except (psycopg.Error, OSError) as error:
-            raise HostError(f"{node} does not answer: {one_line(error)}") from error
+            raise HostError(f"{node} is unreachable: {one_line(error)}") from error
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
         """Prove again that each server runs on the machine that its ``via`` leads to. Raises HostError."""
@@ -153,22 +153,20 @@ class Machines:
         """Return the IPv4 address and the port at which a node's peers reach its server. Raises HostError."""
         facts = await self.facts(node)
         if is_local(facts.address) or ":" in facts.address:
-            raise HostError(f"{node}: give it the IPv4 `address` at which its peers reach it")
+            raise HostError(f"{node}: set `address` to the IPv4 address that its peers use to reach it")
         return facts.address, facts.port
 
     def lacks(self, *, filters: bool) -> str | None:
         """Return why faults cannot be injected on these machines. filters: faults that drop packets."""
         for node in self._attached.nodes:
             if not node.via:
-                return (
-                    f"there is no way into the machine of {node.name}: give the node a `via`, or add a hook"
-                )
+                return f"Outlast has no access to the machine of {node.name}; set `via` for the node, or add a hook"
         if self.problems or not filters:
             return next(iter(self.problems.values()), None)
         networks = [carried.capabilities()["network"], *(facts.network for facts in self._facts.values())]
         for name, facts in self._facts.items():
             if not facts.net_admin:
-                return f"{name}: dropping packets needs CAP_NET_ADMIN: log in as root, or set `sudo: true`"
+                return f"{name}: dropping packets requires CAP_NET_ADMIN; log in as root, or set `sudo: true`"
             if networks.count(facts.network) > 1:
                 return f"{name} shares its network stack with another node, or with Outlast"
         return None
@@ -182,7 +180,7 @@ class Machines:
                 "data_directory", pid=pid, client_port=client_port, system_id=self._attached.system_id
             )
         if not directory:
-            raise HostError(f"{name}: its server does not run on the machine that its `via` leads to")
+            raise HostError(f"{name}: its server is not running on the machine that `via` connects to")
         address = self._attached.node(name).address or address or ""
         self._facts[name] = MachineFacts(directory, address, port, **await agent.ask("capabilities"))
         return self._facts[name]

@@ -51,9 +51,11 @@ async def report_missed_manager(dsn: str | None, found: Discovered) -> None:
     reason = await _sign_of_manager(dsn, found.unreachable) if dsn else ""
     reason = reason or found.unreachable
     if found.tls:
-        raise ClusterError(f"no manager's API answers over HTTPS: {reason or 'add its URL'}")
+        raise ClusterError(f"cannot reach a cluster manager API over HTTPS: {reason or 'add its URL'}")
     if reason:
-        _warn_once(f"{reason}. Until then the cluster has `manager: none`, and cannot switch over")
+        _warn_once(
+            f"{reason}. Until then, the cluster is attached with `manager: none`, and switchover is unavailable"
+        )
 
 
 async def _sign_of_manager(dsn: str, unreachable: str) -> str:
@@ -63,9 +65,7 @@ async def _sign_of_manager(dsn: str, unreachable: str) -> str:
         async with await connecting as connection:
             for manager in ATTACHMENTS.values():
                 if manager.sign and await fetch_within(connection, manager.sign, LOOK_TIMEOUT_S):
-                    return (
-                        f"{manager.name} seems to manage these servers: {unreachable or manager.how_to_reach}"
-                    )
+                    return f"{manager.name} appears to manage these servers: {unreachable or manager.how_to_reach}"
     return ""
 
 

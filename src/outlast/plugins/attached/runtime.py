@@ -19,11 +19,14 @@ class AttachedRuntime:
 
     def lacks(self, ability: Ability) -> str | None:
         """Return why the user's hosts cannot have something."""
-        return f"hosts that are not ours have no {ability} to command"
+        return f"Outlast cannot control the {ability} of an attached cluster's hosts"
 
     async def create(self, folder: Path, plan: LabPlan) -> AttachedLab:
         """Raise UnavailableError."""
-        raise UnavailableError("a cluster that is not ours is not brought up", hint="outlast attach")
+        raise UnavailableError(
+            "Outlast cannot start an attached cluster",
+            hint="start the cluster yourself, then run outlast attach",
+        )
 
     def open(self, folder: Path) -> AttachedLab:
         """Find a lab again."""

@@ -45,28 +45,34 @@ def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = 
     limits = attached.limits
     if limits.duration_s is not None and drill.duration_s > limits.duration_s:
         raise UnavailableError(
-            f"{drill.name} runs for {drill.duration_s:g} s, and limits.duration is {limits.duration_s:g} s",
-            hint="shorten the run, or raise the limit in the cluster's file and attach it again",
+            f"{drill.name} runs for {drill.duration_s:g} s, but limits.duration is {limits.duration_s:g} s",
+            hint="shorten the run, or raise the limit in the cluster file and attach it again",
         )
     workloads = dict(drill.workload)
     for name, spec in drill.workload.items():
         workload = WORKLOADS[name]
         if isinstance(workload, NeedsSuperuser):
-            raise UnavailableError(f"the workload {name} would create an extension outside {LOAD_NAME}")
+            raise UnavailableError(
+                f"the workload {name} would create an extension outside the schema {LOAD_NAME}"
+            )
         if isinstance(workload, OwnProgram) and set(attached.client_machines) - {LOCAL}:
-            raise UnavailableError(f"the workload {name} is a program, which cannot use client_machines")
+            raise UnavailableError(
+                f"the workload {name} runs an external program, so it cannot use client_machines"
+            )
         if limits.rate_per_s is None:
             continue
         if isinstance(workload, OwnProgram):
-            raise UnavailableError(f"the workload {name} sets its own pace, so limits.rate cannot hold it")
+            raise UnavailableError(
+                f"the workload {name} controls its own rate, so limits.rate cannot be enforced"
+            )
         wanted = spec.rate_per_s or (workload.rate_per_s if isinstance(workload, Paced) else None)
         most = limits.rate_per_s if cluster is None else _rate_beside_pinned(spec, cluster, limits.rate_per_s)
         if wanted is None or wanted > most:
             workloads[name] = replace(spec, rate_per_s=most)
     if key := needs_restrictions(drill):
         raise UnavailableError(
-            f"{drill.name} uses {key}, which is not offered on an attached cluster",
-            hint="there every fault is undone before the run ends; run this drill in a lab",
+            f"{drill.name} uses {key}, which is not supported on an attached cluster",
+            hint="run this drill in a lab; on an attached cluster, every fault must be healed before the run ends",
         )
     return replace(drill, workload=workloads)
 
@@ -105,7 +111,7 @@ def _check_tunnels(cluster: AttachedServers, since_ns: int) -> None:
     require_sound_route(cluster, since_ns)
     for tunnel in cluster.machines.tunnels.values():
         if tunnel.trouble:
-            raise AbortedError(f"aborted: {tunnel.trouble}, which is not the cluster's fault")
+            raise AbortedError(f"aborted: {tunnel.trouble} (this is not a failure of the cluster)")
 
 
 async def _watch(cluster: AttachedServers, recordings: Path) -> None:
@@ -125,7 +131,7 @@ async def _watch(cluster: AttachedServers, recordings: Path) -> None:
 
 def _hold(key: str, value: float, limit: float | None) -> None:
     if limit is not None and value > limit:
-        raise AbortedError(f"aborted: {key} is {limit:g}, and the run reached {round(value, 3):g}")
+        raise AbortedError(f"aborted: the run reached {round(value, 3):g}, but {key} is {limit:g}")
 
 
 async def _usage(cluster: AttachedServers, node: str) -> tuple[float, float]:
@@ -148,6 +154,6 @@ async def check_alerts(abort_when: AbortWhen) -> None:
         data: Any = (await http.fetch(url, timeout_s=scaled(LOOK_TIMEOUT_S))).field("data")
         firing = {str(series["metric"]["alertname"]) for series in data["result"]}
     except (OSError, ValueError, LookupError, TypeError) as error:
-        raise AbortedError(f"aborted: no Prometheus answers at {abort_when.prometheus}") from error
+        raise AbortedError(f"aborted: cannot query Prometheus at {abort_when.prometheus}") from error
     if named := sorted(firing & set(abort_when.alerts) if abort_when.alerts else firing):
-        raise AbortedError(f"aborted: Prometheus is firing {', '.join(named)}")
+        raise AbortedError(f"aborted: Prometheus alerts are firing: {', '.join(named)}")

@@ -66,7 +66,7 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
         stack.push_async_callback(lambda: asyncio.shield(_clean_up(cluster)))
         stack.push_async_callback(cluster.machines.close)
         for removed in await remove_leftovers(cluster):
-            LOG.warning("note: removed %s, which a killed command had left", removed)
+            LOG.warning("note: removed %s, left over from a command that was killed", removed)
         await _refresh_sync(cluster)
         if faults and cluster.attached.faults:
             await cluster.machines.open(recover=True)
@@ -84,7 +84,7 @@ async def reserved(cluster: AttachedServers, *, cleaning: bool = False) -> Async
     cleaning: this process cleans up after a killed command, so the next command waits for it instead.
     """
     folder, name = cluster.lab.folder, cluster.lab.name
-    busy = f"the clean-up after a killed command on {name} has not ended"
+    busy = f"Outlast is still cleaning up {name} after a command that was killed"
     async with contextlib.AsyncExitStack() as stack, contextlib.AsyncExitStack() as turn:
         await turn.enter_async_context(exclusive_lock(folder / "cleaning.lock", CLEANING_TIMEOUT_S, busy))
         try:
@@ -92,7 +92,7 @@ async def reserved(cluster: AttachedServers, *, cleaning: bool = False) -> Async
         except ClusterError:
             raise UnavailableError(
                 f"another outlast command is using {name}",
-                hint="wait for it, or interrupt it: it heals and cleans up before it ends",
+                hint="wait for it to finish, or interrupt it; it heals its faults and cleans up before exiting",
             ) from None
         if cleaning:
             turn.push_async_callback(stack.aclose)  # so that the next command finds the cluster free
@@ -127,12 +127,13 @@ async def prepare_load(cluster: AttachedServers) -> None:
             is_shown = any(standby.state for standby in standbys)
             if cluster.attached.abort_when.lag_s is not None and len(cluster.spec.nodes) > 1 and not is_shown:
                 raise UnavailableError(
-                    "abort_when.lag cannot be watched: the primary shows no standby in pg_stat_replication",
-                    hint="grant pg_monitor, remove it from the cluster's file, or use abort_when.prometheus",
+                    "cannot monitor abort_when.lag: pg_stat_replication on the primary shows no standbys",
+                    hint="grant pg_monitor to the user, remove abort_when.lag from the cluster file, or use "
+                    "abort_when.prometheus",
                 )
             if (unlisted := len(standbys) + 1 - len(cluster.spec.nodes)) > 0:
                 LOG.warning(
-                    "warning: %d of the primary's standbys are not attached, and will not be compared",
+                    "warning: standbys that are not attached will not be compared with the primary (%d found)",
                     unlisted,
                 )
             write_atomic(cluster.lab.folder / SCHEMA_NOTE, "", synced=True)
@@ -156,7 +157,8 @@ def check_relayed(spec: WorkloadSpec, attached: AttachedSpec, working: Sequence[
     for name in spec.timeouts:
         if working is not None and name not in working:
             raise ConfigError(
-                "cannot be set: these clients connect through a relay on another machine, which has its own",
+                "this timeout cannot be set, because the clients connect through a relay on another machine that "
+                "has its own timeouts",
                 key=f"workload.{spec.name}.timeouts.{name}",
             )
 
@@ -211,7 +213,7 @@ async def _refresh_sync(cluster: AttachedServers) -> None:
         write_atomic(cluster.lab.folder / ATTACHED_NAME, json.dumps(to_document(stored)))
     if UNKNOWN not in (before, cluster.sync.mode) and before != cluster.sync.mode:
         LOG.warning(
-            "warning: sync was %s when %s was attached; now it is %s", before, cluster.lab.name, cluster.sync
+            "warning: sync was %s when %s was attached, but is now %s", before, cluster.lab.name, cluster.sync
         )
 
 
@@ -243,7 +245,7 @@ async def _clean_up(cluster: AttachedServers) -> None:
         await remove_schema(cluster, cluster.model.outage_s)
     except OutlastError as error:
         LOG.warning(
-            "warning: the schema %s is left behind: %s\nhint: outlast detach --lab %s removes it",
+            "warning: could not drop the schema %s: %s\nhint: run outlast detach --lab %s to remove it",
             *(LOAD_NAME, error.message, cluster.lab.name),
         )
 
@@ -272,11 +274,11 @@ async def _wait_until_unused(primary: Connection) -> None:
         return "clients" if await within(primary, load_schema.active_clients(primary), SQL_TIMEOUT_S) else ""
 
     try:
-        await wait_for(busy, IDLE_TIMEOUT_S, "another load to end")
+        await wait_for(busy, IDLE_TIMEOUT_S, "another workload to finish")
     except ClusterError:
         raise UnavailableError(
-            "another Outlast is running a load on this cluster",
-            hint=f"its clients have the application_name {LOAD_NAME} in pg_stat_activity",
+            "another Outlast process is running a workload on this cluster",
+            hint=f"find its clients in pg_stat_activity with application_name = '{LOAD_NAME}'",
         ) from None
 
 
@@ -299,8 +301,9 @@ async def _check_route(cluster: AttachedServers) -> None:
             continue
         if paths == {LOAD_NAME}:
             return
-        reason = f"their search path is {max(paths - {LOAD_NAME}) or 'empty'}"
+        reason = f"their search_path is {max(paths - {LOAD_NAME}) or 'empty'}"
     raise UnavailableError(
         f"clients cannot be confined to the schema {LOAD_NAME}: {reason}",
-        hint=f"behind a pooler, name a dedicated user in `clients` and ALTER ROLE it SET search_path = {LOAD_NAME}",
+        hint="if clients connect through a pooler, put a dedicated user in `clients`, and run ALTER ROLE ... SET "
+        f"search_path = {LOAD_NAME} for that user",
     )

@@ -53,8 +53,8 @@ LOAD_NAME: Final = "outlast_load"
 """The schema of a load, the role that owns it, and the application_name of its clients."""
 
 GRANTS: Final[Mapping[str, str]] = {
-    "load": f"clients write to a schema {LOAD_NAME}, which is dropped afterwards",
-    "switchover": "the manager is asked to move the primary",
+    "load": f"clients write to the schema {LOAD_NAME}, which is dropped afterwards",
+    "switchover": "Outlast asks the cluster manager to switch over to a standby",
 }
 """What a person may allow on a cluster that is not ours, besides ``faults=NAME``."""
 
@@ -79,7 +79,7 @@ _HOST: Final = re.compile(r"[^\s,'\"\\=]+")
 
 def _host(value: object) -> str:
     if not isinstance(value, str) or not _HOST.fullmatch(value):
-        raise ValueError(f"must be a host name, an address or a socket's folder, got {kind_of(value)}")
+        raise ValueError(f"must be a host name, an IP address or a socket directory, got {kind_of(value)}")
     return value
 
 
@@ -109,7 +109,9 @@ def _argv(value: object) -> tuple[str, ...]:
     if not isinstance(value, list | tuple) or not all(
         type(word) in (str, int) and "\0" not in str(word) for word in value
     ):
-        raise ValueError(f"must be a list of words, as in [systemctl, start, patroni], got {kind_of(value)}")
+        raise ValueError(
+            f"must be a list of arguments, such as [systemctl, start, patroni], got {kind_of(value)}"
+        )
     return tuple(map(str, value))
 
 
@@ -118,14 +120,16 @@ def _via(value: object) -> str | tuple[str, ...]:
         return _argv(value)
     if value and not _VIA.fullmatch(value):
         raise ValueError(
-            "must be ssh://USER@HOST:PORT without a password, docker://CONTAINER, or a list of words"
+            "must be ssh://USER@HOST:PORT without a password, docker://CONTAINER, or a command as a list of arguments"
         )
     return value
 
 
 def _client_machine(value: object) -> str | tuple[str, ...]:
     if not value:
-        raise ValueError(f"must be {LOCAL}, or a way into a machine as the via of a node")
+        raise ValueError(
+            f"must be {LOCAL}, ssh://USER@HOST:PORT, docker://CONTAINER, or a command as a list of arguments"
+        )
     return LOCAL if value == LOCAL else _via(value)
 
 
@@ -134,7 +138,7 @@ def _member(value: object) -> str:
     with contextlib.suppress(ValueError):
         if 0 < int(port) < 65536:
             return f"{ipaddress.IPv4Address(address)}:{int(port)}"
-    raise ValueError(f"must be an IPv4 address and a port, as in 10.0.0.5:2379, got {kind_of(value)}")
+    raise ValueError(f"must be an IPv4 address and a port, such as 10.0.0.5:2379, got {kind_of(value)}")
 
 
 def _pem_path(value: object) -> str:
@@ -190,7 +194,7 @@ class FaultHook:
     def __post_init__(self) -> None:
         for key in ("inject", "prove", "heal"):
             if not getattr(self, key):
-                raise problem("must name a command", key)
+                raise problem("must specify a command", key)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
@@ -208,9 +212,9 @@ class AbortWhen:
 
     def __post_init__(self) -> None:
         if self.alerts and not self.prometheus:
-            raise problem("needs the URL of your Prometheus in the key prometheus", "alerts")
+            raise problem("requires the prometheus key, with the URL of your Prometheus server", "alerts")
         if _SECRET.search(self.prometheus):
-            raise problem("holds a password", "prometheus")
+            raise problem("must not contain a password", "prometheus")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, config=STRICT)
@@ -249,7 +253,7 @@ class AttachedSpec:
 
     platform: ClassVar[str] = ""
     """The name of the ``Platform`` whose subclass this is."""
-    no_answer_hint: ClassVar[str] = "outlast attach FILE, once host, port and user are right"
+    no_answer_hint: ClassVar[str] = "correct host, port and user in the file, then run outlast attach FILE"
 
     name: Name
     manager: Manager = NO_MANAGER
@@ -288,28 +292,34 @@ class AttachedSpec:
 
     def __post_init__(self) -> None:
         if not self.nodes:
-            raise problem("a cluster has at least one node", "nodes")
+            raise problem("a cluster must have at least one node", "nodes")
         for at, node in enumerate(self.nodes):
             if any(node.name == other.name for other in self.nodes[:at]):
-                raise problem(f"the name {node.name!r} is taken", "nodes", at, "name")
+                raise problem(f"duplicate node name {node.name!r}", "nodes", at, "name")
         for key in ("monitor", "clients"):
             if _SECRET.search(getattr(self, key)):
-                raise problem("holds a password", key, hint=NO_PASSWORD)
+                raise problem("must not contain a password", key, hint=NO_PASSWORD)
         for key in self.connection:
             if key in ("password", "host", "hostaddr", "port", "user", "dbname", "options"):
                 raise problem(
-                    "has no place here", "connection", key, hint=NO_PASSWORD if key == "password" else None
+                    "this key is not allowed here",
+                    "connection",
+                    key,
+                    hint=NO_PASSWORD if key == "password" else None,
                 )
         if self.attachment and (missing := self.attachment.missing(self.access)):
             raise problem(missing, "manager")
         if self.scope and self.attachment is None:
-            raise problem("is a manager's name for the cluster, and there is no manager", "scope")
+            raise problem("a scope requires a cluster manager, and none is configured", "scope")
         if self.tls and not self.access.apis:
-            raise problem("is for a manager's API, and no node has an api", next(iter(self.tls.keys_given())))
+            raise problem(
+                "this setting applies to a cluster manager's API, but no node has an api URL",
+                next(iter(self.tls.keys_given())),
+            )
         for name in self.faults:
             if name not in (*self.offered_faults, *self.hooks):
-                hint = f"offered: {', '.join(self.offered_faults)}; any other needs a hook"
-                raise problem(f"there is no fault {name} for attached clusters", "allow", hint=hint)
+                hint = f"available faults: {', '.join(self.offered_faults)}; any other fault requires a hook"
+                raise problem(f"the fault {name} is not available on attached clusters", "allow", hint=hint)
 
     @property
     def manager_name(self) -> str:
@@ -368,12 +378,13 @@ class AttachedSpec:
             return None
         if act not in GRANTS and not act.startswith("faults="):
             return UnavailableError(
-                f"{self.name} is attached, not ours: {act or 'this command'} is not offered there",
-                hint=f"status, psql and doctor look at it; --allow takes {', '.join(GRANTS)}, faults=NAME",
+                f"{self.name} is an attached cluster, where {act or 'this command'} is not available",
+                hint=f"use status, psql or doctor to inspect it; --allow accepts {', '.join(GRANTS)}, faults=NAME",
             )
         return UnavailableError(
-            f"{self.name} is attached, not ours, and nobody has allowed {act}: {GRANTS.get(act, 'a fault')}",
-            hint=f"outlast attach {self.name} --allow {act}",
+            f"{self.name} is an attached cluster, and {act} has not been allowed "
+            f"({GRANTS.get(act, 'Outlast injects this fault')})",
+            hint=f"to allow it, run outlast attach {self.name} --allow {act}",
         )
 
     def cluster(self) -> ClusterSpec:
@@ -409,4 +420,4 @@ def as_name(text: str) -> str:
     return re.sub(r"[^A-Za-z0-9_-]+", "-", text)[:63].strip("-_") or "node"
 
 
-NO_PASSWORD: Final = "passwords come from PGPASSFILE, ~/.pgpass, a service file or PGPASSWORD"
+NO_PASSWORD: Final = "put the password in PGPASSFILE, ~/.pgpass, a service file or PGPASSWORD"

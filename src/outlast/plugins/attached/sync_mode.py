@@ -60,16 +60,20 @@ class SyncReading:
         if self.mode in ("off", UNKNOWN) or self.commit is None:
             return ""
         if self.commit not in WAITING:
-            return f"this user's commits wait for no standby: synchronous_commit = {self.commit}"
-        return "" if self.names else "commits wait for no standby now: synchronous_standby_names is empty"
+            return f"this user's commits do not wait for a standby (synchronous_commit = {self.commit})"
+        return (
+            ""
+            if self.names
+            else "commits do not currently wait for a standby (synchronous_standby_names is empty)"
+        )
 
     def __str__(self) -> str:
         if self.mode == UNKNOWN:
-            return "unknown, because no primary answers"
+            return "unknown, because no primary is reachable"
         parts: list[str] = [self.mode]
         if self.mode != "off":
             parts.append(f"{self.standbys} synchronous standby{'s' * (self.standbys != 1)}")
-            parts.append({True: "strict", False: "not strict", None: "unknown whether strict"}[self.strict])
+            parts.append({True: "strict", False: "not strict", None: "strict mode unknown"}[self.strict])
         return ", ".join(
             [*dict.fromkeys(parts), self.caveat or f"synchronous_commit = {self.commit or UNKNOWN}"]
         )

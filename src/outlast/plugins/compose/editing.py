@@ -13,7 +13,7 @@ from outlast.plugins.compose.importer.long_form import as_mapping
 from outlast.plugins.postgres.editing.editor import ConfigEditor, SettingsChange, Texts, plain_value
 from outlast.plugins.postgres.editing.yaml_text import with_values
 
-RECREATE: Final = "Create each database container again, the standbys first: docker compose up -d SERVICE"
+RECREATE: Final = "Recreate each database container, standbys first: docker compose up -d SERVICE"
 
 
 class ComposeEditor(ConfigEditor):

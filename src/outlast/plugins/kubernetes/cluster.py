@@ -113,7 +113,9 @@ class KubernetesCluster(AttachedCluster):
             try:
                 await self.move_relay_from(machines)
             except UnavailableError as error:
-                LOG.warning("warning: the relay shares a node with %s: %s", ", ".join(targets), error.message)
+                LOG.warning(
+                    "warning: the relay pod shares a node with %s: %s", ", ".join(targets), error.message
+                )
 
     def own_fault(self, kind: Fault) -> Fault | None:
         """Return what injects a fault into pods."""
@@ -134,7 +136,7 @@ class KubernetesCluster(AttachedCluster):
     def route_trouble(self, since_ns: int) -> str:
         """Return how the relay has failed since a monotonic time, or that pods have changed their names."""
         if renamed := self._renamed(self.link.watch.pods):
-            return f"{renamed.message}, which this run cannot follow; {renamed.hint}"
+            return f"{renamed.message}, so this run cannot continue; {renamed.hint}"
         return self.link.trouble(since_ns)
 
     def lost_route(self) -> str:
@@ -219,7 +221,7 @@ class KubernetesCluster(AttachedCluster):
         if self.attached.limits.duration_s is None and drill.duration_s > RUN_MAX_S:
             raise UnavailableError(
                 f"{drill.name} runs for longer than the relay pod's deadline of {RUN_MAX_S // 3600} h",
-                hint="set limits.duration in the cluster's file, which extends the deadline",
+                hint="set limits.duration in the cluster file to extend the deadline",
             )
         return super().restrict(drill)
 
@@ -303,7 +305,7 @@ class KubernetesCluster(AttachedCluster):
             error = reason
         elif "closed the connection unexpectedly" in error:  # how the relay passes on a refusal or a timeout
             error = (
-                "the relay cannot connect to it: the server is down, or a NetworkPolicy keeps the relay out"
+                "the relay pod cannot connect to it: the server is down, or a NetworkPolicy blocks the relay"
             )
         return replace(seen, host=(pod and pod.address) or node.host, port=node.port, error=error)
 

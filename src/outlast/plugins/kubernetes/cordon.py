@@ -100,7 +100,7 @@ async def uncordon_abandoned(kubectl: Kubectl) -> list[str]:
         nodes = await _marked(kubectl)
         for node in nodes:
             if beats.get(_annotation(node, MARK)) != _annotation(node, HEARTBEAT):
-                raise HostError(f"another Outlast is draining the node {node['metadata']['name']}")
+                raise HostError(f"another Outlast process is draining the node {node['metadata']['name']}")
     for node in nodes:
         await uncordon(kubectl, node["metadata"]["name"], _annotation(node, MARK))
     return [node["metadata"]["name"] for node in nodes]

@@ -131,7 +131,7 @@ async def api_endpoints(kubectl: Kubectl) -> list[Server]:
             ]
     if not servers:
         raise UnavailableError(
-            "the API server's endpoints cannot be found, so a partition might leave them open",
-            hint="allow get on the EndpointSlice kubernetes in the namespace default",
+            "cannot find the API server's endpoints, so a partition might not block them",
+            hint="grant get permission on the EndpointSlice 'kubernetes' in the default namespace",
         )
     return servers

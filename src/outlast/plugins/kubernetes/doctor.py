@@ -54,9 +54,10 @@ def _pods(cluster: KubernetesCluster, pods: Mapping[str, Pod]) -> list[Diagnosis
         pod = pods.get(node.name)
         if pod is None:
             remedy = (
-                f"{kubectl} get pods -l '{cluster.section.selector}'; attach again if it has another name"
+                f"run {kubectl} get pods -l '{cluster.section.selector}'; if the pod was renamed, attach the cluster "
+                "again"
             )
-            wrong.append(Diagnosis("pods", CheckState.BAD, f"there is no pod {node.host}", remedy))
+            wrong.append(Diagnosis("pods", CheckState.BAD, f"the pod {node.host} does not exist", remedy))
         elif pod.terminating or not pod.ready:
             state = "Terminating" if pod.terminating else "not ready" if pod.phase == "Running" else pod.phase
             said = ": ".join(filter(None, (f"{pod.name} is {state}", pod.waiting_reason)))
@@ -64,9 +65,16 @@ def _pods(cluster: KubernetesCluster, pods: Mapping[str, Pod]) -> list[Diagnosis
     if wrong:
         return wrong
     machines = sorted({pod.node for pod in pods.values()})
-    said = f"all {len(pods)} are ready, on {', '.join(machines)}"
+    said = f"{len(pods)} of {len(pods)} pods are ready, on {', '.join(machines)}"
     if len(machines) < len(pods):
-        return [Diagnosis("pods", CheckState.NOTE, f"{said}, so some share a node", "use podAntiAffinity")]
+        return [
+            Diagnosis(
+                "pods",
+                CheckState.NOTE,
+                f"{said}, so some pods share a node",
+                "use podAntiAffinity to spread them across nodes",
+            )
+        ]
     return [Diagnosis("pods", CheckState.OK, said)]
 
 
@@ -83,17 +91,23 @@ async def _actions(
         elif denial := cluster.denials.get(name):
             found.append(_action(cluster, name, denial.reason, denial.remedy))
         elif name == "switchover" and not isinstance(cluster, ManagedCluster):
-            found.append(_action(cluster, name, "Outlast knows no manager or operator of this cluster"))
+            found.append(
+                _action(cluster, name, "no supported cluster manager or operator was found for this cluster")
+            )
         elif name in USES and (reason := cluster.ephemeral.refusals.get(USES[name], denied)):
             reason += f"; {_NOT_PRIVILEGED} either" if is_restricted else ""
             remedy = containers.remedy if containers else None
             if name == "net_partition":
-                said = f"possible only by NetworkPolicy, which a drill probes first; otherwise {reason}"
+                said = (
+                    f"possible only with a NetworkPolicy, which each drill tests first; without one, {reason}"
+                )
                 found.append(Diagnosis(f"fault {name}", CheckState.NOTE, said, remedy))
             else:
                 found.append(_action(cluster, name, reason, remedy))
         elif name in USES and not is_surveyed:
-            found.append(Diagnosis(f"fault {name}", CheckState.UNSEEN, "not known without a relay"))
+            found.append(
+                Diagnosis(f"fault {name}", CheckState.UNSEEN, "cannot be checked without a relay pod")
+            )
         else:
             own = None if name in GRANTS else cluster.own_fault(fault(name))
             found.append(_action(cluster, name, own.unavailable_reason(cluster) if own else None))
@@ -112,7 +126,7 @@ def _action(
         return Diagnosis(check, CheckState.MISSING, f"not possible: {reason}", remedy)
     if is_allowed:
         return Diagnosis(check, CheckState.OK, "possible and allowed")
-    return Diagnosis(check, CheckState.OK, f"possible; --allow {grant} allows it")
+    return Diagnosis(check, CheckState.OK, f"possible, but not allowed yet; enable it with --allow {grant}")
 
 
 async def _is_restricted(cluster: KubernetesCluster, pod: Pod) -> bool:

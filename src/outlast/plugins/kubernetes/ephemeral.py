@@ -208,7 +208,7 @@ class EphemeralAgents:
         database = pod.container(self._cluster.section.container)
         if pod.document["spec"].get("hostNetwork" if use is ContainerUse.NETWORK else "hostPID"):
             raise ContainerRefusedError(
-                f"{pod.name} shares its node's {use} namespace, so the fault would hit the whole node"
+                f"{pod.name} shares its node's {use} namespace, so the fault would affect the entire node"
             )
         relay = await self._cluster.relay_plan()
         container = container_document(use, relay.image_name, relay.python, database)
@@ -270,13 +270,13 @@ def container_document(
 
 def refusal(error: KubectlError, use: ContainerUse) -> str | None:
     """Return why a container was refused, or None if the error is not a refusal."""
-    needs = f"it needs an ephemeral container that runs as root with {' and '.join(use.capabilities)}"
+    needs = f"it requires an ephemeral container that runs as root with {' and '.join(use.capabilities)}"
     if error.failure is KubectlFailure.POD_SECURITY:
-        return f"{needs}, and the namespace's Pod Security level is not privileged"
+        return f"{needs}, but the namespace's Pod Security level is not privileged"
     if error.failure is KubectlFailure.FORBIDDEN and " cannot " in error.detail:
-        return f"{needs}, and your role lacks get and patch on pods/ephemeralcontainers"
+        return f"{needs}, but your role does not allow get and patch on pods/ephemeralcontainers"
     if error.failure is KubectlFailure.FORBIDDEN or "denied" in error.detail:
-        return f"{needs}, which the cluster refuses: {error.detail}"
+        return f"{needs}, which the cluster rejected: {error.detail}"
     return None
 
 

@@ -70,7 +70,7 @@ class EphemeralFault(Fault):
         """Decide on every step."""
         await self.agents.survey(self.use)  # a dry run has not asked yet
         if reason := self.unavailable_reason(cluster):
-            raise UnavailableError(f"the fault {self.name} cannot be injected here: {reason}")
+            raise UnavailableError(f"cannot inject the fault {self.name}: {reason}")
         actions = [await self.plan(target, Injection(self.name, targets, params)) for target in targets]
         means: list[JSON] = [in_words(step) for action in actions for step in action.steps]
         details: dict[str, JSON] = {"actions": [asdict(action) for action in actions], "mechanisms": means}
@@ -97,7 +97,7 @@ class EphemeralFault(Fault):
             return await self.end_of(held)
         if cause := await self.loss_explained(held):
             return End(Ending.RECOVERED, cause)
-        return End(Ending.LEAKED, f"the agent in {held.pod.name} was lost")
+        return End(Ending.LEAKED, f"the connection to the agent in {held.pod.name} was lost")
 
     async def end_of(self, held: HeldFault) -> End | None:
         """Return how it has ended in a pod whose agent answers, or None."""
@@ -130,7 +130,7 @@ class EphemeralFault(Fault):
             if pod is None or pod.terminating:
                 return f"the pod {held.pod.name} was deleted"
             if self.use is ContainerUse.PROCESS and self._started_at(pod) != self._started_at(held.pod):
-                return f"the database's container in {pod.name} ended"
+                return f"the database container in {pod.name} exited"
             await asyncio.sleep(POLL_S)
         return ""
 
@@ -155,7 +155,7 @@ class EphemeralFault(Fault):
                 raise
             if self.lasts and not await self.loss_explained(held):
                 raise HostError(
-                    f"{held.pod.name}: its agent was lost, so the fault ended at an unknown time, "
-                    f"or will within {SILENCE_S:g} s"
+                    f"{held.pod.name}: the connection to the agent was lost, so the fault ended at an unknown time, "
+                    f"or will end within {SILENCE_S:g} s"
                 ) from error
         del self._held[key]

@@ -53,10 +53,10 @@ class _Journal:
                     self._pipe = _start()
                     for entry in {**self._commands, key: command}.items():
                         if not self._send(*entry):
-                            raise OSError("it ended at once")
+                            raise OSError("it exited immediately")
             except (OSError, subprocess.SubprocessError) as error:
                 raise HostError(
-                    f"cannot start the process that cleans up if Outlast dies: {error}"
+                    f"cannot start the process that cleans up if Outlast is killed: {error}"
                 ) from error
             self._commands[key] = command
             return key

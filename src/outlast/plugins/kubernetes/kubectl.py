@@ -59,21 +59,24 @@ _SIGNS: Final = (
 )
 _ADVICE: Final = {
     KubectlFailure.NO_CONTEXT: (
-        "the kubeconfig has no such context",
-        "see kubectl config get-contexts, and check KUBECONFIG",
+        "the context does not exist in the kubeconfig",
+        "list the contexts with kubectl config get-contexts, and check KUBECONFIG",
     ),
     KubectlFailure.UNAUTHORIZED: (
         "Kubernetes does not accept your credentials",
-        "they may have expired: log in again, and check with kubectl auth whoami",
+        "your credentials may have expired; log in again, and check with kubectl auth whoami",
     ),
-    KubectlFailure.POD_SECURITY: ("the namespace's Pod Security level refuses this", None),
-    KubectlFailure.QUOTA: ("the namespace's quota refuses this", "see kubectl describe resourcequota"),
+    KubectlFailure.POD_SECURITY: ("the namespace's Pod Security level forbids the request", None),
+    KubectlFailure.QUOTA: (
+        "the request violates the namespace's resource quota",
+        "see kubectl describe resourcequota",
+    ),
     KubectlFailure.FORBIDDEN: (
-        "Kubernetes denies this",
-        "see what you may do with kubectl auth can-i --list",
+        "Kubernetes denied the request",
+        "list your permissions with kubectl auth can-i --list",
     ),
     KubectlFailure.UNREACHABLE: (
-        "the API server does not answer",
+        "the API server is unreachable",
         "check the connection with kubectl version",
     ),
 }
@@ -134,7 +137,7 @@ class Kubectl:
             raise KubectlError(
                 KubectlFailure.NO_KUBECTL,
                 f"cannot run kubectl: {error.strerror}",
-                hint="install it, and put it on PATH",
+                hint="install kubectl, and make sure that it is on PATH",
             ) from error
 
     async def run(self, *arguments: str, stdin: bytes = b"", timeout_s: float = TIMEOUT_S) -> str:
@@ -143,7 +146,7 @@ class Kubectl:
         try:
             output, errors = await asyncio.wait_for(process.communicate(stdin), scaled(timeout_s))
         except TimeoutError:
-            late = f"Unable to connect: no answer within {scaled(timeout_s):.0f} s"
+            late = f"Unable to connect: no response within {scaled(timeout_s):.0f} s"
             raise self.error(arguments, late) from None
         finally:
             await stop(process)
@@ -156,7 +159,7 @@ class Kubectl:
         if (
             name.startswith("-") or "/" in name
         ):  # some names come from pods' variables, and must not be options
-            raise KubectlError(KubectlFailure.NOT_FOUND, f"no {kind} can have the name {name!r}")
+            raise KubectlError(KubectlFailure.NOT_FOUND, f"{name!r} is not a valid {kind} name")
         return await self._object("get", kind, name, "--output=json")
 
     async def find(self, kind: str, name: str) -> dict[str, Any] | None:

@@ -42,7 +42,7 @@ async def remove_leftovers(kubectl: Kubectl) -> list[str]:
 
 async def _cordons(kubectl: Kubectl) -> list[str]:
     try:
-        return [f"the cordon of the node {machine}" for machine in await uncordon_abandoned(kubectl)]
+        return [f"the cordon on node {machine}" for machine in await uncordon_abandoned(kubectl)]
     except KubectlError as error:
         if error.failure is KubectlFailure.FORBIDDEN and "cannot list" in error.detail:
             return []  # such a user cannot drain

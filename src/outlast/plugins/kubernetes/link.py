@@ -179,8 +179,9 @@ class RelayLink:
         expected = self._settings.server
         if expected and (server := await self._kubectl.server()) != expected:
             raise UnavailableError(
-                f"the context {self._kubectl.context} now leads to {server}, not to the attached {expected}",
-                hint="check KUBECONFIG; if the cluster has moved, correct kubernetes.server in its file",
+                f"the context {self._kubectl.context} now points to {server}, but the cluster was attached at "
+                f"{expected}",
+                hint="check KUBECONFIG; if the cluster has moved, update kubernetes.server in the cluster file",
             )
 
     async def _open(self, needs: Collection[Destination | SecretPassfile]) -> None:
@@ -208,7 +209,7 @@ class RelayLink:
         self._prepared.add(need)
 
     def _note(self, trouble: str) -> None:
-        self._incidents.append((now_ns(), f"{trouble}, which is not the database's fault"))
+        self._incidents.append((now_ns(), f"{trouble} (this is not a database failure)"))
 
     def _hide(self, variable: str) -> None:
         if variable in os.environ:
@@ -222,7 +223,7 @@ class RelayLink:
                 starting = self._starting = self._spawn(self._start())
             await asyncio.wait([starting])
             if starting.cancelled():
-                raise UnavailableError("the relay was closed while it started")
+                raise UnavailableError("the relay was closed while it was starting")
             starting.result()
         return self._relay
 
@@ -234,14 +235,14 @@ class RelayLink:
             if not pods:
                 raise UnavailableError(
                     f"the namespace {self._kubectl.namespace} has no pod with the labels {settings.selector}",
-                    hint="check kubernetes.selector in the cluster's file",
+                    hint="check kubernetes.selector in the cluster file",
                 )
             if settings.container and all(
                 pod.container(settings.container)["name"] != settings.container for pod in pods
             ):
                 raise UnavailableError(
                     f"the pod {pods[0].name} has no container {settings.container}",
-                    hint="correct kubernetes.container in the cluster's file",
+                    hint="correct kubernetes.container in the cluster file",
                 )
             if not self.is_held:
                 self._spawn(delete_ended_relays(self._kubectl))

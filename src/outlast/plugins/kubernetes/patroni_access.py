@@ -62,7 +62,8 @@ class PodApiSecrets:
                 ca = self.given.ca or await copied(variables.text("PATRONI_CTL_CACERT", *_OWN_CA) or own)
                 if not ca:
                     raise UnavailableError(
-                        f"the pod {pod.name} has no variable that names its CA: give {CA_OPTION}"
+                        f"the pod {pod.name} has no environment variable that points to its CA certificate; pass "
+                        f"{CA_OPTION}"
                     )
                 paths, password = _client_certificate(variables)
                 if self.given.cert:
@@ -72,7 +73,7 @@ class PodApiSecrets:
                     files = ApiTls(ca, await copied(*paths))
                 context = files.context(password)
         except (UnavailableError, ConfigError) as error:
-            raise ConnectionError(f"cannot get the certificates of its API: {error.message}") from None
+            raise ConnectionError(f"cannot get the certificates for Patroni's API: {error.message}") from None
         context.check_hostname = False
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         return context
@@ -80,7 +81,7 @@ class PodApiSecrets:
     async def _variables(self) -> tuple[Pod, Variables]:
         pods = sorted((await self.pods()).values(), key=lambda pod: not pod.ready)
         if not pods:
-            raise UnavailableError("the cluster has no pod")
+            raise UnavailableError("the cluster has no pods")
         return pods[0], await read_variables(self.kubectl, pods[0], self.container, _WANTED)
 
 

@@ -45,6 +45,6 @@ def _require_linux() -> None:
     """Passwords and keys are kept in files in memory, which other processes open through /proc."""
     if sys.platform != "linux":
         raise UnavailableError(
-            "testing a cluster in Kubernetes needs Linux on this machine",
+            "testing a cluster in Kubernetes requires Linux on this machine",
             hint="run Outlast and kubectl in a container, a virtual machine or WSL2",
         )

@@ -53,7 +53,7 @@ class PodCut(EphemeralFault):
         address, _, port = output.partition(" ")
         if code or not is_ipv4(address):
             raise UnavailableError(
-                f"{pod.name} is not given an IPv4 address of the API server's Service: {output}"
+                f"cannot find the IPv4 address of the API server's Service in {pod.name}: {output}"
             )
         self.agents.peers = replace(peers, dcs=[(address, int(port)), *peers.dcs])
         self.agents.knows_api_service = True
@@ -74,7 +74,9 @@ class PodCut(EphemeralFault):
         if self.name == "net_partition" and dcs and not dcs & held.before.keys():
             raise HostError(f"{held.pod.name} cannot connect to {', '.join(sorted(dcs))}")
         if not held.before:
-            raise HostError(f"{held.pod.name} reaches none of the peers that it is to be cut off from")
+            raise HostError(
+                f"{held.pod.name} already cannot reach any of the peers that the fault would cut it off from"
+            )
         await held.do(self._action(action, held.pod, links))
         held.upkeep = asyncio.create_task(self._follow(held, action, injection, links))
 
@@ -83,8 +85,8 @@ class PodCut(EphemeralFault):
         if held.upkeep is not None and held.upkeep.done() and not held.upkeep.cancelled():
             return Effect(False, f"the rules in {held.pod.name} are out of date: {held.upkeep.exception()}")
         if reached := await answering(held.agent, dict(held.before), scaled(KNOCK_S)):
-            return Effect(False, f"{held.pod.name} still reaches {', '.join(reached)}")
-        return Effect(True, f"{held.pod.name} no longer gets an answer from {', '.join(held.before)}")
+            return Effect(False, f"{held.pod.name} can still reach {', '.join(reached)}")
+        return Effect(True, f"{held.pod.name} can no longer reach {', '.join(held.before)}")
 
     async def _follow(
         self, held: HeldFault, action: MachineAction, injection: Injection, links: Sequence[PodLink]
@@ -109,7 +111,7 @@ class PodCut(EphemeralFault):
     def _action(self, planned: MachineAction, pod: Pod, links: Sequence[PodLink]) -> MachineAction:
         if not links:
             raise HostError(
-                f"{self.name} would cut nothing in {pod.name}: none of those peers has an address"
+                f"{self.name} would have no effect in {pod.name}: none of the selected peers has an address"
             )
         action, rules = MachineAction(planned.machine, key=planned.key), [link.rule for link in links]
         peers = dict.fromkeys(link.peer for link in links)
@@ -140,22 +142,22 @@ class PodCut(EphemeralFault):
         attached, pods = self.cluster.attached, (await self.cluster.pods()).values()
         addresses = {pod.address for pod in pods if pod.address}
         if not all(map(is_ipv4, addresses)):
-            raise UnavailableError(f"{self.name} filters IPv4 only, and the pods have IPv6 addresses")
+            raise UnavailableError(f"{self.name} supports only IPv4, but the pods have IPv6 addresses")
         # Patroni keeps each member's state in this annotation if Kubernetes is its DCS.
         is_own_dcs = any("status" in (pod.document["metadata"].get("annotations") or {}) for pod in pods)
         is_elsewhere = attached.manager != "none" and self.cluster.section.operator != "cloudnative-pg"
         if self.name == "net_partition" and is_elsewhere and not is_own_dcs and not attached.dcs:
             raise UnavailableError(
-                f"{attached.manager} keeps its state outside Kubernetes, and the cluster's file does not say where",
-                hint="list every member as the pods reach it, as in `dcs: [10.96.0.5:2379]`",
+                f"{attached.manager} stores its state outside Kubernetes, but the cluster file does not list its DCS",
+                hint="list the address that the pods use for each DCS member, for example `dcs: [10.96.0.5:2379]`",
             )
         if self.agents.knows_streaming:
             return  # it takes new connections, which would delay the fault
         streaming = {one for one in await streaming_addresses(self.cluster) if not one.startswith("127.")}
         if streaming and not streaming & addresses:
             raise UnavailableError(
-                f"standbys stream from {', '.join(sorted(streaming))}, which are not the pods' addresses, "
-                "so they cannot be told from clients"
+                f"the standbys stream from {', '.join(sorted(streaming))}, which are not pod addresses, so Outlast "
+                "cannot distinguish them from clients"
             )
         self.agents.knows_streaming = bool(streaming)
 

@@ -32,7 +32,7 @@ GRACE_MAX_S: Final = 120.0
 KUBELET_S: Final = 15.0
 """How long after the grace period a kubelet may take to kill a pod."""
 
-_WAIT: Final = "how long to ask again while a PodDisruptionBudget refuses"
+_WAIT: Final = "how long to keep retrying while a PodDisruptionBudget blocks the eviction"
 
 
 class PodFault(Fault):
@@ -47,7 +47,7 @@ class PodFault(Fault):
         """Needs pods."""
         if hasattr(cluster, "kubectl"):
             return None
-        return "it needs a cluster that runs in Kubernetes (outlast attach k8s://NAMESPACE/NAME)"
+        return "it requires a cluster that runs in Kubernetes (outlast attach k8s://NAMESPACE/NAME)"
 
     async def set_up(self, cluster: Cluster, on: str, params: Mapping[str, JSON]) -> None:
         """Refuse before the load starts what the API server would refuse later."""
@@ -67,7 +67,7 @@ class PodFault(Fault):
         """Note each pod's UID, and have the API server check the requests without carrying them out."""
         pods = await _in_kubernetes(cluster).pods()
         if absent := [target for target in targets if target not in pods]:
-            raise HostError(f"{', '.join(absent)} has no pod now")
+            raise HostError(f"no pod currently exists for {', '.join(absent)}")
         victims = [Victim.of(node, pods[node]) for node in self._hit(targets, pods)]
         if len(victims) == len(pods) and not any(map(_keeps_data, pods.values())):
             raise HostError(
@@ -92,7 +92,9 @@ class PodFault(Fault):
         try:
             await wait_for(running, grace_s + KUBELET_S, "the pod to stop")
         except ClusterError as error:
-            raise HostError(error.message, hint="is its node's kubelet running?") from error
+            raise HostError(
+                error.message, hint="check that the kubelet on the pod's node is running"
+            ) from error
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Each pod's UID is gone, or the pod is Terminating and its server has stopped."""
@@ -124,9 +126,14 @@ class PodDelete(PodFault):
     """As ``kubectl delete pod``."""
 
     name = "pod_delete"
-    about = "a pod is deleted, and its controller replaces it (Kubernetes)"
+    about = "delete a pod, so that its controller replaces it (Kubernetes)"
     params = (
-        Param("force", False, "", "no grace period: the pod may be replaced while its server still runs"),
+        Param(
+            "force",
+            False,
+            "",
+            "skip the grace period, so the pod may be replaced while its server is still running",
+        ),
     )
 
     async def _rehearse(
@@ -147,7 +154,7 @@ class PodEvict(PodFault):
     """As the autoscaler or a descheduler does."""
 
     name = "pod_evict"
-    about = "a pod is evicted, if its PodDisruptionBudget allows that (Kubernetes)"
+    about = "evict a pod, if its PodDisruptionBudget allows it (Kubernetes)"
     params = (Param("wait", 10, "s", _WAIT),)
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
@@ -163,7 +170,7 @@ class PodEvict(PodFault):
                 await evict(cluster.kubectl, victim, 0, dry_run=True)
                 steps.append(f"evict {victim}")
             except BudgetError as error:  # it may allow the eviction by the time that it is due
-                steps.append(f"evict {victim}; in a dry run {error.message}")
+                steps.append(f"evict {victim} (in a dry run, {error.message})")
         return steps
 
     async def _remove(self, cluster: KubernetesCluster, injection: Injection) -> None:
@@ -175,7 +182,7 @@ class NodeDrain(PodEvict):
     """As ``kubectl drain --pod-selector``: the pods of other applications stay on the node."""
 
     name = "node_drain"
-    about = "a pod's node is cordoned, and this cluster's pods on it are evicted (Kubernetes)"
+    about = "cordon a pod's node, and evict this cluster's pods from it (Kubernetes)"
     params = (Param("wait", 45, "s", _WAIT),)
     lasts = True
 
@@ -217,9 +224,9 @@ class NodeDrain(PodEvict):
         for machine in _machines(victims):
             await cordon.check_allowed(cluster.kubectl, machine)
             if await cordon.is_cordoned(cluster.kubectl, machine):
-                steps.append(f"leave the node {machine} cordoned, as it is already")
+                steps.append(f"leave the node {machine} cordoned (it was already cordoned)")
             else:
-                steps.append(f"cordon the node {machine}, and uncordon it to heal")
+                steps.append(f"cordon the node {machine}, and uncordon it when the fault is healed")
         return steps + await super()._rehearse(cluster, victims, params)
 
     async def _make_room(self, cluster: KubernetesCluster, injection: Injection) -> None:

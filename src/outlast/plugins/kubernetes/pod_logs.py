@@ -68,11 +68,14 @@ class PodLogs:
     def notes(self) -> list[str]:
         """Return what is missing from the logs, and why."""
         if self._denied:
-            return [f"there are no pod logs, because you may not get pods/log: {self._denied}"]
+            return [
+                f"pod logs were not collected, because you do not have permission to get pods/log: {self._denied}"
+            ]
         notes = [f"the log of {node} may be incomplete: {why}" for node, why in self._problems.items()]
         dropped = {node: file.dropped for node, file in self.files.items() if file.dropped}
         return notes + [
-            f"{count} lines of {node} came too fast to be kept" for node, count in dropped.items()
+            f"the log of {node} was written too fast to keep in full (lines dropped: {count:,})"
+            for node, count in dropped.items()
         ]
 
     async def close(self) -> None:

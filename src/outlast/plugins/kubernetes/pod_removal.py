@@ -48,8 +48,8 @@ class Victim:
         if controller in ("", "ReplicaSet", "ReplicationController", "DaemonSet", "Job"):
             owner = f"belongs to a {controller}" if controller else "has no controller"
             raise HostError(
-                f"the pod {pod.name} {owner}, so no pod of that name would replace it",
-                hint="Outlast removes only the pods of a StatefulSet or of an operator",
+                f"the pod {pod.name} {owner}, so it would not be recreated under the same name",
+                hint="Outlast removes only pods that belong to a StatefulSet or an operator",
             )
         return cls(
             node, pod.name, pod.uid, pod.node, pod.document["spec"].get("terminationGracePeriodSeconds", 30)
@@ -88,7 +88,7 @@ async def evict(kubectl: Kubectl, victim: Victim, wait_s: float, *, dry_run: boo
             raise BudgetError(
                 f"{await _budget_of(kubectl, victim)} refused the eviction of {victim.pod}"
                 + (f" for {wait_s:g} s" if wait_s else ""),
-                hint="aim it at one-standby, or use pod_delete, which no budget prevents",
+                hint="target one-standby instead, or use pod_delete, which ignores PodDisruptionBudgets",
             )
         await asyncio.sleep(EVICT_AGAIN_S)
 
@@ -159,7 +159,9 @@ async def _request(kubectl: Kubectl, victim: Victim, verb: str, path: str, body:
         await kubectl.raw(verb, path, body)
     except KubectlError as error:
         if error.failure in (KubectlFailure.CONFLICT, KubectlFailure.NOT_FOUND):
-            raise HostError(f"something else removed the {victim} first; Outlast removed no pod") from error
+            raise HostError(
+                f"{victim} was removed by something else first, so Outlast did not remove any pod"
+            ) from error
         raise
 
 

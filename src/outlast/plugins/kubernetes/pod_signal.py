@@ -40,8 +40,8 @@ class PodSignal(EphemeralFault):
         """Refuse a process that a pod does not have."""
         if params["process"] not in self._programs:
             raise ConfigError(
-                f"{targets[0]} has no process {params['process']}",
-                hint=f"it has: {', '.join(self._programs)}",
+                f"{targets[0]} has no process named {params['process']}",
+                hint=f"choose one of: {', '.join(self._programs)}",
             )
 
     async def check_pod(self, pod: Pod, agent: CarriedAgent, params: Mapping[str, JSON]) -> None:
@@ -53,9 +53,9 @@ class PodSignal(EphemeralFault):
         pids = [pid for pid, _state, _parent in await agent.ask("processes", which=program)]
         if 1 in pids and not (self.lasts and program == "patroni" and len(pids) > 1):
             raise UnavailableError(
-                f"{self.name} cannot take effect: {program} is process 1 of its container in {pod.name}, "
-                f"and ignores {self._signal} from inside the pod",
-                hint="use net_partition, or pod_delete",
+                f"{self.name} cannot take effect: {program} is PID 1 in its container in {pod.name}, so it ignores "
+                f"{self._signal} sent from inside the pod",
+                hint="use net_partition or pod_delete instead",
             )
 
     async def plan(self, target: str, injection: Injection) -> MachineAction:
@@ -88,9 +88,12 @@ class PodSignal(EphemeralFault):
             raise
         old = {pid: state for pid, state in states.items() if pid in held.before["pids"]}
         if spared := [pid for pid, state in old.items() if not self.lasts or state not in "Tt"]:
-            return Effect(False, f"{held.pod.name}: pids {spared} still run")
-        count, what = (len(old), "stopped") if self.lasts else (len(held.before["pids"]), "gone")
-        return Effect(count > 0, f"{held.pod.name}: {count} processes of {held.before['program']} are {what}")
+            return Effect(False, f"{held.pod.name}: processes {spared} are still running")
+        count, what = (len(old), "stopped") if self.lasts else (len(held.before["pids"]), "killed")
+        return Effect(
+            count > 0,
+            f"{held.pod.name}: {what} {count} {held.before['program']} process{'es' * (count != 1)}",
+        )
 
     async def end_of(self, held: HeldFault) -> End | None:
         """A paused process runs again, or the program was restarted."""

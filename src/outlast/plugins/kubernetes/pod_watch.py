@@ -61,7 +61,7 @@ class PodWatch:
                         else self._kubectl.error(("watch", "pods"), "its output does not describe pods")
                     )
                     self._set(self.pods, is_current=False, error=error)
-                    report(f"the pods could not be followed: {error.message}")
+                    report(f"cannot watch the pods: {error.message}")
                     await asyncio.sleep(RETRY_S)
         finally:
             self._set({}, is_current=False)

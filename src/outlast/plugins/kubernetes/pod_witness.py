@@ -25,13 +25,13 @@ class PodWitness:
         try:
             listed, _version = await self._watch.listed()
         except KubectlError as error:
-            raise HostError(f"the pods cannot be verified: {error.message}", hint=error.hint) from error
+            raise HostError(f"cannot verify the pods: {error.message}", hint=error.hint) from error
         for node in sorted(servers):
             name = self._attached.node(node).host
             pod, dialled = listed.get(name), self._watch.address(name)
             if dialled and (pod is None or pod.address != dialled):
                 raise WrongTargetError(
-                    f"{node} answered at {dialled}, which is no longer the address of the pod {name}",
+                    f"{node} responded at {dialled}, which is no longer the address of the pod {name}",
                     hint="try again once the pod is running",
                 )
 
@@ -52,8 +52,8 @@ def renamed_pods(
         return None
     source = f"k8s://{attached.kubernetes.namespace}/{attached.kubernetes.resource or attached.scope or attached.name}"
     error = WrongTargetError(
-        f"{attached.name} no longer has the pod {', '.join(gone)}, and has the new pod {', '.join(new)}",
-        hint=f"attach it again: outlast attach {source}",
+        f"the pods of {attached.name} have changed (removed: {', '.join(gone)}; new: {', '.join(new)})",
+        hint=f"attach the cluster again with outlast attach {source}",
     )
     error.is_skippable = False  # a suite would skip every later drill, and pass
     return error

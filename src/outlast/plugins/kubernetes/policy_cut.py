@@ -95,7 +95,7 @@ class PolicyCut(Fault):
         await self.set_up(cluster, "", injection.params)
         assert self._state.witness is not None
         if len(await self._reached(injection, scaled(4 * KNOCK_S))) < len(injection.targets):
-            raise HostError(f"{', '.join(injection.targets)} does not answer before the partition")
+            raise HostError(f"{', '.join(injection.targets)} was already unreachable before the partition")
         for policy in _policies(injection):
             stack = self._state.in_force[policy["metadata"]["name"]] = contextlib.AsyncExitStack()
             await stack.enter_async_context(applied(self._kubectl, policy, self._state.witness[0]))
@@ -106,9 +106,14 @@ class PolicyCut(Fault):
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """The witness gets no answer from the targets."""
         if reached := await self._reached(injection, scaled(KNOCK_S)):
-            return Effect(False, f"{', '.join(reached)} still answers a pod that its NetworkPolicy shuts out")
+            return Effect(
+                False,
+                f"{', '.join(reached)} is still reachable from a probe pod that its NetworkPolicy should block",
+            )
         return Effect(
-            True, f"{', '.join(injection.targets)} no longer answers a pod that is shut out like its peers"
+            True,
+            f"{', '.join(injection.targets)} is no longer reachable from a probe pod that is blocked in the same "
+            "way as its peers",
         )
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:
@@ -120,16 +125,16 @@ class PolicyCut(Fault):
                 await self._kubectl.delete("networkpolicy", name)
 
     def _refused(self, problem: str) -> UnavailableError:
-        return UnavailableError(f"{self._refusal}. A NetworkPolicy cannot stand in: {problem}")
+        return UnavailableError(f"{self._refusal}. A NetworkPolicy cannot be used instead: {problem}")
 
     def _own_label(self, target: str, pods: Mapping[str, Pod]) -> str:
         """Return a label whose value tells each pod from the others, and survives its replacement."""
         if target not in pods or len(pods) < len(self._cluster.attached.nodes):
-            raise HostError("a pod is missing, so the policy could not name it")
+            raise HostError("a pod is missing, so the NetworkPolicy cannot select it")
         for key in pods[target].labels:
             if all(pod.labels.get(key) == pod.name for pod in pods.values()):
                 return key
-        raise self._refused("no label holds the pods' names")
+        raise self._refused("the pods have no label that contains their name")
 
     async def _reached(self, injection: Injection, timeout_s: float) -> dict[str, Any]:
         assert self._state.witness is not None
@@ -145,12 +150,14 @@ class PolicyCut(Fault):
         """Return why policies cannot be used, or "" after starting the witness."""
         if others := await self._kubectl.items("networkpolicies"):
             return (
-                f"what {others[0]['metadata']['name']} allows in this namespace, no further policy can deny"
+                f"the namespace already has the policy {others[0]['metadata']['name']}, and another policy cannot "
+                "deny traffic that it allows"
             )
         machines = {pod.document["status"].get("hostIP") for pod in (await self._cluster.pods()).values()}
         if machines & {address for address, _port in await api_endpoints(self._kubectl)}:
             return (
-                "a database pod shares its node with the API server, and no policy cuts a pod from its node"
+                "a database pod shares its node with the API server, and a policy cannot isolate a pod from its own "
+                "node"
             )
         await self._kubectl.create(policy_document({PROBE_LABEL: "none"}, {}), "--dry-run=server")
         python = (await self._cluster.relay_plan()).python
@@ -158,7 +165,7 @@ class PolicyCut(Fault):
             names = [await self._create_pod(stack) for stack in (passing, kept)]
             inside, witness = [await self._running(name) for name in names]
             if not await cuts_open_connections(self._kubectl, python, inside, witness):
-                return f"in a probe, open connections still worked {ENFORCE_S:g} s after a policy denied them"
+                return f"in a test, open connections still worked {ENFORCE_S:g} s after a policy denied them"
             access = MachineAccess(self._kubectl.exec_argv(witness.name), python)
             agent = await CarriedAgent.start(witness.name, access)
             kept.push_async_callback(agent.close)

@@ -123,7 +123,7 @@ async def cuts_open_connections(kubectl: Kubectl, python: str, inside: Pod, outs
             clients.append(client := await kubectl.start("exec", "-i", source.name, "--", *program))
             stack.push_async_callback(stop, client)
         if await asyncio.gather(*map(_answer, clients)) != ["open", "open"]:
-            raise HostError("the two pods that probe NetworkPolicies cannot connect to each other")
+            raise HostError("the two pods that test NetworkPolicy support cannot connect to each other")
         policy = policy_document({PROBE_LABEL: inside.labels[PROBE_LABEL]}, {})
         await stack.enter_async_context(applied(kubectl, policy, inside))
         for client in clients:

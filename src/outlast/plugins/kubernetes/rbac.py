@@ -102,10 +102,14 @@ async def denials(kubectl: Kubectl, section: KubernetesSection) -> dict[str, Den
         if missing := [one for one in needed if one in lacking]:
             is_wide = any(one.is_cluster_wide for one in missing)
             reason = f"Kubernetes does not permit you to {', '.join(map(str, missing))}"
-            ask = "check the namespace's name, or ask" if _LIST_PODS in missing else "ask"
+            ask = (
+                "check the namespace name, or ask your administrator"
+                if _LIST_PODS in missing
+                else "ask your administrator"
+            )
             found[action] = Denial(
                 reason if is_wide else f"{reason} in the namespace {section.namespace}",
-                f"{ask} for the {'ClusterRole' if is_wide else 'Role'} in docs/kubernetes.md",
+                f"{ask} for the {'ClusterRole' if is_wide else 'Role'} described in docs/guides/kubernetes.md",
             )
     return found
 
@@ -122,5 +126,5 @@ async def _denied(kubectl: Kubectl, wanted: Collection[Permission]) -> set[Permi
             return set()
         raise
     if len(answers) != len(asked):
-        raise kubectl.error(("auth", "can-i"), f"{len(answers)} answers to {len(asked)} questions")
+        raise kubectl.error(("auth", "can-i"), f"expected {len(asked)} answers, got {len(answers)}")
     return {one for one, answer in zip(asked, answers, strict=True) if answer != "true"}

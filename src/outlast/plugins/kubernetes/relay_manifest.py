@@ -37,7 +37,7 @@ while time.monotonic() - used < {UNUSED_S}:
         used = time.monotonic()
 """
 _ANNOTATIONS: Final = {
-    "kubernetes.io/description": "Carries the connections of one Outlast command, which deletes it.",
+    "kubernetes.io/description": "Temporary connection relay, deleted when its Outlast command exits.",
     "linkerd.io/inject": "disabled",
     "consul.hashicorp.com/connect-inject": "false",
     "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",

@@ -34,8 +34,8 @@ SCHEDULE_TIMEOUT_S: Final = 10.0
 DELETE_TIMEOUT_S: Final = 8.0
 
 _IMAGE_HINT: Final = (
-    "name an image with Python 3.9 or newer that the cluster can pull: "
-    "outlast attach --relay-image IMAGE, or kubernetes.relay_image in the cluster's file"
+    "specify an image with Python 3.9 or newer that the cluster can pull, with outlast attach --relay-image IMAGE "
+    "or kubernetes.relay_image in the cluster file"
 )
 _NEVER_STARTS: Final = ("ErrImage", "ImagePullBackOff", "InvalidImageName", "CreateContainer", "RunContainer")
 _REAPER: Final = """
@@ -126,8 +126,8 @@ class RelayPod:
             await self.tunnel.close()
         if not await self._reap():
             LOG.warning(
-                "warning: the relay pod %s is not deleted yet; it stops by itself, and deletion is retried for "
-                "two minutes\nhint: %s",
+                "warning: the relay pod %s has not been deleted yet; it will stop by itself, and deletion will be "
+                "retried for two minutes\nhint: %s",
                 *(self.name, " ".join(self._kubectl.argv("delete", "pod", self.name))),
             )
 
@@ -185,7 +185,7 @@ class RelayPod:
                         await watch.change()
                 except TimeoutError:
                     raise _not_started(pod, plan) from None
-            raise RelayStartError(f"the relay pod {self.name} was deleted while it started")
+            raise RelayStartError(f"the relay pod {self.name} was deleted while it was starting")
         finally:
             following.cancel()
             await asyncio.wait([following])
@@ -229,18 +229,16 @@ def _patience_s(pod: Pod, plan: RelayPlan) -> float:
 
 def _not_started(pod: Pod, plan: RelayPlan) -> RelayStartError:
     if _is_on_silent_node(pod, plan):
-        return RelayStartError(f"the node {pod.node} does not start the relay pod", silent_node=pod.node)
-    reason = pod.waiting_reason or "Kubernetes gives no reason"
+        return RelayStartError(f"the node {pod.node} did not start the relay pod", silent_node=pod.node)
+    reason = pod.waiting_reason or "Kubernetes reported no reason"
     states = [one["state"] for one in pod.document["status"].get("containerStatuses", ())]
     is_old = any(state.get("terminated", {}).get("exitCode") == OLD_PYTHON_EXIT for state in states)
     if is_old or ("executable file" in reason and "not found" in reason) or "no such file" in reason:
-        message = f"the relay's image {plan.image_name} has no {plan.python} of version 3.9 or newer"
+        message = f"the relay image {plan.image_name} does not contain {plan.python} 3.9 or newer"
         return RelayStartError(message, hint=_IMAGE_HINT, lacks_python=True)
     if "Image" in reason.partition(":")[0]:
-        return RelayStartError(
-            f"the relay's image {plan.image_name} cannot be pulled: {reason}", hint=_IMAGE_HINT
-        )
-    state = "stays Pending" if pod.phase == "Pending" else "ended at once"
+        return RelayStartError(f"cannot pull the relay image {plan.image_name}: {reason}", hint=_IMAGE_HINT)
+    state = "is still Pending" if pod.phase == "Pending" else "exited immediately"
     return RelayStartError(
         f"the relay pod {state}: {reason}",
         hint=f"see kubectl get events --field-selector involvedObject.name={pod.name}",

@@ -113,24 +113,30 @@ class RunWatch:
             events = sorted(found, key=lambda event: event.at_ns)
         except KubectlError as error:
             why = (
-                "you may not list events"
+                "you do not have permission to list events"
                 if error.failure is KubectlFailure.FORBIDDEN
                 else "they could not be read"
             )
             events, notes = (
                 [],
-                [*notes, f"there are no Events, because {why}: {error.detail or error.message}"],
+                [
+                    *notes,
+                    f"Kubernetes Events were not collected, because {why}: {error.detail or error.message}",
+                ],
             )
         except (ValueError, LookupError, TypeError) as error:
-            events, notes = [], [*notes, f"there are no Events, because they could not be read: {error!r}"]
+            events, notes = (
+                [],
+                [*notes, f"Kubernetes Events were not collected, because they could not be read: {error!r}"],
+            )
         return CollectedLogs(tuple(events), tuple(notes), self._system)
 
     def _route_notes(self) -> list[str]:
         if self._cluster.section.service or self._cluster.attached.clients:
             return []
         return [
-            "no Service leads to the primary, so clients tried each pod; "
-            "an application that uses a Service may see a longer outage"
+            "no Service routes to the primary, so clients tried each pod; an application that uses a Service may "
+            "see a longer outage"
         ]
 
     def _names(self) -> dict[str, str]:

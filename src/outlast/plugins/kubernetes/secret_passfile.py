@@ -34,21 +34,21 @@ class SecretPassfile:
         secret = await kubectl.find("secret", self._secret)
         if secret is None:
             raise UnavailableError(
-                f"the Secret {where}, which holds the database's password, does not exist",
-                hint="correct kubernetes.secret in the cluster's file, and attach that again",
+                f"the Secret {where}, which should contain the database password, does not exist",
+                hint="correct kubernetes.secret in the cluster file, and attach it again",
             )
         data = secret.get("data") or {}
         if self._key not in data:
             raise UnavailableError(
-                f"the Secret {where} has no key {self._key}; it has {', '.join(sorted(data)) or 'none'}",
-                hint="correct kubernetes.password_key in the cluster's file, and attach that again",
+                f"the Secret {where} has no key {self._key} (available keys: {', '.join(sorted(data)) or 'none'})",
+                hint="correct kubernetes.password_key in the cluster file, and attach it again",
             )
         self._store(base64.b64decode(data[self._key]), f"the key {self._key} of the Secret {where}")
 
     def _store(self, value: bytes, where: str) -> None:
         password = value.rstrip(b"\r\n")
         if re.search(rb"[\n\0]", password):
-            raise UnavailableError(f"{where} has several lines, so is not a password")
+            raise UnavailableError(f"{where} contains several lines, so it cannot be a password")
         self.password = password.decode(errors="replace")
         user, password = (re.sub(rb"[:\\]", rb"\\\g<0>", field) for field in (self._user.encode(), password))
         line = b"*:*:*:%b:%b\n" % (user or b"*", password)
@@ -84,7 +84,7 @@ class _VariablePassfile(SecretPassfile):
                 return self._store(password.encode(), f"the variable {self._key}")
         raise UnavailableError(
             f"no pod with the labels {self._section.selector} has a password in the variable {self._key}",
-            hint="attach the cluster again by its k8s:// URL, which finds where the password is now",
+            hint="attach the cluster again by its k8s:// URL, so that Outlast finds the password's current location",
         )
 
 

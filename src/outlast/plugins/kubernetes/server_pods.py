@@ -39,7 +39,9 @@ async def _server_pods(source: KubernetesSource) -> list[ServerPod]:
     kubectl = await source.kubectl()
     group = await find_group(kubectl, source)
     if waiting := [pod.name for pod in group.pods if not pod.address]:
-        raise ClusterError(f"the pod {waiting[0]} has no address yet", hint="attach once it is running")
+        raise ClusterError(
+            f"the pod {waiting[0]} has no address yet", hint="attach the cluster when the pod is running"
+        )
     return [
         ServerPod(pod.name, pod.address, tuple(kubectl.exec_argv(pod.name, group.kind.container_of(pod))))
         for pod in group.pods

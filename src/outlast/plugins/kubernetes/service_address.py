@@ -7,7 +7,7 @@ from typing import Final
 from outlast.errors import UnavailableError
 from outlast.plugins.kubernetes.kubectl import Kubectl
 
-_HINT: Final = "correct kubernetes.service in the cluster's file, or remove it so that clients try each pod"
+_HINT: Final = "correct kubernetes.service in the cluster file, or remove it so that clients try each pod"
 
 
 async def service_address(kubectl: Kubectl, name: str, port: int) -> str:
@@ -19,8 +19,8 @@ async def service_address(kubectl: Kubectl, name: str, port: int) -> str:
     ports = [one["port"] for one in service["spec"].get("ports") or ()]
     if ports and port not in ports:
         raise UnavailableError(
-            f"{what} has no port {port}; it has {', '.join(map(str, ports))}",
-            hint="correct kubernetes.service_port in the cluster's file",
+            f"{what} has no port {port}; its ports are {', '.join(map(str, ports))}",
+            hint="correct kubernetes.service_port in the cluster file",
         )
     if (address := service["spec"].get("clusterIP", "None")) != "None":
         return str(address)
@@ -31,4 +31,4 @@ async def service_address(kubectl: Kubectl, name: str, port: int) -> str:
         one["spec"].get("clusterIP") == addresses[0] for one in await kubectl.items("services")
     ):
         return str(addresses[0])
-    raise UnavailableError(f"{what} has no address of its own that follows the primary", hint=_HINT)
+    raise UnavailableError(f"{what} has no stable address that follows the primary", hint=_HINT)

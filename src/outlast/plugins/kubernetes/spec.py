@@ -16,7 +16,7 @@ from outlast.plugins.kubernetes.fault_table import FAULTS
 
 Operator = Literal["cloudnative-pg", "zalando", "crunchy", "none"]
 
-_NO_MACHINES: Final = "does not apply in Kubernetes, where Outlast finds and enters the pods with kubectl"
+_NO_MACHINES: Final = "does not apply in Kubernetes, where Outlast accesses the pods with kubectl"
 _OBJECT_NAME: Final = re.compile(r"([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?)?")
 
 
@@ -28,7 +28,9 @@ def _object_name(value: object) -> str:
 
 def _image(value: object) -> str:
     if not isinstance(value, str) or not re.fullmatch(r"(\w[\w.:/@+-]*)?", value):
-        raise ValueError(f"must be an image, as in registry.example.com/python:3, got {kind_of(value)}")
+        raise ValueError(
+            f"must be an image name, such as registry.example.com/python:3, got {kind_of(value)}"
+        )
     return value
 
 
@@ -85,7 +87,7 @@ class KubernetesSpec(AttachedSpec):
 
     platform: ClassVar[str] = "kubernetes"
     no_answer_hint: ClassVar[str] = (
-        "check the pods with kubectl get pods, and user, database and kubernetes.secret in the cluster's file"
+        "check the pods with kubectl get pods, and check user, database and kubernetes.secret in the cluster file"
     )
     kubernetes: KubernetesSection
 
@@ -100,16 +102,23 @@ class KubernetesSpec(AttachedSpec):
             if node.api and not re.fullmatch(
                 r"https?://[\w.-]+(:(6[0-4]\d{3}|[1-5]\d{4}|[1-9]\d{0,3}))?(/\S*)?", node.api
             ):
-                raise problem("must be a URL, as in http://POD:8008", "nodes", at, "api")
+                raise problem("must be a URL, such as http://POD:8008", "nodes", at, "api")
             if node.api and urlsplit(node.api).hostname != node.host:
-                raise problem(f"must name the node's own pod, {node.host}", "nodes", at, "api")
+                raise problem(f"must refer to the node's own pod, {node.host}", "nodes", at, "api")
         if self.kubernetes.secret and "passfile" in self.connection:
-            raise problem("does not go together with kubernetes.secret", "connection", "passfile")
+            raise problem("cannot be set together with kubernetes.secret", "connection", "passfile")
         if self.connection.get("sslmode") == "verify-full":
             reason = "cannot be verify-full, because connections go to the relay's port on this machine"
-            raise problem(reason, "connection", "sslmode", hint="verify-ca checks the certificate's issuer")
+            raise problem(
+                reason,
+                "connection",
+                "sslmode",
+                hint="use verify-ca, which still checks the certificate's issuer",
+            )
         if not self.clients and set(self.client_machines) - {LOCAL}:
-            raise problem("needs `clients`: only this machine can use the relay", "client_machines")
+            raise problem(
+                "requires `clients`, because only this machine can use the relay", "client_machines"
+            )
         AttachedSpec.__post_init__(self)
 
     @property

@@ -145,7 +145,7 @@ def test_two_clusters_need_the_option_that_selects_one(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("service", "message"),
     [
-        ("{image: 'postgres:16'}", "nothing shows physical replication"),
+        ("{image: 'postgres:16'}", "no physical replication was detected"),
         ("{image: sorintlab/stolon, command: gosu stolon stolon-keeper}", "Stolon"),
         ("{image: 'citusdata/citus:12'}", "Citus"),
         ("{image: pgedge/pgedge, volumes: ['d:/data/pgdata']}", "Spock"),
@@ -155,7 +155,7 @@ def test_servers_without_physical_replication_are_refused(tmp_path: Path, servic
     with pytest.raises(ConfigError, match=message):
         project(tmp_path, pair(service))
     found = project(tmp_path, pair(service), system="streaming")
-    assert names(found) == ["db1", "db2"] and "nothing shows replication" in warnings(found)
+    assert names(found) == ["db1", "db2"] and "no replication between the servers" in warnings(found)
 
 
 def test_a_profile_decides_whether_a_server_is_a_node(tmp_path: Path) -> None:

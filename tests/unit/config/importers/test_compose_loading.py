@@ -43,7 +43,7 @@ def test_every_form_of_interpolation(text: str, expected: str, unset: tuple[str,
 
 @pytest.mark.parametrize("text", ["${", "${}", "${A", "${A/b/c}", "${A:-" * 50 + "}" * 50])
 def test_a_malformed_variable_is_refused_with_its_line(text: str) -> None:
-    with pytest.raises(ConfigError, match="cannot read") as caught:
+    with pytest.raises(ConfigError, match=r"invalid .* substitution") as caught:
         interpolate(text, AT, {})
     assert caught.value.line == 3
 
@@ -123,11 +123,11 @@ def test_extends_and_include_keep_the_directory_of_their_own_file(tmp_path: Path
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("include: [c.yml]\nservices: {}", "includes this one"),
+        ("include: [c.yml]\nservices: {}", "circular include"),
         ("services: {a: {extends: b}, b: {extends: a}}", "extends itself"),
-        ("services: {a: {extends: b}}", "names no service"),
+        ("services: {a: {extends: b}}", "does not refer to a service"),
         ("services: {a: 5}", "must be a mapping"),
-        ("services: {a: {volumes: [[1]]}}", "does not accept"),
+        ("services: {a: {volumes: [[1]]}}", "not valid Compose syntax"),
     ],
 )
 def test_a_project_that_compose_refuses_is_refused(tmp_path: Path, text: str, message: str) -> None:

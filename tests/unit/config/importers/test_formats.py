@@ -243,7 +243,7 @@ def test_pgpool_before_repmgr_is_left_out_with_a_warning(tmp_path: Path) -> None
     (file,) = files(tmp_path, c_yml=REPMGR + "  pgpool: {image: bitnami/pgpool:4, ports: ['15432:5432']}\n")
     found = imported(file)
     assert found.spec.system == "repmgr" and not found.spec.ports
-    assert any("has no Pgpool-II" in warning.text for warning in found.warnings)
+    assert any("does not route clients through Pgpool-II" in warning.text for warning in found.warnings)
 
 
 def test_a_single_timescale_container_is_the_form_of_a_cluster(tmp_path: Path) -> None:
@@ -281,7 +281,9 @@ def test_a_compose_file_is_read_with_what_it_refers_to(tmp_path: Path) -> None:
     spec = found.spec
     assert (spec.name, spec.system, spec.database) == ("shop", "patroni", "orders")
     assert [node.name for node in spec.nodes] == ["db1", "db2"]
-    assert said(found, "services.reports") == [(LEFT_OUT, "a client of the cluster, not a server")]
+    assert said(found, "services.reports") == [
+        (LEFT_OUT, "this container is a client of the cluster, not a server")
+    ]
     assert said(found, "services.rehearsal")[0][0] is LEFT_OUT
     assert spec.pgbouncer["pool_mode"] == "transaction"
     assert {service.kind for service in spec.services} == {"haproxy", "pgbouncer"}

@@ -64,7 +64,7 @@ def test_a_missing_patroni_yml_still_shows_the_manager(tmp_path: Path) -> None:
 def test_a_left_out_container_with_a_node_s_variables_is_reported(tmp_path: Path) -> None:
     spare = "  spare: {image: 'postgres:16', environment: [PATRONI_NAME=spare]}\n"
     services = pair("{image: patroni, volumes: [./p.yml:/etc/patroni.yml]}") + spare
-    assert "spare is left out" in warnings(project(tmp_path, services, {"p.yml": PATRONI_YML}))
+    assert "spare was not imported" in warnings(project(tmp_path, services, {"p.yml": PATRONI_YML}))
 
 
 def test_pgpool_s_added_file_overrides_its_variables_and_keeps_the_image_s_defaults(tmp_path: Path) -> None:

@@ -114,7 +114,7 @@ def test_raft_decides_which_containers_are_one_cluster(tmp_path: Path) -> None:
     )
     found = project(tmp_path, services)
     assert (names(found), len(found.spec.dcs)) == (["a", "b", "c"], 3)
-    assert "d is left out" in warnings(found)
+    assert "d was not imported" in warnings(found)
 
 
 def test_members_of_etcd_count_although_their_variables_are_not_set(tmp_path: Path) -> None:

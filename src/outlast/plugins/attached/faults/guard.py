@@ -37,9 +37,9 @@ class GuardedFault(Fault):
         attached = self._cluster.attached
         if self.name not in ("switchover", *attached.offered_faults, *attached.hooks):
             offered = ", ".join(sorted(attached.offered_faults))
-            return f"it is not offered on attached clusters without a hook; this one has {offered}"
+            return f"on attached clusters it requires a hook; the faults available without one are {offered}"
         if refusal := attached.refusal(self.name if self.name == "switchover" else f"faults={self.name}"):
-            return f"it is not allowed ({refusal.hint})"
+            return f"it has not been allowed ({refusal.hint})"
         denied = None if self.name in attached.hooks else self._cluster.denied(self.name)
         return denied or self._inner.unavailable_reason(cluster)
 
@@ -61,7 +61,7 @@ class GuardedFault(Fault):
     ) -> Injection:
         """Decide what to do. Raises UnavailableError when it may not be done."""
         if reason := self.unavailable_reason(cluster):
-            raise UnavailableError(f"the fault {self.name} cannot be injected here: {reason}")
+            raise UnavailableError(f"cannot inject the fault {self.name}: {reason}")
         self.check_hosts(cluster, targets, params)
         unhealthy = []
         if self._breaks:
@@ -117,8 +117,9 @@ class GuardedFault(Fault):
         out = sorted({*targets, *unhealthy, *self._cluster.machines.broken})
         if len(out) > (most := self._cluster.attached.limits.nodes):
             raise UnavailableError(
-                f"{', '.join(out)} would be broken at the same time, and limits.nodes is {most}",
-                hint="if you mean to risk the quorum, raise it in the cluster's file and attach that again",
+                f"{', '.join(out)} would be down at the same time, but limits.nodes is {most}",
+                hint="if you accept the risk of losing quorum, raise limits.nodes in the cluster file and attach it "
+                "again",
             )
 
 

@@ -26,7 +26,9 @@ class HookFault(SteppedFault):
     async def action(self, target: str, injection: Injection) -> MachineAction:
         """Make sure that the proof can fail."""
         if (await self._proof(target)).bit:
-            raise HostError(f"the proof of {self.name} succeeds for {target} before anything is injected")
+            raise HostError(
+                f"the prove command of {self.name} already succeeds for {target}, before the fault is injected"
+            )
         hook = self._hook(target)
         return MachineAction(HERE, [self.command(hook.inject, target)], [self.command(hook.heal, target)])
 
@@ -50,7 +52,8 @@ class HookFault(SteppedFault):
             "run", timeout_s, argv=argv, timeout_s=timeout_s
         )
         return Effect(
-            self._shows(code, output), f"{target}: {argv[0]} exited with {code}" + (output and f": {output}")
+            self._shows(code, output),
+            f"{target}: {argv[0]} exited with status {code}" + (output and f": {output}"),
         )
 
 
@@ -67,7 +70,7 @@ class ContainerPowerOff(HookFault):
         argv = ["docker", "inspect", "--format={{.HostConfig.AutoRemove}}", self._hook(target).inject[-1]]
         here = await self.machines.agent(HERE)
         if await here.ask("run", argv=argv, timeout_s=self.attached.command_timeout_s) != [0, "false"]:
-            raise HostError(f"{target}: Docker would remove its container (--rm)")
+            raise HostError(f"{target}: its container was started with --rm, so Docker would remove it")
         return await super().action(target, injection)
 
     def _hook(self, target: str) -> FaultHook:

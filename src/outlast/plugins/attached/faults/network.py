@@ -37,9 +37,7 @@ class CarriedCut(SteppedFault):
         if reason := self.machines.lacks(filters=True):
             return reason
         if self.name == "net_partition" and self.attached.manager != "none" and not self.attached.dcs:
-            return (
-                "the cluster's file does not say where its etcd or monitor is, as in `dcs: [10.0.0.5:2379]`"
-            )
+            return "the cluster file must give the address of etcd or the monitor, for example `dcs: [10.0.0.5:2379]`"
         return None
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
@@ -78,10 +76,14 @@ class CarriedCut(SteppedFault):
             and (dcs := action.before.keys() & set(self.attached.dcs))
             and not dcs & reached.keys()
         ):
-            raise HostError(f"{target} cannot connect to {', '.join(sorted(dcs))}: is `dcs` right?")
+            raise HostError(
+                f"{target} cannot connect to {', '.join(sorted(dcs))}; check `dcs` in the cluster file"
+            )
         action.before = {peer: action.before[peer] for peer in reached}
         if not reached:
-            raise HostError(f"{target} reaches none of the peers that it is to be cut off from")
+            raise HostError(
+                f"{target} already cannot reach any of the peers that the fault would cut it off from"
+            )
         return action
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
@@ -89,8 +91,8 @@ class CarriedCut(SteppedFault):
         words = []
         for action in actions_of(injection):
             if reached := await self._reached(action, scaled(KNOCK_S)):
-                return Effect(False, f"{action.machine} still reaches {', '.join(reached)}")
-            words.append(f"{action.machine} no longer gets an answer from {', '.join(action.before)}")
+                return Effect(False, f"{action.machine} can still reach {', '.join(reached)}")
+            words.append(f"{action.machine} can no longer reach {', '.join(action.before)}")
         return Effect(True, "; ".join(words))
 
     async def _check_addresses(self, addresses: set[str]) -> None:
@@ -98,7 +100,8 @@ class CarriedCut(SteppedFault):
         streaming = await streaming_addresses(self.cluster)
         if streaming and not streaming & addresses:
             raise HostError(
-                f"standbys stream from {', '.join(sorted(streaming))}: give each node its `address` there"
+                f"the standbys stream from {', '.join(sorted(streaming))}; set each node's `address` to its address "
+                "on that network"
             )
 
     async def _reached(self, action: MachineAction, timeout_s: float) -> dict[str, Any]:
@@ -113,10 +116,13 @@ def cut_rules(cluster: Cluster, injection: Injection, dcs: tuple[str, ...]) -> l
         peers += dcs if params["peers"] in ("all", "dcs") else ()
         return around(targets, peers, str(params["direction"]), CUT, ports_of(params["ports"]), Packets.DATA)
     if params["peers"] != "all":
-        raise ConfigError("on an attached cluster a partition takes no peers", hint="net_blackhole does")
+        raise ConfigError(
+            "the peers parameter is not supported for a partition of an attached cluster",
+            hint="use net_blackhole to cut off specific peers",
+        )
     if params["clients"] != "none" or params["kind"] in ("halves", "majority-ring"):
         raise ConfigError(
-            "on an attached cluster a partition cuts off its targets only, and never the clients"
+            "on an attached cluster, a partition can only isolate its targets, and cannot cut off clients"
         )
     hosts = Hosts(tuple(cluster.lab.hosts), dcs, (), ())
     return partition(hosts, targets, str(params["kind"]), "none", random.Random(0))

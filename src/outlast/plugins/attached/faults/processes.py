@@ -43,7 +43,10 @@ class CarriedSignal(SteppedFault):
         if reason := self.machines.lacks(filters=self._whole_host):
             return reason
         if self._kills and not self.attached.start:
-            return "the cluster's file needs a way to start a node again, as in `start: [systemctl, start, patroni]`"
+            return (
+                "the cluster file must have a command that restarts a node, for example `start: [systemctl, start, "
+                "patroni]`"
+            )
         return None
 
     async def action(self, target: str, injection: Injection) -> MachineAction:
@@ -55,12 +58,16 @@ class CarriedSignal(SteppedFault):
         action = MachineAction(target)
         if self._whole_host:
             chosen = list(dict.fromkeys(known.values()))
-            action.filter(silence_table(action.key, {SSH_PORT, *facts.ssh_ports}), "all TCP and UDP but SSH")
+            action.filter(
+                silence_table(action.key, {SSH_PORT, *facts.ssh_ports}), "all TCP and UDP except SSH"
+            )
         else:
             chosen = [known[str(injection.params["process"])]]
         in_container = str(self.attached.node(target).via).startswith(DOCKER)
         if self._kills and in_container and (manager or facts.data_directory) in chosen:
-            raise ConfigError(f"{target}: that would end its container, and the agent that is to undo it")
+            raise ConfigError(
+                f"{target}: killing that process would stop its container, including the agent that undoes the fault"
+            )
         for which in chosen:
             running = await agent.ask("processes", which=which)
             pids = action.before[which] = [pid for pid, _state, _parent in running]
@@ -68,7 +75,8 @@ class CarriedSignal(SteppedFault):
                 raise HostError(f"{target}: expected one instance of {which}, found {count}")
             if 1 in pids:
                 raise HostError(
-                    f"{target}: {which} is process 1 of its container, and ignores signals from inside"
+                    f"{target}: {which} is PID 1 in its container, so it ignores signals sent from inside the "
+                    "container"
                 )
             action.steps.append({"signal": "SIGKILL" if self._kills else "SIGSTOP", "to": which})
             if not self._kills:
@@ -89,7 +97,7 @@ class CarriedSignal(SteppedFault):
                 if spared := [
                     pid for pid, state, _ in running if pid in pids and (self._kills or state not in "Tt")
                 ]:
-                    return Effect(False, f"{action.machine}: pids {spared} still run")
+                    return Effect(False, f"{action.machine}: processes {spared} are still running")
                 count += len(pids)
             peer = next(
                 (node.name for node in self.attached.nodes if node.name not in injection.targets), None
@@ -101,9 +109,13 @@ class CarriedSignal(SteppedFault):
                     await asker.ask("knock", address=address, port=port, timeout_s=KNOCK_S, asks=False)
                     != "silent"
                 ):
-                    return Effect(False, f"{action.machine} still answers {peer}")
-        silent = " and no packet is answered" if self._whole_host else ""
-        return Effect(True, f"{count} processes are {'gone' if self._kills else 'stopped'}{silent}")
+                    return Effect(False, f"{action.machine} still responds to {peer}")
+        silent = ", and the host does not respond on the network" if self._whole_host else ""
+        return Effect(
+            True,
+            f"{count} {'process was' if count == 1 else 'processes were'} "
+            f"{'killed' if self._kills else 'stopped'}{silent}",
+        )
 
     async def ended(self, cluster: Cluster, injection: Injection) -> End | None:
         """A killed process has been restarted, by systemd for example; a paused one runs again or is gone."""
@@ -127,5 +139,6 @@ class CarriedSignal(SteppedFault):
         known = (*((MANAGER, manager) if manager else ()), SERVER, "postgres")
         if not self._whole_host and params["process"] not in known:
             raise ConfigError(
-                f"{targets[0]} has no process {params['process']}", hint=f"it has: {', '.join(known)}"
+                f"{targets[0]} has no process named {params['process']}",
+                hint=f"choose one of: {', '.join(known)}",
             )

@@ -100,7 +100,9 @@ class SteppedFault(Fault):
         agent, takes_s = await self.machines.agent(action.machine), self.attached.command_timeout_s
         if not await agent.ask("undo", takes_s, key=action.key) and action.key in self.machines.in_force:
             await agent.ask("recover", takes_s)
-            raise HostError(f"{action.machine}: its agent was lost, so the fault ended at an unknown time")
+            raise HostError(
+                f"{action.machine}: the connection to the agent was lost, so the fault ended at an unknown time"
+            )
         self.machines.in_force.discard(action.key)
 
 
@@ -111,7 +113,7 @@ def in_words(step: Step) -> str:
     if "nft" in step:
         return f"nftables: {step['says']}"
     return shlex.join(step["run"]) + (
-        f", unless {_processes(step['unless'])} runs" if "unless" in step else ""
+        f", unless {_processes(step['unless'])} is running" if "unless" in step else ""
     )
 
 

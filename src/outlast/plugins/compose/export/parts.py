@@ -149,7 +149,7 @@ def roles_sql(passwords: Mapping[str, str], more: Sequence[str] = (), spec: Clus
         may_look = (role for role in passwords if role in (spec.user, ROLE))
         lines.append(f"GRANT pg_monitor TO {', '.join(map(identifier, may_look))};")
         lines.append(f"CREATE DATABASE {identifier(spec.database)} OWNER {identifier(spec.user)};")
-        lines.append("CHECKPOINT;  -- else the first copy waits for one that takes minutes")
+        lines.append("CHECKPOINT;  -- otherwise the first base backup waits minutes for a spread checkpoint")
     return "".join(f"{line}\n" for line in lines)
 
 
@@ -174,7 +174,7 @@ def create_cluster_script(spec: ClusterSpec) -> str:
 def server_coverage(spec: ClusterSpec) -> Coverage:
     """Return what ``server_conf``, pg_hba.conf and ``create_cluster_script`` hold."""
     gaps = {
-        f"postgresql.parameters.{name}": "a container has its own paths, and logs to docker logs"
+        f"postgresql.parameters.{name}": "containers have their own paths, and their logs go to docker logs"
         for name in POSTGRESQL.of(spec).parameters
         if name in _NOT_HERE
     }

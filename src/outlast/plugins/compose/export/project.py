@@ -37,7 +37,7 @@ APP_PASSWORD: Final = "APP_PASSWORD"
 _HELD: Final = ("ports", "environment", "container_names", "database", "user", "version")
 
 _DOCKERFILE: Final = """\
-# Every program of the cluster, from Debian's packages; docker-compose.yml says which one a container runs.
+# One image with all the cluster's programs, from Debian packages. docker-compose.yml selects each container's program.
 ARG BASE=debian:bookworm-slim
 FROM $BASE
 RUN apt-get update \\
@@ -68,7 +68,7 @@ def project_of(spec: ClusterSpec, folder: Path) -> ExportedProject:
     kind: object = SYSTEMS.get(spec.system)
     if not _is_exportable(kind):
         raise UnavailableError(
-            f"a compose project is written for {', '.join(exportable_systems())}, not for {spec.system}"
+            f"cannot export {spec.system} as a Compose project; supported systems: {', '.join(exportable_systems())}"
         )
     if (refusal := _refusal(spec, kind.compose.service)) is not None:
         raise refusal
@@ -97,7 +97,7 @@ def project_of(spec: ClusterSpec, folder: Path) -> ExportedProject:
     }
     passwords = dict.fromkeys((*system.passwords.values(), *watchers.passwords.values()))
     files = {
-        "docker-compose.yml": f"# The cluster {spec.name}: docker compose up --detach\n{yaml_text(project)}",
+        "docker-compose.yml": f"# Start the cluster {spec.name} with: docker compose up --detach\n{yaml_text(project)}",
         "Dockerfile": dockerfile,
         SECRET_FILE: lines([f"{name}={secrets.token_urlsafe(18)}" for name in passwords]),
         **system.files,
@@ -114,7 +114,7 @@ def _add_environment(spec: ClusterSpec, containers: Mapping[str, Container]) -> 
         if clashes := sorted(own.keys() & spec.environment.keys()):
             raise UnavailableError(
                 f"environment.{clashes[0]} cannot be exported: the project sets that variable itself",
-                hint="remove it from environment; passwords belong in the project's .env",
+                hint="remove it from environment; put passwords in the project's .env file",
             )
         own |= {name: escaped(value) for name, value in spec.environment.items()}
 
@@ -165,20 +165,30 @@ def _refusal(spec: ClusterSpec, own: str | None) -> UnavailableError | None:
     if others:
         has = f"{own} and monitoring" if own else "monitoring"
         return UnavailableError(
-            f"a compose project of {spec.system} can have {has}, not {others[0].kind} ({others[0].name})"
+            f"cannot export the {others[0].kind} service ({others[0].name}): a Compose project for {spec.system} "
+            f"supports only {has}"
         )
     if spec.links:
-        return UnavailableError("a compose project cannot have links between zones", hint="--set links={}")
+        return UnavailableError(
+            "links between zones cannot be exported to a Compose project", hint="pass --set links={}"
+        )
     if spec.standby_cluster:
-        return UnavailableError("a standby cluster cannot be exported", hint="export each site as a cluster")
+        return UnavailableError(
+            "a standby cluster cannot be exported", hint="export each site as a separate cluster"
+        )
     if spec.bin:
-        return UnavailableError("a compose project cannot have builds of this machine", hint="--set bin={}")
+        return UnavailableError(
+            "local builds cannot be exported to a Compose project", hint="pass --set bin={}"
+        )
     if spec.version not in (None, POSTGRES_MAJOR):
         return UnavailableError(
-            f"the project's image has Debian 12's PostgreSQL {POSTGRES_MAJOR}, not {spec.version}",
-            hint=f"--set version={POSTGRES_MAJOR}",
+            f"cannot export PostgreSQL {spec.version}: the project's image uses PostgreSQL {POSTGRES_MAJOR} from "
+            "Debian 12",
+            hint=f"pass --set version={POSTGRES_MAJOR}",
         )
     for name in ("watchdog", "disks", "clocks", "backup", "tls"):
         if getattr(spec, name):
-            return UnavailableError(f"a compose project cannot have {name}=on", hint=f"--set {name}=off")
+            return UnavailableError(
+                f"{name}=on cannot be exported to a Compose project", hint=f"pass --set {name}=off"
+            )
     return None

@@ -26,8 +26,8 @@ from outlast.plugins.postgres.importers.draft import Draft, DraftNode, cluster_n
 from outlast.plugins.postgres.importers.evidence import Precedence
 
 _LEFT_OUT: Final = {
-    JOB: "a client of the cluster, not a server",
-    OTHER: "a lab runs databases, their balancers and their monitoring only",
+    JOB: "this container is a client of the cluster, not a server",
+    OTHER: "a lab runs only databases, load balancers and monitoring",
 }
 _TOP_LEVEL: Final = re.compile(
     r"""^(["']?(services|include)["']?:|\{\s*"(services|version|name)":[\s\S]*"image")""", re.M
@@ -86,13 +86,13 @@ def _note_files(project: LoadedProject, draft: Draft) -> None:
     if project.override:
         draft.warn(
             At(project.override, None, ""),
-            "this file is merged in, as docker compose does with the override file beside the main one",
+            "this override file was merged into the main file, as docker compose would do",
         )
     if project.missing:
         path = project.missing[0]
         raise path.at.error(
-            f"names {shown(path) or 'nothing'}, which is not there",
-            hint="import the file in its project's directory",
+            f"refers to {shown(path) or 'an empty path'}, which does not exist",
+            hint="import the file from its project directory",
         )
 
 
@@ -112,7 +112,7 @@ def _started(project: LoadedProject, draft: Draft) -> list[Classified]:
         elif not container.service.keys() & {"image", "build"}:
             raise container.at.error(
                 "has neither an image nor a build",
-                hint="if this file overrides another, give that file first",
+                hint="if this file overrides another, pass that file first",
             )
     members = classify(
         [container for container in containers if container.copies and container not in waiting]
@@ -122,11 +122,11 @@ def _started(project: LoadedProject, draft: Draft) -> list[Classified]:
             how = f"set COMPOSE_PROFILES={shown(waiting[member.container])} to include it"
             if not any(other.purpose == SERVER for other in members):
                 raise member.container.at.error(
-                    "starts only with a profile, and no server starts without one", hint=how
+                    "this server starts only with a profile, and no server starts without one", hint=how
                 )
             draft.warn(
                 member.container.at,
-                f"the server {member.container.name} is left out: its profile is not active; {how}",
+                f"the server {member.container.name} was not imported, because its profile is not active; {how}",
             )
     return members
 
@@ -139,11 +139,12 @@ def _take_nodes(nodes: Sequence[Classified], cluster: ContainerCluster, draft: D
     strangers = [node for node in earlier if not any(node is own for own in ours)]
     if len(earlier) == len(strangers) == 1:
         draft.nodes.remove(strangers[0])
-        draft.change(strangers[0].at, "this file serves as the configuration of every container")
+        draft.change(strangers[0].at, "this file is used as the configuration of every container")
     elif strangers:
         draft.warn(
             strangers[0].at,
-            f"no container is named {strangers[0].name}, so it is a node beside them; --nodes sets the number",
+            f"no container is named {strangers[0].name}, so it was imported as an additional node; use --nodes to "
+            "set the number of nodes",
         )
     strongest = max(nodes, key=lambda member: member.role.strength)
     for container in cluster.nodes:
@@ -183,7 +184,7 @@ def _warn_of_unset(containers: Sequence[Container], draft: Draft) -> None:
         names = dict.fromkeys(name for value in unset for name in value.unset)
         draft.warn(
             unset[0].at,
-            f"variables that neither the environment nor .env sets are read as empty: {', '.join(names)}",
+            f"these variables are not set in the environment or in .env, and are treated as empty: {', '.join(names)}",
         )
 
 
@@ -203,7 +204,8 @@ def _warn_of_siblings(members: Sequence[Classified], cluster: ContainerCluster, 
         if is_left_out and container.at not in warned and is_alike:
             draft.warn(
                 container.at,
-                f"{container.name} is left out: nothing shows that it is a node here; --nodes adds one",
+                f"{container.name} was not imported, because it does not appear to be a node of this cluster; use "
+                "--nodes to add a node",
             )
 
 
@@ -214,8 +216,8 @@ def _warn_of_redefined(project: LoadedProject, members: Sequence[Classified], dr
         if name in servers:
             draft.warn(
                 name.at,
-                f"an earlier file defines {name} too, so the two are merged into one server; "
-                "if the files are for different hosts, give each service its own name",
+                f"an earlier file also defines {name}, so the two definitions were merged into one server; if the "
+                "files are for different hosts, give each service its own name",
             )
 
 
@@ -224,12 +226,14 @@ def _take_others(cluster: ContainerCluster, draft: Draft) -> None:
         if kind == "pgpool" and cluster.nodes and draft.system != "pgpool":
             draft.warn(
                 containers[0].at,
-                f"{containers[0].name} is left out: a lab of {draft.system} has no Pgpool-II to route clients",
+                f"{containers[0].name} was not imported: a {draft.system} lab does not route clients through "
+                "Pgpool-II",
             )
         elif kind == "pooler":
             draft.warn(
                 containers[0].at,
-                f"{containers[0].name} is left out: no lab runs this pooler, so its routing is not tested",
+                f"{containers[0].name} was not imported: labs do not support this pooler, so its routing is not "
+                "tested",
             )
         elif kind in SERVICES:
             take_service(draft, kind, containers)
@@ -243,15 +247,20 @@ def _note_rest(members: Sequence[Classified], draft: Draft) -> None:
     for member in members:
         container = member.container
         if container.at not in noted:
-            draft.leave_out(container.at, _LEFT_OUT.get(member.purpose, "this cluster's lab does not use it"))
+            draft.leave_out(
+                container.at, _LEFT_OUT.get(member.purpose, "the lab for this cluster does not use it")
+            )
         elif member.purpose == SERVER:
             for key, value in container.env.items():
                 if value.at not in noted:
                     draft.leave_out(
                         value.at,
-                        "a password or key: the lab generates its own"
+                        "the lab generates its own passwords and keys"
                         if is_secret(key)
-                        else "only the image uses it",
+                        else "only the container image uses this variable",
                     )
             if keys := [key for key in container.service if key not in ("image", "environment", "ports")]:
-                draft.leave_out(keys[0].at, f"read for what it shows of the server: {', '.join(keys)}")
+                draft.leave_out(
+                    keys[0].at,
+                    f"these keys were read only to detect the server's configuration: {', '.join(keys)}",
+                )

@@ -63,7 +63,7 @@ def take_database(draft: Draft, container: Container) -> None:
         if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}", name) and name != "postgres":
             draft.take(name.at, ("database",), str(name))
         else:
-            draft.leave_out(name.at, "every lab has that database, or cannot have one of that name")
+            draft.leave_out(name.at, "this database name is reserved or not valid in a lab")
     if user := container.variable("POSTGRES_USER", "POSTGRESQL_USERNAME", "PGUSER"):
         reason = why_no_user(draft, user)
         draft.leave_out(user.at, reason) if reason else draft.take(user.at, ("user",), str(user))
@@ -90,7 +90,7 @@ def take_image_version(draft: Draft, container: Container) -> None:
     if number is None:
         for text in filter(None, (container.base_image, container.variable("PGVERSION", "PG_VERSION"))):
             note_unfilled_version(draft, text, text.at)
-        draft.unknown(Fact.VERSION, "the image's name does not give it", at)
+        draft.unknown(Fact.VERSION, "the image name does not include a version", at)
     else:
         take_version(draft, number, at)
 

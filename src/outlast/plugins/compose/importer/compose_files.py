@@ -130,7 +130,7 @@ class _Loader:
             return {}
         if any(Path(source.file).resolve() in above for source in sources):
             raise paths[0].at.error(
-                "includes a file that includes this one", hint="remove one of the two entries"
+                "circular include: the included file includes this file", hint="remove one of the two entries"
             )
         home = entry.get("project_directory")
         own = folder / home if isinstance(home, str) else Path(sources[0].file).parent
@@ -150,7 +150,7 @@ class _Loader:
         base, file = extends.get("service"), extends.get("file")
         at = next(key.at for key in service if key == "extends")
         if at in chain or len(chain) > FILES_MAX:
-            raise at.error("extends itself", hint="remove one extends of the circle")
+            raise at.error("the service extends itself", hint="remove one extends key to break the cycle")
         own = {key: value for key, value in service.items() if key != "extends"}
         if isinstance(file, Text):
             source = self._source(file, folder)
@@ -159,7 +159,7 @@ class _Loader:
             folder = Path(source.file).parent
             tree = self._read(source, folder, variables)
         if not isinstance(base, str) or base not in as_mapping(tree.get("services")):
-            raise at.error(f"names no service of {file or 'this file'}")
+            raise at.error(f"does not refer to a service in {file or 'this file'}")
         inherited = _merged({}, self._extended(base, tree, folder, variables, (*chain, at)))
         return _merged(inherited, own) | {
             key: value for key, value in own.items() if isinstance(value, Replaced)

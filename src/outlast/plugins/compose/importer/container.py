@@ -61,7 +61,7 @@ class Container:
         """Return a scalar of the service. Raises ConfigError for a list or a mapping."""
         value = self.service.get(key)
         if not isinstance(value, Text | None):
-            raise self.place(key).error("must be text")
+            raise self.place(key).error("must be a string")
         return value
 
     def place(self, key: str) -> At:

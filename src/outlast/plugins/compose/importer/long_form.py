@@ -63,8 +63,8 @@ def long_form(tree: Tree, folder: Path, variables: Mapping[str, str]) -> Tree:
                     )
                 except (AttributeError, KeyError, TypeError) as error:
                     raise key.at.error(
-                        "has a form that Compose does not accept",
-                        hint="docker compose config checks the file",
+                        "this value is not valid Compose syntax",
+                        hint="check the file with docker compose config",
                     ) from error
     for _, config in (*_entries(tree.get("configs")), *_entries(tree.get("secrets"))):
         if isinstance(as_mapping(config).get("file"), Text):

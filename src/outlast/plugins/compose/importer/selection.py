@@ -61,7 +61,9 @@ def select_cluster(members: Sequence[Classified], draft: Draft) -> list[Classifi
     for member in servers:
         if member.role.excluded:
             draft.leave_out(member.container.at, member.role.excluded)
-            draft.warn(member.container.at, f"{member.container.name} is left out: {member.role.excluded}")
+            draft.warn(
+                member.container.at, f"{member.container.name} was not imported: {member.role.excluded}"
+            )
     groups = _groups([member for member in servers if not member.role.excluded])
     clusters = {
         name: group for name, group in groups.items() if len(group) > 1 or group[0].role.strength >= MANAGED
@@ -74,7 +76,7 @@ def select_cluster(members: Sequence[Classified], draft: Draft) -> list[Classifi
         if draft.options.system and not draft.options.cluster:
             draft.warn(
                 servers[0].container.at,
-                "nothing shows replication between the servers; --system makes them one cluster",
+                "no replication between the servers was detected; they are treated as one cluster because of --system",
             )
             return [group[0] for group in groups.values()]
         _refuse_independent(groups, draft)
@@ -84,11 +86,11 @@ def select_cluster(members: Sequence[Classified], draft: Draft) -> list[Classifi
     _find_unsupported(chosen, draft)
     for name, group in groups.items():
         for member in group if group is not chosen else ():
-            draft.leave_out(member.container.at, f"a server of {shown(name)}, not of this cluster")
+            draft.leave_out(member.container.at, f"this server belongs to {shown(name)}, not to this cluster")
             if name not in clusters and member.role.cluster != member.container.name and not draft.selected:
                 draft.warn(
                     member.container.at,
-                    f"{member.container.name} is left out: it seems to be a standby outside the cluster",
+                    f"{member.container.name} was not imported: it appears to be a standby outside the cluster",
                 )
     return chosen
 
@@ -110,10 +112,11 @@ def _groups(nodes: Sequence[Classified]) -> dict[str, list[Classified]]:
 def _refuse_independent(groups: dict[str, list[Classified]], draft: Draft) -> None:
     servers = [group[0] for group in groups.values()]
     _find_unsupported(servers, draft)
-    found = "".join(f"; they use {name}, which no lab runs" for name in draft.unsupported)
+    found = "".join(f"; they use {name}, which labs do not support" for name in draft.unsupported)
     raise servers[1].container.at.error(
-        f"nothing shows physical replication between the servers {', '.join(groups)}{found}",
-        hint="--cluster NAME imports one of them; if they are one cluster, name its manager with --system",
+        f"no physical replication was detected between the servers {', '.join(groups)}{found}",
+        hint="import one of them with --cluster NAME; if they form one cluster, specify its cluster manager with "
+        "--system",
     )
 
 

@@ -27,7 +27,7 @@ from outlast.plugins.postgres.importers.postgresql_conf import take_server_lines
 
 NAMES: Final = "synchronous_standby_names"
 
-_ASYNCHRONOUS: Final = "the lab is asynchronous; --set sync=strict changes that"
+_ASYNCHRONOUS: Final = "the lab uses asynchronous replication; pass --set sync=strict to change that"
 _CHECKSUMS: Final = r"(?<![\w-])(?:--(no-)?data-checksums|-k)\b"
 _VALUE: Final = r"""(?P<value>\\?'[^'\n]*'|\\?"[^"\n]*"|[^\s'";]+)"""
 _IN_SCRIPTS: Final = re.compile(
@@ -64,9 +64,9 @@ def take_server_settings(cluster: ContainerCluster, draft: Draft) -> None:
     if names is not None and ("$" in names or names.unset):
         draft.warn(
             names.at,
-            f"{NAMES} depends on a variable that is not set here; state the mode with --set sync=…",
+            f"{NAMES} depends on a variable that is not set; specify the mode with --set sync=MODE",
         )
-        draft.unknown(Fact.SYNC, "set by a variable that is not set here", names.at)
+        draft.unknown(Fact.SYNC, "depends on a variable that is not set", names.at)
     known = {
         name: value
         for name, value in parameters.items()
@@ -109,7 +109,7 @@ def report_unseen(container: Container, draft: Draft, *facts: Fact) -> bool:
         where, at = f"{shown(container.missing[0])}, which is missing or unreadable", container.missing[0].at
     elif not is_stock and (container.stage is None or re.search("postgres|pg", container.base_image)):
         where, at = (
-            f"the image {shown(container.base_image)}, which cannot be seen".replace("  ", " "),
+            f"the image {shown(container.base_image)}, which Outlast cannot inspect".replace("  ", " "),
             container.base_image.at,
         )
     elif container.unseen_scripts and not all(
@@ -190,10 +190,11 @@ def _configuration_files(container: Container, named: str | None, draft: Draft) 
         elif file.source and re.search(rf"(?m)^\s*{NAMES}", file.source.text):
             draft.warn(
                 file.origin.at,
-                f"{file.target} sets {NAMES}, but nothing shows that the server reads it; if it does, import it too",
+                f"{file.target} sets {NAMES}, but the server does not appear to read that file; if it does, import "
+                "the file too",
             )
         else:
-            draft.leave_out(file.origin.at, f"nothing shows that the server reads {file.target}")
+            draft.leave_out(file.origin.at, f"the server does not appear to read {file.target}")
     return used
 
 
@@ -210,7 +211,7 @@ def _assignments(file: ContainerFile, container: Container, draft: Draft) -> dic
     except ConfigError as error:
         draft.warn(
             At(file.source.file, error.line, ""),
-            "this file is not read, because this line is not a PostgreSQL setting",
+            "this file was skipped, because this line is not a PostgreSQL setting",
         )
         return {}
     return {line.name.lower(): Text(line.value, line.at) for line in lines}
@@ -236,14 +237,16 @@ def _from_scripts(container: Container, draft: Draft, options: Mapping[str, Text
                 ):
                     draft.warn(
                         at,
-                        f"a script decides at run time whether it sets {NAMES}; check sync, and --set it if wrong",
+                        f"a script decides at run time whether to set {NAMES}; check the imported sync mode, and "
+                        "correct it with --set if necessary",
                     )
                     value = value or found.get(NAMES, value)
                 found[match["name"]] = value
         if mentioned and NAMES not in found and NAMES not in options:
             draft.warn(
                 mentioned,
-                f"a script may set {NAMES} in a way that cannot be read; state the mode with --set sync=…",
+                f"a script may set {NAMES} in a way that Outlast cannot evaluate; specify the mode with --set "
+                "sync=MODE",
             )
             draft.unknown(Fact.SYNC, "set by a script", mentioned)
     return found

@@ -30,7 +30,7 @@ def take_service(draft: Draft, kind: str, containers: list[Container]) -> None:
     name = draft.service(kind, container.name, container.at)
     draft.accept(container.at, f"a service of kind {kind}")
     for other in containers[1:]:
-        draft.change(other.at, f"the lab has one {kind}, {name}")
+        draft.change(other.at, f"the lab runs only one {kind} service, {name}")
     if kind in PROXIES:
         _take_configuration(draft, kind, container)
     for published, target, entry in _ports(container):
@@ -61,20 +61,21 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
         except ConfigError as error:  # often a template, which the container fills in when it starts
             draft.warn(
                 At(source.file, error.line, error.key or ""),
-                f"the lab's {kind} may lack settings of this file, which was not read to its end: {error.reason}",
+                f"this file could only be read in part, so the lab's {kind} may be missing some of its settings: "
+                f"{error.reason}",
             )
     elif kind == "pgpool" and not container.variable("PGPOOL_PARAMS_FAILOVER_COMMAND"):
         draft.warn(
             container.at,
-            f"no file gives {container.name} a failover command, but the lab's promotes a standby; "
-            "if another manager promotes, name it with --system",
+            f"no failover command was found for {container.name}, but Pgpool-II in the lab does promote a standby; "
+            "if another cluster manager handles promotion, specify it with --system",
         )
     added = draft.nodes[len(before) :]
     if before:
         for node in added:
             draft.warn(
                 node.at,
-                f"{kind} names the server {node.name}, which is not a node of this project; it is left out",
+                f"{kind} lists the server {node.name}, which is not a node of this project, so it was not imported",
             )
         del draft.nodes[len(before) :]
     elif added:
@@ -84,8 +85,8 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
             draft.unknown(Fact.TIMING, f"may be set in {shown(missing)}, which is missing", missing.at)
         draft.warn(
             missing.at,
-            f"the configuration of {container.name} cannot be seen in full, because {shown(missing)} is missing; "
-            "import that file too",
+            f"the configuration of {container.name} is incomplete, because {shown(missing)} is missing; import that "
+            "file too",
         )
     elif (
         source is None
@@ -94,7 +95,8 @@ def _take_configuration(draft: Draft, kind: str, container: Container) -> None:
     ):
         draft.warn(
             container.at,
-            f"the configuration of {container.name} cannot be seen, so the lab's differs; import that file too",
+            f"the configuration file of {container.name} was not found, so the lab's configuration will differ; "
+            "import that file too",
         )
 
 
@@ -140,7 +142,9 @@ def _take_port(draft: Draft, name: str | None, published: int, entry: object, co
         or published in in_use
         or ("ports", name) in draft.settings
     ):
-        draft.leave_out(at, f"{shown(entry)}: the lab publishes no such port, or a free one")
+        draft.leave_out(
+            at, f"{shown(entry)}: the lab does not publish this port, or uses a free port instead"
+        )
     else:
         draft.take(at, ("ports", name), published)
 

@@ -37,8 +37,8 @@ def warn_of_sync_mentions(containers: Sequence[Container], draft: Draft) -> None
                 draft.unknown(Fact.SYNC, f"may be set by {container.name}", at)
                 draft.warn(
                     at,
-                    f"{container.name} may set {at.key} here, in a way that cannot be evaluated; "
-                    "state the mode with --set sync=MODE",
+                    f"{container.name} may set {at.key} here in a way that Outlast cannot evaluate; specify the mode "
+                    "with --set sync=MODE",
                 )
                 return
 

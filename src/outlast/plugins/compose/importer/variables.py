@@ -76,7 +76,8 @@ def _filled(text: str, at: At, variables: Mapping[str, str], unset: list[str], d
             or (braced and (end is None or not (operator or end == name.end())))
         ):
             raise at.error(
-                "has a ${…} that Compose cannot read", hint="write ${NAME:-default}, or $$ for a dollar sign"
+                "contains an invalid ${…} substitution",
+                hint="write ${NAME:-default}, or $$ for a dollar sign",
             )
         value, how = variables.get(name[0]), operator[0] if operator else ""
         is_set = bool(value) if how.startswith(":") else value is not None
@@ -88,7 +89,7 @@ def _filled(text: str, at: At, variables: Mapping[str, str], unset: list[str], d
         elif not is_set and not how.endswith("+") and not is_secret(name[0]):
             unset.append(name[0])
         if (size := size + len(parts[-1])) > TEXT_MAX:
-            raise at.error("is larger than 1 MiB once its variables are filled in")
+            raise at.error("exceeds 1 MiB after variable substitution")
         position = name.end() if end is None else end + 1
     return "".join(parts) + text[position:]
 

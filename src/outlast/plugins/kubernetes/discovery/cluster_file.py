@@ -93,7 +93,7 @@ async def locate(request: PlatformRequest) -> KubernetesSpec:
     except ValidationError as error:
         first = error.errors()[0]
         reason, key = first["msg"].removeprefix("Value error, "), ".".join(map(str, first["loc"]))
-        raise ConfigError(f"what was found cannot be written down: {reason}", key=key or None) from error
+        raise ConfigError(f"the discovered configuration is not valid: {reason}", key=key or None) from error
 
 
 async def _examine(
@@ -104,14 +104,16 @@ async def _examine(
     layout = await group.kind.layout(kubectl, group, container, options.get("user", ""))
     selector = options.get("selector") or ",".join(f"{key}={value}" for key, value in layout.selector.items())
     if not selector:
-        raise ClusterError(f"the pods of {group.name} have no label in common", hint="give --selector")
+        raise ClusterError(
+            f"the pods of {group.name} have no label in common", hint="select them with --selector"
+        )
     (service, service_port), login = await _both(
         choose_service(kubectl, layout, group.pods[0], options.get("service")),
         choose_login(kubectl, layout.logins, options),
     )
     if group.kind.resource_type and not group.resource:
         LOG.warning(
-            "note: %s/%s cannot be read, so the cluster was found by its pods' labels",
+            "note: cannot read %s/%s, so the cluster was identified by its pod labels",
             *(group.kind.resource_type, group.name),
         )
     section = {
@@ -145,7 +147,8 @@ def _container(group: PodGroup, stated: str | None) -> str:
     names = [one["name"] for one in pod.document["spec"]["containers"]]
     if stated is not None and stated not in names:
         raise ConfigError(
-            f"the pod {pod.name} has no container {stated}; it has {', '.join(names)}", key="--container"
+            f"the pod {pod.name} has no container {stated}; its containers are {', '.join(names)}",
+            key="--container",
         )
     return stated or group.kind.container_of(pod)
 
@@ -163,7 +166,7 @@ def _require_same(earlier: KubernetesSpec, server: str, namespace: str, group: P
     else:
         reason = "none of its pods was found"
     raise ConfigError(
-        f"the file of {earlier.name} describes another cluster: {reason}",
+        f"the file for {earlier.name} describes a different cluster: {reason}",
         hint="check --context, or choose another lab and file with --name and --out",
     )
 

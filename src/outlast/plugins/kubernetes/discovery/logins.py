@@ -16,7 +16,7 @@ from outlast.plugins.kubernetes.variables import content, read_secret, readable
 LOG: Final = logging.getLogger(__name__)
 
 _OTHER_SECRET: Final = (
-    "name another with --secret NAME[/KEY], or use PGPASSWORD or PGPASSFILE with --secret ''"
+    "choose another Secret with --secret NAME[/KEY], or pass --secret '' to use PGPASSWORD or PGPASSFILE"
 )
 _PASSWORD_KEYS: Final = ("password", "superuser-password", "postgres-password", "PATRONI_SUPERUSER_PASSWORD")
 
@@ -57,7 +57,8 @@ async def _first_usable(kubectl: Kubectl, logins: Sequence[DatabaseLogin], user:
         if user in ("", (completed := _completed(login, values)).user):
             return completed
     LOG.warning(
-        "note: no Secret is known for %s, so the password comes from PGPASSWORD or PGPASSFILE; --secret names one",
+        "note: no Secret was found for %s, so the password is read from PGPASSWORD or PGPASSFILE; use --secret to "
+        "specify one",
         f"the user {user}" if user else "this cluster",
     )
     return DatabaseLogin(logins[0].user, logins[0].database) if logins else DatabaseLogin()
@@ -76,9 +77,9 @@ async def _stated(kubectl: Kubectl, stated: str, logins: Sequence[DatabaseLogin]
     login = _completed(DatabaseLogin(secret=name, key=key or next(iter(guesses), "password")), values)
     if user and login.user not in ("", user) and not key:
         raise ConfigError(
-            f"the Secret {name} is that of another user than {user}",
+            f"the Secret {name} belongs to a user other than {user}",
             key="--secret",
-            hint=f"to use it anyway: --secret {name}/{login.key}",
+            hint=f"to use it anyway, pass --secret {name}/{login.key}",
         )
     return replace(login, user=login.user or usual.user, database=login.database or usual.database)
 
@@ -87,7 +88,8 @@ def _completed(login: DatabaseLogin, values: Mapping[str, str]) -> DatabaseLogin
     """Return a login with the user and the database that its Secret names. Raises ConfigError without a password."""
     if login.key not in values:
         raise ConfigError(
-            f"the Secret {login.secret} has no key {login.key}; it has {listed_names(sorted(values)) or 'none'}",
+            f"the Secret {login.secret} has no key {login.key} (available keys: "
+            f"{listed_names(sorted(values)) or 'none'})",
             hint=_OTHER_SECRET,
         )
     return replace(

@@ -24,7 +24,7 @@ from outlast.plugins.kubernetes.variables import readable
 KINDS: Final[Sequence[ClusterKind]] = (CloudNativePG(), Crunchy(), Zalando(), PlainPatroni())
 """The first that recognises a pod has it, so plain Patroni comes after the operators that run Patroni."""
 LISTED_MAX: Final = 12
-_SELECT: Final = "name one of these clusters, or select its pods with --selector LABEL=VALUE"
+_SELECT: Final = "specify one of these clusters, or select its pods with --selector LABEL=VALUE"
 
 
 async def find_group(kubectl: Kubectl, source: KubernetesSource) -> PodGroup:
@@ -104,16 +104,16 @@ async def _no_match(kubectl: Kubectl, source: KubernetesSource, pods: Sequence[P
     for listed in await asyncio.gather(*(resources(kind) for kind in KINDS if kind.resource_type)):
         groups += [one for one in listed if (one.kind, one.name) not in running]
     selector = source.options.get("selector")
-    wanted = f"that matches {selector}" if selector else f"of a cluster {source.cluster}"
+    wanted = f"that matches {selector}" if selector else f"in a cluster named {source.cluster}"
     missing = f"the namespace {source.namespace} (context {kubectl.context}) has no PostgreSQL pod {wanted}"
     if groups:
-        return ClusterError(f"{missing}; it has {_described(groups)}", hint=_SELECT)
+        return ClusterError(f"{missing}; its clusters are {_described(groups)}", hint=_SELECT)
     if pods:
         return ClusterError(
             f"{missing}; its pods are {listed_names([pod.name for pod in pods])}",
             hint="select the database's pods with --selector LABEL=VALUE",
         )
-    return ClusterError(f"{missing}, and no other pod", hint="check the namespace, and --context")
+    return ClusterError(f"{missing}, and no other pods", hint="check the namespace and --context")
 
 
 def _described(groups: Sequence[PodGroup]) -> str:

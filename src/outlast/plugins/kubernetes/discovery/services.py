@@ -32,7 +32,9 @@ async def choose_service(kubectl: Kubectl, layout: Layout, pod: Pod, stated: str
         leads = _selects_primary(service, layout, pod) if dig(service, "spec.selector") else name in usual
         if leads and _has_address(service) and (port := _port(service, layout.port)):
             return name, port
-    LOG.warning("note: no Service leads to the primary, so clients will try each pod; --service names one")
+    LOG.warning(
+        "note: no Service routes to the primary, so clients will try each pod; use --service to specify one"
+    )
     return "", layout.port
 
 
@@ -40,12 +42,15 @@ def _stated(services: Mapping[str, Service], stated: str, server_port: int) -> t
     name, _, wanted = stated.partition(":")
     if name not in services:
         raise ConfigError(
-            f"there is no Service {name}; the namespace has {listed_names(list(services)) or 'none'}",
+            f"the Service {name} does not exist (Services in this namespace: "
+            f"{listed_names(list(services)) or 'none'})",
             key="--service",
         )
     if not _has_address(services[name]):
         raise ConfigError(
-            f"the Service {name} has no cluster IP", key="--service", hint="name one that is not headless"
+            f"the Service {name} has no cluster IP",
+            key="--service",
+            hint="specify a Service that is not headless",
         )
     ports = [one["port"] for one in _ports(services[name])]
     port = (
@@ -55,7 +60,7 @@ def _stated(services: Mapping[str, Service], stated: str, server_port: int) -> t
         raise ConfigError(
             f"the Service {name} has the ports {', '.join(map(str, ports))}",
             key="--service",
-            hint=f"name one of them: --service {name}:PORT",
+            hint=f"choose one of them with --service {name}:PORT",
         )
     return name, port
 

@@ -16,13 +16,13 @@ _NAME: Final = r"[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?"
 _TEXT: Final = (r"[^\x00-\x1f]*\S[^\x00-\x1f]*", "one line of text")
 _OPTIONS: Final[Mapping[str, tuple[str, str]]] = {
     "context": _TEXT,
-    "selector": (r"[\w./!=,() -]*\w[\w./!=,() -]*", "a label selector, as in app=patroni"),
-    "secret": (rf"({_NAME}(/[\w.-]+)?)?", "NAME or NAME/KEY, or empty for libpq's own passwords"),
+    "selector": (r"[\w./!=,() -]*\w[\w./!=,() -]*", "a label selector, such as app=patroni"),
+    "secret": (rf"({_NAME}(/[\w.-]+)?)?", "NAME or NAME/KEY, or empty to use PGPASSWORD or PGPASSFILE"),
     "user": _TEXT,
     "database": _TEXT,
     "service": (rf"({_NAME}(:\d{{1,5}})?)?", "NAME or NAME:PORT, or empty for none"),
     "container": (_NAME, "the name of a container"),
-    "relay-image": (r"\w[\w.:/@+-]*", "an image, as in registry.example.com/python:3"),
+    "relay-image": (r"\w[\w.:/@+-]*", "an image name, such as registry.example.com/python:3"),
 }
 """By name, the pattern of each option's value and its description."""
 
@@ -47,18 +47,20 @@ def parse_source(url: str, flags: Mapping[str, str]) -> KubernetesSource:
     named = re.fullmatch(rf"([a-z0-9](?:[a-z0-9-]{{0,61}}[a-z0-9])?)/({_NAME})/?", path)
     if named is None:
         raise ConfigError(
-            f"a cluster in Kubernetes is named as {KUBERNETES}NAMESPACE/CLUSTER, in lower case",
-            hint="name another context than the current one with --context",
+            f"expected a Kubernetes cluster URL of the form {KUBERNETES}NAMESPACE/CLUSTER, in lowercase",
+            hint="to use a context other than the current one, pass --context",
         )
     options = dict(flags)
     for pair in filter(None, query.split("&")):
         key, _, value = map(unquote, pair.partition("="))
         key = key.replace("_", "-")
         if options.setdefault(key, value) != value:
-            raise ConfigError("is given twice, with different values", key=f"--{key}")
+            raise ConfigError("specified twice with different values", key=f"--{key}")
     for key, value in options.items():
         if key not in _OPTIONS:
-            raise ConfigError(f"{KUBERNETES} has no option {key!r}", hint=f"it has {', '.join(_OPTIONS)}")
+            raise ConfigError(
+                f"unknown option {key!r} in a {KUBERNETES} URL", hint=f"valid options: {', '.join(_OPTIONS)}"
+            )
         pattern, description = _OPTIONS[key]
         if not re.fullmatch(pattern, value):
             raise ConfigError(f"must be {description}", key=f"--{key}")

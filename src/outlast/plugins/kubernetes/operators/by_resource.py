@@ -73,8 +73,9 @@ class ResourceManager(ABC):
             plural, _, group = self.kind.resource_type.partition(".")
             patched = "/".join(filter(None, (plural, self.subresource)))
             raise UnavailableError(
-                f"Kubernetes denies the switchover: {error.detail}",
-                hint=f"it needs a Role with get on {plural} and patch on {patched}, in the API group {group}",
+                f"Kubernetes denied the switchover: {error.detail}",
+                hint=f"a switchover requires a Role with get on {plural} and patch on {patched}, in the API group "
+                f"{group}",
             ) from error
 
     @abstractmethod
@@ -86,7 +87,9 @@ class ResourceManager(ABC):
         resource = await self._kubectl.get(self.kind.resource_type, self._resource)
         shown = dig(resource, self.system_id_path)
         if shown and self._system_ids - {shown}:
-            raise WrongTargetError(f"the resource {self._resource} has another system identifier: {shown}")
+            raise WrongTargetError(
+                f"the resource {self._resource} has a different system identifier: {shown}"
+            )
         return resource
 
     async def _patch(self, read: Mapping[str, Any], patch: Mapping[str, Any]) -> bool:

@@ -108,7 +108,8 @@ class CloudNativeManager(ResourceManager):
             current, wanted = status.get("currentPrimary"), status.get("targetPrimary")
             if (current, wanted) != (leader.name, leader.name):
                 raise ClusterError(
-                    f"CloudNativePG has not settled on {leader.name}: its primary is {current}, and it wants {wanted}"
+                    f"CloudNativePG does not yet report {leader.name} as a stable primary (currentPrimary is "
+                    f"{current}, targetPrimary is {wanted})"
                 )
             if await self._patch(resource, {"status": _promotion(status, (target or standbys[0]).name)}):
                 return

@@ -107,7 +107,7 @@ class CrunchyManager(ResourceManager):
         except KubectlError as error:
             raise ConnectionError(error.message) from error
         if policy is None:
-            raise ConnectionError("Patroni's configuration cannot be read")
+            raise ConnectionError("cannot read Patroni's configuration")
         return policy
 
     async def _request(self, leader: Pod, target: Pod | None, standbys: list[Pod]) -> None:
@@ -141,7 +141,7 @@ class CrunchyManager(ResourceManager):
         earlier = dig(resource, "metadata.annotations", {}).get(TRIGGER)
         if earlier and dig(before or {}, "enabled"):
             if earlier != dig(resource, "status.patroni.switchover"):
-                raise ClusterError(f"the operator has not finished the switchover that {TRIGGER} asks for")
+                raise ClusterError(f"the operator has not finished the switchover requested by {TRIGGER}")
             # The status will hold our value, and the operator would take the earlier one for a new request.
             LOG.warning("warning: the annotation %s of %s will be removed", TRIGGER, self._resource)
             earlier = None
@@ -170,7 +170,7 @@ class CrunchyManager(ResourceManager):
         except KubectlError as error:
             if not re.search(_NOT_OURS, error.detail):
                 LOG.warning(
-                    "warning: spec.patroni.switchover of %s is not restored yet: %s",
+                    "warning: spec.patroni.switchover of %s has not been restored yet: %s",
                     self._resource,
                     error.message,
                 )
@@ -181,6 +181,10 @@ class CrunchyManager(ResourceManager):
         async def unmet() -> str:
             await asyncio.sleep(POLL_S)
             done = dig(await self._read(), "status.patroni.switchover") == trigger
-            return "" if done else "its status does not show the request: see the operator's log"
+            return (
+                ""
+                if done
+                else "the resource's status does not show the request yet; check the operator's log"
+            )
 
         await wait_for(unmet, MOVE_TIMEOUT_S, "the operator's switchover")

@@ -1,2 +1,2 @@
-title: Delete, evict, drain, cut off and pause the primary of a cluster in Kubernetes
+title: Delete, evict, drain, partition and pause the primary of a cluster in Kubernetes
 drills: [switchover, primary-partition]

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Makes a server's files, with its roles. Runs once, on a node that has none and copies none. $1: what it becomes.
+# Initializes the data directory and creates the roles. Runs once, on the first node.
+# $1 is the base name of the configuration files in /etc/outlast.
 set -eu
 initdb --pgdata="$PGDATA" --username=postgres --encoding=UTF8 --data-checksums --auth=trust >/dev/null
 cat "/etc/outlast/$1.conf" >>"$PGDATA/postgresql.conf"

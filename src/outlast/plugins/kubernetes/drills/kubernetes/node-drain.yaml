@@ -1,11 +1,11 @@
-# Goal: the primary's Kubernetes node can be drained for maintenance, and no acknowledged write is lost.
-# Method: the node is cordoned and this cluster's pods on it are evicted. It stays cordoned until a standby is promoted,
-# or for longer than the cluster's timeouts allow. A pod that moves to another node and stays primary is correct too.
-title: Drain the primary's node; no acknowledged write may be lost
+# Goal: the primary's Kubernetes node can be drained for maintenance without losing a committed write.
+# Method: cordon the node and evict this cluster's pods from it. The node stays cordoned until a standby is promoted,
+# or until the cluster's failover timeouts have passed. The pod may also move to another node and remain the primary.
+title: Drain the primary's node and check that no committed write is lost
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
 timeline:
   - {at: 3s, fault: node_drain, on: primary, heal: after_failover}
-duration: 4m  # at most: CloudNativePG gives a primary three minutes to shut down
+duration: 4m  # upper limit; CloudNativePG gives a primary three minutes to shut down
 until: recovered
 recovery: 90s
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true}

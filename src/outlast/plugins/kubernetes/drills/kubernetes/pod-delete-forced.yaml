@@ -1,6 +1,6 @@
-# Goal: no acknowledged write is lost when the primary's pod is replaced while its server may still be running.
-# Method: as pod-delete, but without a grace period, like kubectl delete pod --force --grace-period=0.
-title: Delete the primary's pod by force; no acknowledged write may be lost
+# Goal: no committed write is lost when the primary's pod is replaced while its server may still be running.
+# Method: the same as pod-delete, but without a grace period, like kubectl delete pod --force --grace-period=0.
+title: Force-delete the primary's pod and check that no committed write is lost
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
 timeline:
   - {at: 3s, fault: pod_delete, on: primary, heal: 0s, params: {force: true}}

@@ -1,11 +1,11 @@
-# Goal: the primary's pod can be deleted at any time, and no acknowledged write is lost.
-# Method: eight clients append through the Service, and one more stays connected to each pod. The primary's pod is
-# deleted with its grace period. Either a standby is promoted or the new pod is the primary again; both are correct.
-title: Delete the primary's pod; no acknowledged write may be lost
+# Goal: the primary's pod can be deleted at any time without losing a committed write.
+# Method: eight clients write through the Service, and one more stays connected to each pod. The primary's pod is
+# deleted with its grace period. Either a standby is promoted or the new pod becomes the primary; both are correct.
+title: Delete the primary's pod and check that no committed write is lost
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
 timeline:
   - {at: 3s, fault: pod_delete, on: primary, heal: 0s}
-duration: 4m  # at most: CloudNativePG gives a primary three minutes to shut down
+duration: 4m  # upper limit; CloudNativePG gives a primary three minutes to shut down
 until: recovered
 recovery: 90s
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true}

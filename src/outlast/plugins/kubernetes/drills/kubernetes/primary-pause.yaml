@@ -1,7 +1,7 @@
-# Goal: a primary whose server hangs is replaced or restarted, and acknowledges nothing that is lost when it resumes.
-# Method: PostgreSQL in the primary's pod gets SIGSTOP while its manager keeps running. It resumes once a standby is
-# promoted, or after longer than the cluster's timeouts allow. One client stays connected to each pod.
-title: Pause PostgreSQL on the primary; no acknowledged write may be lost
+# Goal: a hung primary is replaced or restarted, and no committed write is lost when it resumes.
+# Method: send SIGSTOP to PostgreSQL in the primary's pod while its cluster manager keeps running. PostgreSQL resumes
+# when a standby is promoted or the cluster's failover timeouts have passed. One client stays connected to each pod.
+title: Pause PostgreSQL on the primary and check that no committed write is lost
 workload: {append: {clients: {follow: 8, pinned: on}, rate: 100/s}}
 timeline:
   - {at: 3s, fault: process_pause, on: primary, heal: after_failover, params: {process: postgres}}
