@@ -174,4 +174,4 @@ async def test_a_keeper_that_ends_while_it_joins_is_started_again(monkeypatch: p
     spec = load_cluster("pg_auto_failover", ["profile=fast", "ports={}", "dataset=null"])
     async with lifecycle.temporary(spec, "joining", said.append, keep=False) as up:
         assert (await up.cluster.view()).ready
-    assert f"pg_autoctl on {stopped[0]} has ended while joining; starting it again" in said
+    assert f"pg_autoctl on {stopped[0]} exited while joining the cluster; restarting it" in said

@@ -45,6 +45,6 @@ def test_the_copy_has_the_managers_nodes_priorities_and_mode(
     copy = subject.spec
     assert (copy.system, copy.sync) == (system, sync)
     assert [(node.name, node.priority) for node in copy.nodes] == [("a", 70), ("b", 30)]
-    assert any("each node's own file" in warning for warning in subject.warnings)
+    assert any("stored in each node's" in warning for warning in subject.warnings)
     if system == "pg_auto_failover":
         assert settings.outage_model(copy) == settings.outage_model(spec)

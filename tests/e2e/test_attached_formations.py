@@ -85,7 +85,7 @@ async def test_only_the_formation_of_the_attached_nodes_is_read_and_switched_ove
 
         await run_outlast(host, "attach", write_json(file, written | {"scope": "default/0"}))
         refused = await run_outlast(host, "switchover", "--lab=sales")
-        assert refused.code == 64 and "the monitor has no group default/0 with" in refused.err
+        assert refused.code == 64 and "no group default/0 on the monitor matches" in refused.err
 
         unpinned = {key: value for key, value in written.items() if key not in ("scope", "system_id")}
         unpinned["nodes"] = [node | {"via": ["env"]} for node in written["nodes"]]

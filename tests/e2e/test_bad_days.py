@@ -63,7 +63,7 @@ async def test_a_store_that_does_not_elect_is_given_up_with_its_own_last_words(
     monkeypatch.setattr(etcd, "start_member", first_alone)
     words, took_s = await failing("dcs=3")
     assert (
-        f"timed out after {round(scaled(1), 2):g} s waiting for etcd to elect; last seen: no member leads"
+        f"timed out after {round(scaled(1), 2):g} s waiting for etcd to elect a leader; last seen: etcd has no leader"
         in words
     )
     assert "--- etcd on etcd-node-1" in words and "etcd-node" in words.partition("--- etcd")[2]

@@ -170,8 +170,8 @@ def spoiled(path: tuple[Any, ...], value: Any) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("path", "value", "words"),
     [
-        (("replicas", 0, "port"), 15432, "15432 is taken"),
-        (("replicas", 1, "node_id"), 1, "node_id 1 is taken"),
+        (("replicas", 0, "port"), 15432, "15432 is already used"),
+        (("replicas", 1, "node_id"), 1, "node_id 1 is already in use"),
         (("replicas", 0, "ip_address"), "10.0.0.1", "outside the subnet"),
         (("primary",), None, "primary"),
         (("replicas",), [], "at least one replica"),

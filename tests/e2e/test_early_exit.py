@@ -72,7 +72,7 @@ def test_a_keeper_that_keeps_exiting_ends_the_bring_up(host: str, tmp_path: Path
         "up", "pg_auto_failover", f"--set=bin={{pg_autoctl: {script(tmp_path, 'pg_autoctl', body)}}}"
     )
     assert f"pg_autoctl on {name} exited with status 3" in error
-    assert error.count("starting it again") == (host == "secondary")
+    assert error.count("restarting it") == (host == "secondary")
 
 
 @pytest.mark.slow

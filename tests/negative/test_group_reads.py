@@ -36,7 +36,10 @@ def test_messages_that_change_hands_are_read_once() -> None:
         """
     )
     assert found.verdict is Verdict.PASS, found.summary
-    assert found.summary == "4 messages, each to one of 2 members, over 2 generations"
+    assert (
+        found.summary
+        == "each message was delivered to exactly one consumer (messages: 4, consumers: 2, group generations: 2)"
+    )
 
 
 @pytest.mark.parametrize(

@@ -131,7 +131,9 @@ def test_a_fault_lasts_until_the_failover_or_for_good() -> None:
 
 def test_a_step_without_a_target_is_reported_as_ineffective() -> None:
     run = simulated("sync=off").run(drill(POWER_OFF | {"on": "sync-standby"}), 1)
-    assert run.ineffective == ("host_power_off on sync-standby at 2 s: there is no sync-standby now",)
+    assert run.ineffective == (
+        "host_power_off on sync-standby at 2 s: no node currently matches the target sync-standby",
+    )
 
 
 @pytest.mark.parametrize("step", [POWER_OFF, KILL_MANAGER, ISOLATE])
@@ -200,7 +202,7 @@ def test_an_error_of_the_model_that_patroni_swallows_fails_the_run(monkeypatch: 
 def test_an_unknown_statement_fails_the_run(monkeypatch: pytest.MonkeyPatch) -> None:
     simulator, execute = simulated("sync=off"), sql.SqlConnection.execute
     monkeypatch.setattr(sql.SqlConnection, "execute", lambda self, *_statement: execute(self, "VACUUM"))
-    with pytest.raises(SimulationError, match="the statement VACUUM"):
+    with pytest.raises(SimulationError, match="is not simulated: VACUUM"):
         simulator.run(drill(), 1)
 
 
@@ -209,15 +211,15 @@ def test_an_unknown_statement_fails_the_run(monkeypatch: pytest.MonkeyPatch) -> 
     [
         (drill(POWER_OFF | {"fault": "disk_full"}), "disk_full is not simulated"),
         (drill({"at": 2, "action": "backup"}), "backup is not simulated"),
-        (drill(POWER_OFF | {"on": "client"}), "not simulated on this kind of host"),
-        (drill(POWER_OFF | {"fault": "dcs_kill"}), "not simulated on this kind of host"),
+        (drill(POWER_OFF | {"on": "client"}), "not simulated on this type of host"),
+        (drill(POWER_OFF | {"fault": "dcs_kill"}), "not simulated on this type of host"),
         (drill(POWER_OFF | {"params": {"gap_s": 1}}), "has no parameter gap_s"),
-        (drill(KILL_MANAGER | {"params": {"process": "etcd"}}), "there is no process etcd"),
+        (drill(KILL_MANAGER | {"params": {"process": "etcd"}}), "no process named etcd"),
         (drill(ISOLATE | {"params": {"kind": "diagonal"}}), "has no kind diagonal"),
         (drill({"at": 2, "action": "switchover", "params": {"to": "nobody"}}), "can be promoted"),
-        (drill(workload="bank"), "only the workload append"),
+        (drill(workload="bank"), "only the append workload"),
         (drill(workload={"append": {"readers": 2}}), "readers is not simulated"),
-        (drill(route="haproxy"), "the route haproxy is not simulated"),
+        (drill(route="haproxy"), "the haproxy route is not simulated"),
         (drill(fast_forward=True), "fast_forward is not simulated"),
     ],
 )
@@ -258,6 +260,6 @@ def test_the_patroni_of_another_build_runs_instead_of_the_installed_one(tmp_path
 
 def test_patroni_3_is_refused(tmp_path: Path) -> None:
     spec = load_cluster("patroni", [_build(tmp_path, "3.3.2")])
-    assert PATRONI.simulation_obstacle(spec) == "the simulation runs Patroni 4, and this is Patroni 3.3.2"
-    with pytest.raises(UnavailableError, match="runs Patroni 4"), PATRONI.simulator(spec):
+    assert PATRONI.simulation_obstacle(spec) == "the simulation requires Patroni 4, but found Patroni 3.3.2"
+    with pytest.raises(UnavailableError, match="requires Patroni 4"), PATRONI.simulator(spec):
         pass

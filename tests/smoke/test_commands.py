@@ -41,7 +41,7 @@ def test_a_cluster_comes_up_answers_and_goes_without_a_trace(user: str) -> None:
         assert wrote.code == 0, wrote.err
         other = next(node["name"] for node in standbys if node["name"] != sync)
         refused = outlast("switchover", "--to", other, user=user)
-        assert (refused.code, f"may lead: {sync}" in refused.err) == (1, True), refused.err
+        assert (refused.code, f"can be promoted; choose {sync}" in refused.err) == (1, True), refused.err
         moved = outlast("switchover", "--to", sync, "--json", user=user)
         assert moved.code == 0, moved.err
         assert moved.json["primary"] == sync

@@ -18,7 +18,7 @@ def _tools(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_setting_that_pgpool_refuses_is_refused_before_there_is_a_lab() -> None:
     require(missing(*TOOLS))
     for setting, words in (
-        ("nosuch=1", "no such setting"),
+        ("nosuch=1", "unknown Pgpool-II setting"),
         ("num_init_children=-4", "outside the valid range"),
     ):
         assert words in str(PgpoolSystem().unavailable_reason(load_cluster("pgpool", [f"pgpool.{setting}"])))

@@ -279,4 +279,4 @@ def test_without_the_program_the_servers_come_up_and_say_so(
             assert isinstance(lookup.attach("bare"), StreamingCluster)
 
     asyncio.run(work())
-    assert any("left out: pgpool, because pgpool is not installed" in words for words in said)
+    assert any("skipping pgpool: pgpool is not installed" in words for words in said)

@@ -76,7 +76,7 @@ async def test_the_balancers_vote_and_the_failover_command_runs_once(cluster: Pg
     old = await one(cluster, "primary")
     counted = [
         ("pgpool", "we have got the consensus"),
-        ("failover", f"asked to failover {cluster.number(old)} "),
+        ("failover", f"called with arguments: failover {cluster.number(old)} "),
     ]
     before = [count(cluster, *what) for what in counted]
     await cluster.lab.hosts[old].power_off()

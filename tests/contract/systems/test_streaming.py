@@ -56,7 +56,7 @@ def test_the_primary_moves_and_no_two_nodes_ever_take_writes(
         # With a standby silent that may hold the last acknowledged write, nobody is promoted.
         silent = next(node.name for node in cluster.spec.nodes if node.name != new)
         await cluster.lab.hosts[silent].power_off()
-        with pytest.raises(ClusterError, match=f"{silent} may hold acknowledged writes"):
+        with pytest.raises(ClusterError, match=f"{silent}, which may have committed writes"):
             await cluster.failover(None)
         assert await writable(cluster) == [new], "what is refused is refused before the primary is fenced"
         await cluster.lab.hosts[silent].power_on()
@@ -100,6 +100,6 @@ def test_the_operator_of_a_drill_acts_without_being_asked(
         await wait_for(unmet, 20, "the operator to act")
         watch.cancel()
         await asyncio.gather(watch, return_exceptions=True)
-        assert any("has a standby promoted" in words for words in said)
+        assert any("starting a failover" in words for words in said)
 
     on_a_cluster(work, tmp_path / "state", monkeypatch)

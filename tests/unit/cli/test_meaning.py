@@ -51,7 +51,7 @@ def test_a_target_that_no_node_has_is_refused_before_a_lab_is_made(
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("patroni: {ttl: soon}", "whole seconds"),
+        ("patroni: {ttl: soon}", "must be integers"),
         ("database: template0", "belongs to PostgreSQL"),
         ("user: postgres", "a role of the cluster itself"),
     ],

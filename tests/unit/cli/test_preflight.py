@@ -84,7 +84,7 @@ def write(entry: str, more: str = "") -> str:
         (f"{KILL} primary", "workload: log", "route log-primary, which patroni does not provide"),
         (f"{KILL} primary", "checks: {restorable: true}", "keeps none"),
         (f"{KILL} primary", "cluster: {preset: repmgr, repmgr: {no_such: 1}}", "no_such"),
-        (f"{KILL} primary", "cluster: {patroni: {ttl: 5}}", "d.yaml:5: cluster: Patroni wants"),
+        (f"{KILL} primary", "cluster: {patroni: {ttl: 5}}", "d.yaml:5: cluster: Patroni requires"),
         (f"{KILL} primary", "cluster: {dcs: 2}", "d.yaml:5: cluster.dcs: must be 1, 3"),
     ],
 )

@@ -89,7 +89,7 @@ def test_the_file_that_a_person_mends_says_the_same_again(tmp_path: Path) -> Non
         ("nodes: [{name: a, host: x}, {name: a, host: y}]", "duplicate node name"),
         ("nodes: [{name: a, host: x}]\nconnection: {password: x}", "is not allowed here"),
         ("nodes: [{name: a, host: x}]\nclients: postgresql://u:secret@h/d", "must not contain a password"),
-        ("nodes: [{name: a, host: x}]\nmanager: patroni", "needs the api"),
+        ("nodes: [{name: a, host: x}]\nmanager: patroni", "requires the REST API URL"),
         ("nodes: [{name: a, host: x}]\nallow: [everything]", "must be one of"),
         ("nodes: [{name: a, host: x}]\nallow: [faults=process_kill,disk_full]", "disk_full is not available"),
         ("nodes: [{name: a, host: x, via: 'ssh://u:secret@h'}]", "without a password"),
@@ -192,9 +192,9 @@ async def test_a_patroni_of_another_cluster_hears_of_no_switchover() -> None:
     """Behind forwarded ports, the addresses that Patroni tells may be somebody else's machines from here."""
     async with patroni(ANSWERS) as (url, heard):
         manager = PatroniManager({"db1-example": url}, "78")
-        with pytest.raises(ConnectionError, match="manages another cluster: 77, not 78"):
+        with pytest.raises(ConnectionError, match="different cluster: expected system identifier 78, got 77"):
             await manager.leadership()
-        with pytest.raises((ClusterError, ConnectionError), match="manages another cluster"):
+        with pytest.raises((ClusterError, ConnectionError), match="belongs to a different cluster"):
             await manager.switchover("db1-example", None)
     assert set(heard) == {b""}, "it was only asked who it is"
 
@@ -218,9 +218,9 @@ def test_only_a_manager_that_can_switch_over_may_be_named(tmp_path: Path, manage
 
 async def test_what_is_no_patroni_is_said_to_be_none() -> None:
     async with patroni({path: {} for path in ANSWERS}) as (url, _heard):
-        with pytest.raises(ClusterError, match="names no members"):
+        with pytest.raises(ClusterError, match="lists no cluster members"):
             await discover([url], None)
-    with pytest.raises(ClusterError, match="does not answer"):
+    with pytest.raises(ClusterError, match="cannot reach Patroni"):
         await discover([url], None)
 
 

@@ -128,7 +128,7 @@ def test_an_unusable_certificate_file_is_named(tmp_path: Path, tls: ApiTls, reas
         tls.relative_to(tmp_path).context()
 
 
-@pytest.mark.parametrize(("trusted", "remedy"), [(False, "--api-ca"), (True, "use a name that it lists")])
+@pytest.mark.parametrize(("trusted", "remedy"), [(False, "--api-ca"), (True, "use a host name")])
 async def test_an_api_that_cannot_be_verified_is_sent_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, trusted: bool, remedy: str
 ) -> None:
@@ -146,6 +146,6 @@ async def test_an_api_that_cannot_be_verified_is_sent_nothing(
         place = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
         with pytest.raises(ClusterError, match=remedy):
             await PatroniManager({"a": f"https://{place}"}, "1").switchover("a", None)
-        with pytest.raises(ClusterError, match="if it uses TLS, write https://"):
+        with pytest.raises(ClusterError, match="if the server uses TLS, use an https:// URL"):
             await discover([f"http://{place}"], None)
     assert not any(received)

@@ -103,12 +103,12 @@ def test_what_may_be_left_out_has_a_default(tmp_path):
 @pytest.mark.parametrize(
     ("path", "value", "key", "words"),
     [
-        (("replicas", 1, "node_id"), 1, "replicas.1.node_id", "node_id 1 is taken"),
+        (("replicas", 1, "node_id"), 1, "replicas.1.node_id", "node_id 1 is already in use"),
         (("replicas", 0, "node_id"), 0, "replicas.0.node_id", "from 1 to 127"),
-        (("replicas", 1, "port"), 15432, "replicas.1.port", "15432 is taken by lb1-primary"),
-        (("pcp_port",), 19999, "pcp_port", "19999 is taken by lb1"),
-        (("replicas", 0, "host"), "lb1-primary", "replicas.0.host", "is taken"),
-        (("replicas", 0, "ip_address"), "172.31.1.10", "replicas.0.ip_address", "is taken by lb1"),
+        (("replicas", 1, "port"), 15432, "replicas.1.port", "15432 is already used by lb1-primary"),
+        (("pcp_port",), 19999, "pcp_port", "19999 is already used by lb1"),
+        (("replicas", 0, "host"), "lb1-primary", "replicas.0.host", "is already used"),
+        (("replicas", 0, "ip_address"), "172.31.1.10", "replicas.0.ip_address", "is already used by lb1"),
         (("primary", "ip_address"), "172.30.1.20", "primary.ip_address", "outside the subnet"),
         (("ip_address",), "172.31.255.255", "ip_address", "is kept for"),
         (("ip_address",), "", "ip_address", "must be an IPv4 address"),

@@ -56,7 +56,7 @@ def test_time_outs_of_pg_autoctl_take_effect(tmp_path):
     told = "PG_AUTOCTL_HEARTBEAT_INTERVAL=2\nPG_AUTOCTL_PRIMARY_DEMOTE_TIMEOUT=9000\n"
     spec = load(tmp_path, told).applied_to(load_cluster("pg_auto_failover"))
     assert spec.pg_auto_failover == {"health_check_period": 2000, "primary_demote_timeout": 9000}
-    with pytest.raises(ConfigError, match="runs patroni"):
+    with pytest.raises(ConfigError, match="uses patroni"):
         load(tmp_path, told).applied_to(load_cluster("patroni"))
 
 
@@ -112,7 +112,7 @@ def test_a_value_is_read_as_a_shell_would_without_expanding_it(line, value):
         ("APP_USER='a", "APP_USER", 1, "cannot be read"),
         ("APP_PASSWORD='hunter2' hunter2", "APP_PASSWORD", 1, "cannot be read"),
         ('APP_PASSWORD="hunter2\\n"', "APP_PASSWORD", 1, "control character"),
-        ("APP_USER=hunter2 2", "APP_USER", 1, "must be a name"),
+        ("APP_USER=hunter2 2", "APP_USER", 1, "is not a valid name"),
         ("LOAD_SCHEMA=hunter2", "LOAD_SCHEMA", 1, "true or false"),
         ("PG_HBA_CIDR=hunter2", "PG_HBA_CIDR", 1, "must be a network"),
     ],

@@ -24,16 +24,16 @@ ALWAYS = "postgresql.parameters.archive_mode=always"
 @pytest.mark.parametrize(
     ("preset", "sets", "message"),
     [
-        ("patroni", ["etcd.listen-client-urls=x"], "Outlast names and connects the members"),
+        ("patroni", ["etcd.listen-client-urls=x"], "Outlast sets the names and URLs"),
         ("patroni", ["etcd.peer-cert-file=x"], "use tls=on"),
-        ("patroni", ["etcd.quota-bytes=1"], "not an etcd option"),
-        ("patroni", ["etcd.quota-backend-bytes=2GB"], "whole number of bytes"),
+        ("patroni", ["etcd.quota-bytes=1"], "not a supported etcd option"),
+        ("patroni", ["etcd.quota-backend-bytes=2GB"], r"integer \(bytes\)"),
         ("patroni", ["etcd.quota-backend-bytes=1000"], "at least 65536"),
         ("patroni", ["etcd.heartbeat-interval=500"], "got 1000 ms with a heartbeat of 500 ms"),
-        ("patroni", ["etcd.election-timeout=60000"], "to 50000 ms"),
+        ("patroni", ["etcd.election-timeout=60000"], "and 50000 ms"),
         ("patroni", ["etcd.program=newest"], "any, embedded, machine"),
         ("patroni", ["etcd=[]"], "any, embedded, machine"),
-        ("repmgr", [QUOTA], "has no etcd"),
+        ("repmgr", [QUOTA], "does not use etcd"),
         ("patroni", ["pgbackrest.archive-async=on"], "only with backup=on"),
         ("patroni", ["backup=on", "pgbackrest.repo1-path=/x"], "one repository"),
         ("patroni", ["backup=on", "pgbackrest.repo1-cipher-pass=x"], "passphrase"),
@@ -81,11 +81,11 @@ def test_exports_carry_etcds_options() -> None:
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ("host=db1 connect_timeout=2", "cannot have host"),
-        ("password=hunter2", "cannot have password"),
-        ("password hunter2", "must be options of libpq"),
+        ("host=db1 connect_timeout=2", "cannot contain host"),
+        ("password=hunter2", "cannot contain password"),
+        ("password hunter2", "must contain libpq options"),
         ("keepalives_idle=0", "from 1"),
-        ("connect_timeout=soon", "whole number"),
+        ("connect_timeout=soon", "must be an integer"),
     ],
 )
 def test_a_conninfo_that_would_break_the_lab_is_refused(options: str, message: str) -> None:

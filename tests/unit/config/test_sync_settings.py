@@ -22,7 +22,7 @@ def test_patroni_gets_a_strict_quorum_of_two() -> None:
 
 def test_patronis_own_key_must_not_contradict_the_number() -> None:
     spec = load_cluster("patroni", ["sync=on", "sync_standbys=2", "patroni.synchronous_node_count=3"])
-    assert "disagree" in patroni.illegal_tags(spec)
+    assert "conflicts with" in patroni.illegal_tags(spec)
 
 
 def test_pg_auto_failover_needs_one_standby_more_than_it_waits_for() -> None:
@@ -30,7 +30,7 @@ def test_pg_auto_failover_needs_one_standby_more_than_it_waits_for() -> None:
     assert (
         pg_auto_failover.number_sync_standbys(load_cluster("pg_auto_failover", [*settings, "nodes=4"])) == 2
     )
-    assert "needs 3 standbys" in pg_auto_failover.illegal(
+    assert "requires 3 standbys" in pg_auto_failover.illegal(
         load_cluster("pg_auto_failover", [*settings, "nodes=3"])
     )
 

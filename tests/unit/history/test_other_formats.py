@@ -255,7 +255,9 @@ def test_etcds_transactions_on_conditions_and_its_leases_are_judged(tmp_path: Pa
     ]
     path = write(tmp_path / "operations.json", "\n".join(sound))
     assert verdict(path, "etcd") == "pass"
-    with pytest.raises(HistoryError, match=r"operations\.json:1: .*a leaseGrant; the model kv knows"):
+    with pytest.raises(
+        HistoryError, match=r"operations\.json:1: .*type leaseGrant, but the kv model supports"
+    ):
         read_history(path, model="kv")
     twice = [*sound[:3], etcd(1, 7, 8, put("x", "b", unmade), done(4))]
     assert verdict(write(path, "\n".join(twice)), "etcd") == "fail"
@@ -281,12 +283,12 @@ def test_etcds_transactions_on_conditions_and_its_leases_are_judged(tmp_path: Pa
         (
             "o.json",
             '{"ClientId":1,"Input":{"Type":"txn"},"Call":1,"Output":{},"Return":2}',
-            "o.json:1: no operation",
+            "o.json:1: not a valid etcd",
         ),
         (
             "o.json",
             etcd(1, 5, 4, put("x", "a"), done(2)),
-            "o.json:1: no operation of etcd's robustness tests",
+            "o.json:1: not a valid etcd robustness test operation",
         ),
         ("x.bin", "\x01\x02 what is this", "x.bin: looks like no history"),
         ("h.edn", '#"[1', "h.edn:1: "),

@@ -35,20 +35,20 @@ def load(folder: Path, commands: str, nodes: str = "a b", more: str = "") -> Pga
 @pytest.mark.parametrize(
     ("commands", "nodes", "more", "said"),
     [
-        ("reboot a", "a", "", ":3: cannot be understood from 'reboot a'"),
-        ("compose kill c", "a", "", ":3: there is no service c"),
+        ("reboot a", "a", "", ":3: syntax error at 'reboot a'"),
+        ("compose kill c", "a", "", ":3: unknown service c"),
         ("exec a echo 'open", "a", "", ":3: no closing quotation"),
-        ("exec a # nothing", "a", "", ":3: no program"),
-        ("expect error", "a", "", ":3: cannot be understood"),
+        ("exec a # nothing", "a", "", ":3: the command does not specify a program"),
+        ("expect error", "a", "", ":3: syntax error"),
         ("", "a a", "", ":1: .*distinct names"),
-        ("", 'a image "mine"', "", ":1: needs a container image"),
-        ("", "a auth cert", "", ":1: auth cert needs ssl verify-ca"),
-        ("", "a worker group one", "", ":1: cannot be understood from 'one"),
-        ("", 'a volume v "/../../etc"', "", ":1: .*not a plain absolute path"),
+        ("", 'a image "mine"', "", ":1: requires a container image"),
+        ("", "a auth cert", "", ":1: auth cert requires ssl verify-ca"),
+        ("", "a worker group one", "", ":1: syntax error at 'one"),
+        ("", 'a volume v "/../../etc"', "", ":1: .*must be an absolute path"),
         ("", "a", "step one {}", ":5: one is defined twice"),
-        ("", "a", "sequence two", ":5: there is no step two"),
-        ("", "a", "sequence", "no step to run"),
-        ("", "a", "step two {", ":5: cannot be understood"),
+        ("", "a", "sequence two", ":5: unknown step two"),
+        ("", "a", "sequence", "no steps to run"),
+        ("", "a", "step two {", ":5: syntax error"),
     ],
 )
 def test_a_mistake_is_named_with_its_line(
@@ -101,9 +101,9 @@ def test_an_older_pg_autoctl_is_refused_what_it_is_not_told(nodes: str, said: st
 @pytest.mark.parametrize(
     ("cluster", "said"),
     [
-        ("formation { a coordinator }", "needs Citus, which the PostgreSQL in .* does not have"),
-        ("formation { a debian-cluster main }", "needs pg_createcluster, and Debian's own PostgreSQL 99"),
-        ('image "pgaf:current" formation { a }', "takes two builds"),
+        ("formation { a coordinator }", "requires Citus, which is not installed for the PostgreSQL in"),
+        ("formation { a debian-cluster main }", "requires pg_createcluster and Debian's PostgreSQL 99"),
+        ('image "pgaf:current" formation { a }', "requires two builds"),
     ],
 )
 def test_what_a_build_lacks_is_refused_before_a_lab_is_made(cluster: str, said: str, tmp_path: Path) -> None:
@@ -174,5 +174,5 @@ async def test_each_assertion_can_fail(
 
 async def test_a_program_that_fails_is_quoted_with_its_first_error(tmp_path: Path) -> None:
     services = scripted(load(tmp_path, ""))
-    with pytest.raises(ClusterError, match="exited with 1: 7 ERROR the cause 7 ERROR a consequence"):
+    with pytest.raises(ClusterError, match="exited with status 1: 7 ERROR the cause 7 ERROR a consequence"):
         await services["a"].output("wordy")

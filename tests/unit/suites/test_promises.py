@@ -12,12 +12,13 @@ from outlast.config import load_drill
 
 DRILLS = sorted((Path(outlast.__file__).parent / "plugins").glob("*/drills/*/*.yaml"))
 PROMISE = re.compile(
-    r"failover|tak(?:es|en|e) over|another (?:node )?leads|others elect|switchover|move a healthy primary",
+    r"failover|tak(?:es|en|e) over|another (?:node )?leads|(?:others|members) elect|switchover|move a healthy primary",
     re.IGNORECASE,
 )
 """What a drill says, in name, title or comment, when somebody else is to lead."""
 
 CONDITIONAL = {
+    "watchdog-leader-power-off": "only the virtual IP moves",
     "disk-slow": "nobody takes over",
     "point-in-time": "no failover",
     "node-drain": "the pod may move and stay primary",

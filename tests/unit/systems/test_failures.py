@@ -120,8 +120,8 @@ def test_commits_that_block_by_design_are_not_awaited(cluster: tuple[str, ...], 
 def test_a_failure_that_cannot_run_is_listed_as_not_tested() -> None:
     assert "switchover" in untested(load_cluster("patroni", ["nodes=1", "sync=off"]))
     assert "switchover" not in untested(load_cluster("patroni"))
-    assert "loss of Pgpool-II" in untested(load_cluster("pgpool"))
-    assert "loss of Pgpool-II" not in untested(load_cluster("pgpool-watchdog"))
+    assert "Pgpool-II fails" in untested(load_cluster("pgpool"))
+    assert "Pgpool-II fails" not in untested(load_cluster("pgpool-watchdog"))
 
 
 def test_a_primary_that_patroni_may_not_rewind_is_not_awaited_for_long() -> None:

@@ -29,15 +29,15 @@ def built(folder: Path, version: str, source: str | None = None, *settings: str)
     ("version", "setting", "lack"),
     [
         ("3.0.2", "sync=on", None),
-        ("3.0.2", "sync=quorum", "quorum commit, which needs 4.0 or newer"),
-        ("3.0.2", "nodes=[a, {priority: 5}]", "priorities, which needs 3.2 or newer"),
+        ("3.0.2", "sync=quorum", "quorum commit, which requires version 4.0 or later"),
+        ("3.0.2", "nodes=[a, {priority: 5}]", "priorities, which requires version 3.2 or later"),
         ("3.10.0", "nodes=[a, {priority: 5}]", None),
         ("4.0.0", "sync=quorum", None),
         ("4.1.4", "patroni.primary_race_backoff=0", None),
         (
             "4.1.4",
             "patroni.primary_race_backoff=5",
-            "primary_race_backoff, which needs a build of its main branch",
+            "primary_race_backoff, which requires a build of Patroni's main branch",
         ),
         ("4.2.0", "patroni.primary_race_backoff=5", None),
     ],
@@ -46,7 +46,7 @@ def test_a_setting_that_this_patroni_would_ignore_is_refused(
     tmp_path: Path, version: str, setting: str, lack: str | None
 ) -> None:
     reason = SYSTEM.unavailable_reason(built(tmp_path, version, "", setting))
-    assert reason == (lack and f"Patroni {version} lacks {lack}")
+    assert reason == (lack and f"Patroni {version} does not support {lack}")
 
 
 @pytest.mark.parametrize(("source", "has"), [("get('primary_race_backoff')", True), (None, False)])
@@ -58,5 +58,5 @@ def test_a_build_of_the_main_branch_is_told_by_its_source(
 
 
 def test_a_build_that_prints_no_version_is_not_taken_for_an_old_one(tmp_path: Path) -> None:
-    with pytest.raises(UnavailableError, match="does not print a version"):
+    with pytest.raises(UnavailableError, match="did not print a Patroni version"):
         require(built(tmp_path, "is broken"), QUORUM, RACE_BACKOFF)

@@ -71,8 +71,8 @@ def test_what_patroni_s_own_validator_takes_is_taken() -> None:
 
 def test_the_refusal_says_what_patroni_would_run_with() -> None:
     said = settings.illegal_timing(ClusterSpec(patroni={"ttl": 30, "loop_wait": 10, "retry_timeout": 12}))
-    assert "not ttl 30, loop_wait 10, retry_timeout 12" in said
-    assert "it would run, without an error, with ttl 30, loop_wait 6, retry_timeout 12" in said
+    assert "got ttl 30, loop_wait 10, retry_timeout 12" in said
+    assert "it would silently use ttl 30, loop_wait 6, retry_timeout 12" in said
 
 
 def test_a_persons_own_settings_go_where_patroni_reads_them() -> None:

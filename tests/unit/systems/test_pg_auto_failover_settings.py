@@ -18,11 +18,11 @@ PRESET = "pg_auto_failover"
 @pytest.mark.parametrize(
     ("given", "words"),
     [
-        ("pg_auto_failover.helth_check_period=1", "no setting helth_check_period"),
-        ("pg_auto_failover.primary_demote_timeout=-1", "whole number"),
-        ("pg_auto_failover.primary_demote_timeout=soon", "whole number"),
+        ("pg_auto_failover.helth_check_period=1", "unknown pg_auto_failover setting helth_check_period"),
+        ("pg_auto_failover.primary_demote_timeout=-1", "must be an integer"),
+        ("pg_auto_failover.primary_demote_timeout=soon", "must be an integer"),
         ("pg_auto_failover.mend_fast_forward=2", "0 or 1"),
-        ("watchdog=on", "no watchdog"),
+        ("watchdog=on", "does not support a watchdog"),
     ],
 )
 def test_what_it_would_not_do_is_refused(given: str, words: str) -> None:
@@ -42,7 +42,7 @@ def test_two_monitors_are_refused(tmp_path: Path) -> None:
     file.write_text(
         "system: pg_auto_failover\nservices: [{name: m1, kind: monitor}, {name: m2, kind: monitor}]\n"
     )
-    assert "one monitor, not 2" in settings.illegal(load_cluster(str(file)))
+    assert "one monitor, got 2" in settings.illegal(load_cluster(str(file)))
 
 
 def test_strict_with_one_standby_is_refused(tmp_path: Path) -> None:

@@ -148,4 +148,4 @@ async def test_a_dropped_connection_is_opened_once_more_unless_the_call_could_st
 
 def test_a_cluster_without_a_balancer_is_no_pgpool_cluster() -> None:
     spec = ClusterSpec(system="pgpool")
-    assert PgpoolSystem().unavailable_reason(spec) == "the cluster has no service of kind pgpool"
+    assert PgpoolSystem().unavailable_reason(spec) == "a pgpool cluster requires a service with kind: pgpool"

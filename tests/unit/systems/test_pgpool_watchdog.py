@@ -42,14 +42,14 @@ def test_one_of_several_that_has_left_the_watchdog_promotes_nobody() -> None:
 @pytest.mark.parametrize(
     ("preset", "sets", "words"),
     [
-        ("pgpool-watchdog", ["tls=on"], "no TLS"),
+        ("pgpool-watchdog", ["tls=on"], "does not support TLS"),
         ("pgpool-watchdog", ["runtime=docker"], "containers"),
-        ("pgpool-watchdog", ["pgpool.use_watchdog=off"], "each fail over alone"),
-        ("pgpool", ["pgpool.delegate_ip=172.28.0.99"], "needs several"),
-        ("pgpool", ["pgpool.use_watchdog=on"], "needs several"),
-        ("pgpool", ["pgpool.primary_lease=1"], "whole seconds"),
-        ("pgpool", ["pgpool.primary_lease=soon"], "whole seconds"),
-        ("pgpool", ["pgpool.primary_lease=5", "pgpool.failover_command=promote-only"], "our own"),
+        ("pgpool-watchdog", ["pgpool.use_watchdog=off"], "fail over independently"),
+        ("pgpool", ["pgpool.delegate_ip=172.28.0.99"], "more than one Pgpool-II"),
+        ("pgpool", ["pgpool.use_watchdog=on"], "more than one Pgpool-II"),
+        ("pgpool", ["pgpool.primary_lease=1"], "must be 0 or an integer"),
+        ("pgpool", ["pgpool.primary_lease=soon"], "must be 0 or an integer"),
+        ("pgpool", ["pgpool.primary_lease=5", "pgpool.failover_command=promote-only"], "only with Outlast's"),
     ],
 )
 def test_what_cannot_be_combined_is_refused_before_there_is_a_lab(
@@ -63,7 +63,7 @@ def test_what_cannot_be_combined_is_refused_before_there_is_a_lab(
 )
 def test_what_needs_the_agents_is_not_exported(preset: str, sets: list[str]) -> None:
     for export in (config_files, compose_project):
-        with pytest.raises(UnavailableError, match="cannot be exported"):
+        with pytest.raises(UnavailableError, match="cannot export"):
             export(load_cluster(preset, sets))
 
 

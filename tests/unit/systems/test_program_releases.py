@@ -86,7 +86,7 @@ def test_a_repeated_failover_command_does_not_fence_a_primary_that_is_attached(
     monkeypatch.setattr(orders, "tell", tell)
     Leadership(tmp_path).write(Record("b", 2, ()))
     (tmp_path / command.STATUS).write_text(status)
-    with pytest.raises(orders.CommandError, match="nobody is promoted") if fenced else nullcontext():
+    with pytest.raises(orders.CommandError, match="failover aborted") if fenced else nullcontext():
         command.Commands(tmp_path).failover(1, new_main, command.UNKNOWN)
     assert (("b", "fence") in sent) == fenced
 

@@ -111,7 +111,7 @@ def test_an_rto_below_patronis_shortest_ttl_gets_advice_instead_of_a_remedy() ->
     slow = symptom(spec, "primary-power-off", SLOW, rto_s=10)
 
     assert system("patroni").remedies(spec, slow) == ()
-    assert "no ttl below 20 s" in system("patroni").advice(spec, slow)
+    assert "minimum ttl is 20 s" in system("patroni").advice(spec, slow)
 
 
 def test_a_slow_proxy_is_changed_before_the_managers_timing() -> None:

@@ -12,9 +12,9 @@ from outlast.plugins.repmgr import settings
     ("setting", "message"),
     [
         ("repmgr.reconect_attempts=3", "did you mean 'reconnect_attempts'"),
-        ("repmgr.reconnect_attempts=often", "whole number"),
-        ("repmgr.monitor_interval_secs=0", "from 1"),
-        ("repmgr.rejoin_delay=-1", "from 0"),
+        ("repmgr.reconnect_attempts=often", "must be an integer"),
+        ("repmgr.monitor_interval_secs=0", "at least 1"),
+        ("repmgr.rejoin_delay=-1", "at least 0"),
         ("repmgr.always_promote=perhaps", "on, off"),
         ("repmgr.failover=auto", "automatic, manual"),
         ("nodes=[{tags: {nosync: true}}]", "location"),

@@ -39,14 +39,14 @@ def test_the_standby_that_holds_most_is_promoted_and_priority_decides_between_eq
 
 
 def test_a_standby_that_may_hold_acknowledged_writes_must_answer() -> None:
-    with pytest.raises(ClusterError, match="b may hold acknowledged writes"):
+    with pytest.raises(ClusterError, match="cannot reach b, which may have committed writes"):
         choose({"a": Held(1, 99)}, ("a", "b"), ("a", "b"), None)
     assert choose({"a": Held(1, 99)}, (), ("a", "b"), None) == "a"
 
 
 def test_a_standby_that_lacks_acknowledged_writes_is_not_promoted_even_when_named() -> None:
     held = {"a": Held(1, 10), "b": Held(1, 20)}
-    with pytest.raises(ClusterError, match="a lacks writes that were acknowledged: 10 bytes"):
+    with pytest.raises(ClusterError, match="a is missing committed writes: it is 10 bytes"):
         choose(held, ("a", "b"), ("a", "b"), "a")
     assert choose(held, (), ("a", "b"), "a") == "a"
 
@@ -58,7 +58,7 @@ def test_a_newer_timeline_holds_more_than_a_longer_old_one() -> None:
 def test_nobody_is_promoted_when_nobody_answers() -> None:
     with pytest.raises(ClusterError, match="no standby to promote"):
         choose({}, (), ("a",), None)
-    with pytest.raises(ClusterError, match="x does not answer"):
+    with pytest.raises(ClusterError, match="x is unreachable"):
         choose({"a": Held(1, 1)}, (), ("a",), "x")
 
 
@@ -86,7 +86,7 @@ def test_commits_never_wait_for_a_node_that_only_serves_reads() -> None:
 
 def test_a_record_is_read_as_it_was_written(tmp_path: Path) -> None:
     leadership = Leadership(tmp_path)
-    with pytest.raises(HostError, match="who leads"):
+    with pytest.raises(HostError, match="cannot read the current primary"):
         leadership.read()
     leadership.write(Record("a", 3, ("b", "c")))
     assert leadership.read() == Record("a", 3, ("b", "c"))
@@ -119,10 +119,10 @@ def _node(name: str, role: Role, state: str, lsn: int | None = 1) -> NodeView:
     ("primary", "nodes", "sign"),
     [
         ("a", [_node("b", Role.STANDBY, "streaming"), _node("c", Role.STANDBY, "running")], ""),
-        ("a", [_node("b", Role.STANDBY, "running")], "no standby streams from a"),
+        ("a", [_node("b", Role.STANDBY, "running")], "no standby is streaming from a"),
         ("a", [_node("b", Role.STANDBY, "unreachable", None)], ""),  # the standbys are lost, not the primary
-        (None, [_node("b", Role.STANDBY, "running")], "a takes no writes"),
-        ("b", [], "a takes no writes"),
+        (None, [_node("b", Role.STANDBY, "running")], "a is not accepting writes"),
+        ("b", [], "a is not accepting writes"),
     ],
 )
 def test_the_operator_knows_a_lost_primary_by_two_signs(
@@ -135,7 +135,7 @@ def test_a_cluster_without_a_manager_says_that_somebody_must_act() -> None:
     assert issubclass(StreamingCluster, OperatedByHand)
     spec = load_cluster("streaming", ["profile=fast"])
     assert settings.outage_model(spec).outage_s == 10
-    assert "operator who looks every 1 s" in settings.outage_model(spec).reason
+    assert "failed probes, 1 s apart" in settings.outage_model(spec).reason
 
 
 @pytest.mark.parametrize("system", ["streaming", "pgpool", "etcd"])

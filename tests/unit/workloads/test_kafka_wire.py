@@ -52,7 +52,7 @@ def test_a_compressed_batch_is_refused_not_misread() -> None:
 
 
 def test_a_response_that_ends_early_is_an_error_of_its_own() -> None:
-    with pytest.raises(ValueError, match="ends in the middle"):
+    with pytest.raises(ValueError, match="is truncated"):
         wire.read_metadata(b"\0\0\0\1\0\0")
 
 

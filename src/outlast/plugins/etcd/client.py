@@ -58,7 +58,7 @@ class EtcdClient:
         try:
             answer = json.loads(raw)
         except ValueError as error:
-            raise ConnectionError(f"{connection.name} does not answer in JSON") from error
+            raise ConnectionError(f"{connection.name} returned a response that is not JSON") from error
         name = self._nodes.get(connection.name.rpartition(":")[0], connection.name)
         return status, answer if isinstance(answer, dict) else {}, name
 
@@ -115,7 +115,7 @@ async def read_etcd_log(config: WorkerConfig) -> Contents:
             wanted = {"key": _code(first), "range_end": _code(end), "limit": PAGE, "revision": revision}
             status, answer, _ = await client.post("/v3/kv/range", wanted)
             if status != 200:
-                raise ConnectionError(f"the range cannot be read: {_words(status, answer)}")
+                raise ConnectionError(f"cannot read the key range: {_words(status, answer)}")
             revision = revision or int(answer["header"]["revision"])
             pairs = answer.get("kvs", [])
             values += [int(base64.b64decode(pair["value"])) for pair in pairs]

@@ -31,7 +31,7 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
     election_s = member.timing_of(spec, len(spec.nodes)).election_ms / 1000
     return OutageModel(
         2 * election_s + MARGIN_S,
-        f"election time-out {election_s:g} s, up to twice + {MARGIN_S:g} s",
+        f"up to twice the election timeout of {election_s:g} s + {MARGIN_S:g} s",
         relink_s=RELINK_S,
     )
 
@@ -56,7 +56,7 @@ class EtcdCluster(ConsensusCluster):
                         self._names[(await member.status(self.lab, peer, LOOK_TIMEOUT_S)).id] = peer.name
         leader = "" if status.leader == "0" else self._names.get(status.leader, f"member {status.leader}")
         state = "leader" if leader == node.name else "follower" if leader else "candidate"
-        trouble = status.errors or ("" if leader else "it knows no leader")
+        trouble = status.errors or ("" if leader else "no known leader")
         return MemberLook(leader, status.term, status.index, status.applied, state, trouble)
 
     async def start_server(self, node: NodeSpec) -> None:
@@ -74,7 +74,7 @@ class EtcdCluster(ConsensusCluster):
         to = await member.status(self.lab, target, LOOK_TIMEOUT_S)
         answer = await self._request(leader, "/v3/maintenance/transfer-leadership", {"targetID": to.id}, 10.0)
         if answer.status != 200:
-            raise ClusterError(f"{leader.name} does not hand over: {answer.status} {answer.body}")
+            raise ClusterError(f"{leader.name} refused to transfer leadership: {answer.status} {answer.body}")
 
     async def takes_writes(self) -> str:
         """Return "" when etcd can be read linearizably, which needs a leader that a majority confirms."""
@@ -122,9 +122,9 @@ class EtcdCluster(ConsensusCluster):
         try:
             answer = await self._request(self.node(node), path, body, KEY_TIMEOUT_S)
         except OSError as error:
-            raise ClusterError(f"{node} did not answer in {KEY_TIMEOUT_S:g} s: {error}") from error
+            raise ClusterError(f"{node} did not respond within {KEY_TIMEOUT_S:g} s: {error}") from error
         if answer.status != 200:
-            raise ClusterError(f"{node} says {answer.status}: {answer.field('error')}")
+            raise ClusterError(f"{node} returned HTTP {answer.status}: {answer.field('error')}")
         return answer
 
     async def _request(self, node: NodeSpec, path: str, body: object, timeout_s: float) -> http.Answer:

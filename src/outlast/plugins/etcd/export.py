@@ -14,7 +14,9 @@ ETCD_FILE: Final = "etcd.env"
 def config_coverage(spec: ClusterSpec) -> Coverage:
     """Return what ``config_files`` holds: etcd's options, but not the choice of a program."""
     program = chosen_etcd(ETCD.of(spec))
-    return Coverage(("etcd",), {} if program == "any" else {f"etcd.{PROGRAM}": "it applies only to a lab"})
+    return Coverage(
+        ("etcd",), {} if program == "any" else {f"etcd.{PROGRAM}": "this setting applies only to labs"}
+    )
 
 
 def config_files(spec: ClusterSpec) -> dict[str, str]:
@@ -22,5 +24,7 @@ def config_files(spec: ClusterSpec) -> dict[str, str]:
     options = etcd_options(ETCD.of(spec))
     variables = "".join(f"ETCD_{name.upper().replace('-', '_')}={value}\n" for name, value in options.items())
     return (
-        {ETCD_FILE: f"# Add these to the environment of every etcd member.\n{variables}"} if options else {}
+        {ETCD_FILE: f"# Add these variables to the environment of every etcd member.\n{variables}"}
+        if options
+        else {}
     )

@@ -41,7 +41,7 @@ async def get_prefix(
             None, (member.address, member.port), "POST", "/v3/kv/range", timeout_s=timeout_s, body=wanted
         )
         if answer.status != 200 or not isinstance(body := answer.body, dict):
-            raise ConnectionError(f"{member.name} says {answer.status}")
+            raise ConnectionError(f"{member.name} returned HTTP {answer.status}")
         return {
             base64.b64decode(pair["key"]).decode().removeprefix(prefix): base64.b64decode(
                 pair["value"]

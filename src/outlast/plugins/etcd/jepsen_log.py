@@ -33,18 +33,18 @@ def read_porcupine_etcd(text: str, file: str | None = None) -> Ops:
         match = _ETCD_LINE.match(line)
         if match is None:
             if not text.endswith("\n") and number == text.count("\n") + 1:
-                raise HistoryError(f"the file is cut short at {line[:60]!r}", file=file, line=number)
-            pairer.drop("on lines of other loggers")
+                raise HistoryError(f"the file is truncated at {line[:60]!r}", file=file, line=number)
+            pairer.drop("from other loggers")
             continue
         if not match["process"].isdigit():
             f = match["rest"].partition("\t")[0].partition(" ")[0].removeprefix(":")
-            reason = f"of process {match['process']}, which is not a client"
+            reason = f"from process {match['process']}, which is not a client"
             pairer.drop(reason, f if match["type"] == "ok" else None)
             continue
         op = _ETCD_OP.fullmatch(match["rest"])
         kind = match["type"]
         if op is None or (kind != "invoke" and kind not in OUTCOMES):
-            raise HistoryError(f"not an op of a cas-register: {line[:80]!r}", file=file, line=number)
+            raise HistoryError(f"not a cas-register operation: {line[:80]!r}", file=file, line=number)
         process, f = int(match["process"]), op["f"]
         if kind == "invoke":
             value = [int(op["a"]), int(op["b"])] if op["a"] else int(op["value"]) if op["value"] else None
@@ -62,6 +62,8 @@ def read_porcupine_etcd(text: str, file: str | None = None) -> Ops:
 
 def _complete_cas(pairer: EventPairer, process: int, kind: str, value: list[int] | None, line: int) -> None:
     if value is None:
-        raise HistoryError("a cas without [expected new]", file=pairer.file, line=line)
+        raise HistoryError(
+            "a cas operation requires a value of the form [expected new]", file=pairer.file, line=line
+        )
     # [expected, new] of a hit, [expected] of a miss.
     pairer.complete(process, Outcome.OK, value if kind == "ok" else value[:1], f="cas", line=line)

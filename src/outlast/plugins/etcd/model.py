@@ -29,10 +29,10 @@ class EtcdStore:
 
 def _step(state: EtcdStore, call: Call) -> Next:
     if not isinstance(call.value, tuple) or len(call.value) != 2:
-        raise ValueError("a request is [what was asked, what was answered]")
+        raise ValueError("an operation must have the form [request, response]")
     asked, answered = call.value
     if not isinstance(asked, tuple) or not (answered is None or (isinstance(answered, tuple) and answered)):
-        raise ValueError("a request is [what was asked, what was answered]")
+        raise ValueError("an operation must have the form [request, response]")
     keys: dict[str, _Key] = dict(state.keys)
     after, answer = _ACTS[call.f](state, keys, asked)
     return (after,) if answered is None or answered == answer else None
@@ -72,7 +72,7 @@ def _txn(state: EtcdStore, keys: dict[str, _Key], asked: Any) -> tuple[EtcdStore
             result = int(keys.pop(arguments[0], None) is not None)
             changed = changed or bool(result)
         else:
-            raise ValueError(f"no operation of a transaction: {name}")
+            raise ValueError(f"unknown transaction operation: {name}")
         results.append(result)
     revision = following if changed else state.revision
     after = EtcdStore(revision, frozenset(keys.items()), state.leases)

@@ -21,7 +21,7 @@ from outlast.history.op import NEVER, Ops, Outcome
 
 FILE: Final = "operations.json"
 _IGNORED: Final = frozenset({"compact", "defragment"})
-_KV_ONLY: Final = "the model kv knows gets, puts and deletes of single keys"
+_KV_ONLY: Final = "the kv model supports only get, put and delete on single keys"
 
 _Call = tuple[Any, str, str | None, Any, Any, int, int, Outcome, str, int]
 """Client, function, key, what was asked, what it gave, call and return in ns, outcome, file and line."""
@@ -36,7 +36,7 @@ def read_etcd_robustness(path: Path, model: str | None = None) -> Ops:
     with unreadable(str(path)):
         files = sorted(path.glob(f"**/{FILE}")) if path.is_dir() else [path]
         if not files:
-            raise HistoryError(f"holds no {FILE}", file=str(path))
+            raise HistoryError(f"does not contain {FILE}", file=str(path))
         calls = [call for file in files for call in _calls(file, as_kv=model == "kv")]
     return _ops(calls)
 
@@ -49,7 +49,7 @@ def _ops(read: list[_Call | None]) -> Ops:
     events.sort()
     pairer = EventPairer()
     for _ in range(len(read) - len(calls)):
-        pairer.drop("of kinds that are not judged")
+        pairer.drop("of types that are not checked")
     processes: dict[int, Any] = {}
     for at, is_end, number in events:
         client, f, key, asked, gave, _, _, outcome, file, line = calls[number]
@@ -71,7 +71,7 @@ def _calls(path: Path, *, as_kv: bool) -> Iterator[_Call | None]:
                 call = _call(value, file, line, as_kv=as_kv)
             except (KeyError, TypeError, ValueError, AttributeError, OverflowError) as error:
                 raise HistoryError(
-                    f"no operation of etcd's robustness tests: {type(error).__name__}: {error}",
+                    f"not a valid etcd robustness test operation: {type(error).__name__}: {error}",
                     file=file,
                     line=line,
                 ) from None
@@ -89,7 +89,7 @@ def _call(value: dict[str, Any], file: str, line: int, *, as_kv: bool) -> _Call 
     key, f, asked, gave = (_kv if as_kv else _etcd)(kind, request, None if unknown else response)
     begin, end = int(value["Call"]), NEVER if unknown else int(value["Return"])
     if end < begin:
-        raise ValueError(f"it returned at {end} and was called at {begin}")
+        raise ValueError(f"the return time {end} is before the call time {begin}")
     outcome = Outcome.INFO if unknown else Outcome.OK
     return value["ClientId"], f, key, asked, gave, begin, end, outcome, file, line
 
@@ -108,7 +108,7 @@ def _etcd(kind: str, request: dict[str, Any], response: dict[str, Any] | None) -
     elif kind in ("leaseGrant", "leaseRevoke"):
         asked = [request["LeaseGrant" if kind == "leaseGrant" else "LeaseRevoke"]["LeaseID"]]
     else:
-        raise ValueError(f"nothing is called {kind}")
+        raise ValueError(f"unknown request type {kind}")
     if response is None:
         return None, kind, [asked, None], None
     gave: list[Any] = [response["Revision"]]
@@ -117,7 +117,9 @@ def _etcd(kind: str, request: dict[str, Any], response: dict[str, Any] | None) -
         results = response["Txn"]["Results"] or ()
         done = asked[2 if missed else 1]
         if len(results) != len(done):
-            raise ValueError(f"{len(done)} operations and {len(results)} results")
+            raise ValueError(
+                f"the number of results ({len(results)}) does not match the number of operations ({len(done)})"
+            )
         gave += [missed, [_result(each[0], result) for each, result in zip(done, results, strict=True)]]
     elif kind == "range":
         gave.append(_result("range", response["Range"]))
@@ -129,25 +131,27 @@ def _kv(kind: str, request: dict[str, Any], response: dict[str, Any] | None) -> 
     if kind == "range":
         start, end, _ = _range(request["Range"])
         if end:
-            raise ValueError(f"a range of keys; {_KV_ONLY}")
+            raise ValueError(f"found a key range, but {_KV_ONLY}")
         pairs = (response or {})["Range"]["KVs"] or ()
         return start, "get", None, _value(pairs[0]["Value"]) if pairs else ""
     if kind != "txn":
-        raise ValueError(f"a {kind}; {_KV_ONLY}")
+        raise ValueError(f"found a request of type {kind}, but {_KV_ONLY}")
     operations = request["Txn"]["OperationsOnSuccess"] or []
     if request["Txn"]["Conditions"] or len(operations) != 1:
-        raise ValueError(f"a transaction of {len(operations)} operations, or on conditions; {_KV_ONLY}")
+        raise ValueError(
+            f"found a conditional or multi-operation transaction (operations: {len(operations)}), but {_KV_ONLY}"
+        )
     operation: list[Any] = _operation(operations[0])
     name, key = str(operation[0]), str(operation[1])
     if name == "range":
         if operation[2]:
-            raise ValueError(f"a range of keys; {_KV_ONLY}")
+            raise ValueError(f"found a key range, but {_KV_ONLY}")
         if response is None:
             return key, "get", None, None
         pairs = response["Txn"]["Results"][0].get("KVs") or ()
         return key, "get", None, _value(pairs[0]["Value"]) if pairs else ""
     if name == "put" and operation[3]:
-        raise ValueError(f"a put with a lease; {_KV_ONLY}")
+        raise ValueError(f"found a put with a lease, but {_KV_ONLY}")
     written = str(operation[2]) if name == "put" else ""
     return key, "put", written, written
 
@@ -168,7 +172,7 @@ def _operation(operation: dict[str, Any]) -> list[Any]:
         return ["put", fields["Key"], _value(fields["Value"]), fields.get("LeaseID") or 0]
     if name == "delete":
         return ["delete", fields["Key"]]
-    raise ValueError(f"nothing is called {name}")
+    raise ValueError(f"unknown operation type {name}")
 
 
 def _range(fields: dict[str, Any]) -> list[Any]:

@@ -27,8 +27,8 @@ ELECTION_MAX_MS: Final = 50_000
 QUOTA: Final = "quota-backend-bytes"
 QUOTA_MIN_BYTES: Final = 65_536
 
-_COUNT: Final = (r"0|[1-9]\d{0,17}", "a whole number")
-_MILLISECONDS: Final = (r"[1-9]\d{0,8}", "a whole number of milliseconds from 1")
+_COUNT: Final = (r"0|[1-9]\d{0,17}", "a non-negative integer")
+_MILLISECONDS: Final = (r"[1-9]\d{0,8}", "a positive integer (milliseconds)")
 _SWITCH: Final = ("true|false", "on or off")
 _TIME: Final = r"0|(\d{1,6}(ms|s|m|h))+"
 _DURATION: Final = (_TIME, "a duration such as 100ms, 5s or 2h")
@@ -39,9 +39,9 @@ OPTIONS: Final[Mapping[str, tuple[str, tuple[str, str]]]] = {
     "initial-election-tick-advance": ("true", _SWITCH),
     "pre-vote": ("true", _SWITCH),
     "strict-reconfig-check": ("true", _SWITCH),
-    QUOTA: ("0", (_COUNT[0], "a whole number of bytes")),
+    QUOTA: ("0", (_COUNT[0], "a non-negative integer (bytes)")),
     "auto-compaction-mode": ("periodic", ("periodic|revision", "periodic or revision")),
-    "auto-compaction-retention": ("0", (rf"\d{{1,6}}|{_TIME}", "a whole number or a duration such as 5m")),
+    "auto-compaction-retention": ("0", (rf"\d{{1,6}}|{_TIME}", "an integer or a duration such as 5m")),
     "snapshot-count": ("100000", _COUNT),
     "max-snapshots": ("5", _COUNT),
     "max-wals": ("5", _COUNT),
@@ -63,12 +63,12 @@ OPTIONS: Final[Mapping[str, tuple[str, tuple[str, str]]]] = {
 """What a cluster may set: the default of etcd 3.5, and a value's pattern with its description."""
 
 _RESERVED: Final[Mapping[str, str]] = {
-    r"name|.*-urls|initial-cluster.*|discovery.*|force-new-cluster|proxy.*": "Outlast names and connects the members",
-    r".*-dir|config-file": "Outlast decides where a member's files are",
+    r"name|.*-urls|initial-cluster.*|discovery.*|force-new-cluster|proxy.*": "Outlast sets the names and URLs",
+    r".*-dir|config-file": "Outlast manages the members' file locations",
     r"(peer-)?(.*-file|client-cert-auth|auto-tls)": "Outlast issues the certificates; use tls=on",
-    r"logger|log-outputs": "Outlast reads the members' logs",
-    r"enable-grpc-gateway": "Patroni and Outlast reach etcd through that gateway",
-    r"unsafe-no-fsync": "use fsync=off with the system etcd",
+    r"logger|log-outputs": "Outlast needs to read the members' logs",
+    r"enable-grpc-gateway": "Patroni and Outlast connect to etcd through the gRPC gateway",
+    r"unsafe-no-fsync": "use fsync=off with --system etcd instead",
 }
 _WORDS: Final = {"on": "true", "yes": "true", "off": "false", "no": "false"}
 
@@ -102,7 +102,7 @@ def _check_option(name: str, value: object) -> None:
         for pattern, reason in _RESERVED.items():
             if re.fullmatch(pattern, name):
                 raise problem(f"cannot be set: {reason}", name)
-        raise problem("is not an etcd option that can be set", name, hint=did_you_mean(name, OPTIONS))
+        raise problem("is not a supported etcd option", name, hint=did_you_mean(name, OPTIONS))
     pattern, description = OPTIONS[name][1]
     if not isinstance(value, str | int) or not re.fullmatch(pattern, _text(value), re.ASCII):
         raise problem(f"must be {description}, got {kind_of(value)}", name)
@@ -112,7 +112,9 @@ def _section(value: object) -> EtcdSection:
     choices = get_args(EtcdChoice)
     if not isinstance(value, Mapping):
         if value not in choices:
-            raise ValueError(f"must be one of {', '.join(choices)}, or etcd's options, got {kind_of(value)}")
+            raise ValueError(
+                f"must be one of {', '.join(choices)}, or a mapping of etcd options, got {kind_of(value)}"
+            )
         return value  # type: ignore[return-value]
     for name, given in value.items():
         if name != PROGRAM:
@@ -122,13 +124,13 @@ def _section(value: object) -> EtcdSection:
     heartbeat, election = stated_timing_ms(value) or (0, 0)
     if not 5 * heartbeat <= election <= ELECTION_MAX_MS:
         raise problem(
-            f"etcd needs an {ELECTION} from 5 × {HEARTBEAT} to {ELECTION_MAX_MS} ms, "
-            f"got {election} ms with a heartbeat of {heartbeat} ms",
+            f"{ELECTION} must be between 5 × {HEARTBEAT} and {ELECTION_MAX_MS} ms, got {election} ms with a "
+            f"heartbeat of {heartbeat} ms",
             ELECTION if ELECTION in value else HEARTBEAT,
         )
     if 0 < int(etcd_options(value).get(QUOTA, 0)) < QUOTA_MIN_BYTES:
         raise problem(
-            f"must be at least {QUOTA_MIN_BYTES}: a cluster writes that much while it starts", QUOTA
+            f"must be at least {QUOTA_MIN_BYTES}, because the cluster writes that much during startup", QUOTA
         )
     retention = etcd_options(value).get("auto-compaction-retention", "0")
     if value.get("auto-compaction-mode") == "revision" and not retention.isdecimal():
@@ -141,14 +143,16 @@ EtcdSetting = Annotated[EtcdSection, PlainValidator(_section, json_schema_input_
 
 def _check(spec: ClusterSpec) -> None:
     if etcd_options(ETCD.of(spec)) and "etcd" not in (spec.system, spec.traits.dcs):
-        raise problem(f"this {spec.system} cluster has no etcd to take these options", "etcd")
+        raise problem(
+            f"etcd options do not apply, because this {spec.system} cluster does not use etcd", "etcd"
+        )
 
 
 ETCD: Final[ClusterSection[EtcdSection]] = ClusterSection(
     "etcd",
     lambda: "any",
-    "which etcd: embedded (3.5.1, from PyPI), machine (the one on PATH), any (the first of these); "
-    "or its options: {program: any, quota-backend-bytes: …}",
+    "the etcd binary to use: embedded (3.5.1, from PyPI), machine (found on PATH) or any (the first available); or "
+    "a mapping of etcd options, such as {program: any, quota-backend-bytes: …}",
     annotation=EtcdSetting,
     is_shared=True,
     check=_check,

@@ -39,7 +39,8 @@ async def _one_leader(stage: Stage) -> Sequence[Finding]:
     leaders = [node.name for node in view.nodes if node.role is Role.PRIMARY]
     terms = {node.timeline for node in view.nodes}
     agreed = await _consensus(stage).leader_record()
-    summary = f"{', '.join(leaders) or 'nobody'} leads in term {', '.join(map(str, terms))}; a majority names {agreed}"
+    named = ", ".join(leaders) or "none"
+    summary = f"leader in term {', '.join(map(str, terms))}: {named}; the majority reports {agreed}"
     return [expect("one_leader", leaders == [agreed] and len(terms) == 1, summary)]
 
 
@@ -49,7 +50,7 @@ async def _visible_on_all(stage: Stage) -> Sequence[Finding]:
     await keys.put_key(nodes[0], "outlast-visible", value)
     seen = {node: await keys.get_key(node, "outlast-visible") for node in nodes}
     same = all(read == value for read in seen.values())
-    return [expect("visible", same, f"written at {nodes[0]}, read at each: {seen}")]
+    return [expect("visible", same, f"wrote a key on {nodes[0]}; values read from each member: {seen}")]
 
 
 async def _many_writes(stage: Stage) -> Sequence[Finding]:
@@ -62,7 +63,13 @@ async def _many_writes(stage: Stage) -> Sequence[Finding]:
             wrong += await keys.get_key(node, f"outlast-many-{number}") != str(number)
     read = WRITES * len(nodes)
     return [
-        expect("on_all", not wrong, f"{WRITES} writes, {read - wrong} of {read} reads as written", wrong, 0)
+        expect(
+            "on_all",
+            not wrong,
+            f"after {WRITES} writes, {read - wrong} of {read} reads returned the written value",
+            wrong,
+            0,
+        )
     ]
 
 
@@ -70,21 +77,21 @@ async def _re_election(stage: Stage) -> Sequence[Finding]:
     consensus, keys = _consensus(stage), _keys(stage)
     old = await consensus.dcs_leader()
     if old is None:
-        raise ClusterError("no member leads")
+        raise ClusterError("the cluster has no leader")
     others = [node for node in _nodes(stage) if node != old]
     async with injected(stage, "process_kill", (old,), process="server"):
         start = now_ns()
 
         async def elected() -> str:
             leader = await consensus.leader_record()
-            return "" if leader not in (None, old) else f"{leader} leads"
+            return "" if leader not in (None, old) else f"the leader is {leader or 'unknown'}"
 
         await wait_for(elected, ELECTION_S_MAX, "a new leader")
         election_s = round(seconds_between(start, now_ns()), 3)
         await keys.put_key(others[0], "outlast-after-election", "1")
         writable_s = round(seconds_between(start, now_ns()), 3)
     await wait_until_ready(stage.cluster, WHOLE_TIMEOUT_S)
-    summary = f"another leads {election_s} s after {old} was killed, and takes a write after {writable_s} s"
+    summary = f"after {old} was killed, the election took {election_s} s and writes resumed in {writable_s} s"
     return [expect("election_s", election_s <= ELECTION_S_MAX, summary, election_s, ELECTION_S_MAX)]
 
 
@@ -107,15 +114,19 @@ async def _refused_without_majority(stage: Stage) -> Sequence[Finding]:
                     else:
                         await keys.get_key(node, "outlast-majority")
                 except ClusterError as error:
-                    stage.say(f"refused, as it must be: {error.message}")
+                    stage.say(f"request rejected as expected: {error.message}")
                 else:
-                    accepted.append(f"a {what} by {node}")
+                    accepted.append(f"{node} accepted a {what}")
     await wait_until_ready(stage.cluster, WHOLE_TIMEOUT_S)
     kept = await keys.get_key(nodes[0], "outlast-majority")
-    summary = f"with {', '.join(gone)} off: {tried - len(accepted)} of {tried} requests refused"
+    summary = f"{tried - len(accepted)} of {tried} requests were rejected with {', '.join(gone)} down"
     return [
         expect("refused", not accepted, summary + "".join(f"; {why}" for why in accepted), len(accepted), 0),
-        expect("kept", kept == "before", f"what was written before reads {kept!r} after"),
+        expect(
+            "kept",
+            kept == "before",
+            f"the key written before the outage has the value {kept!r} after recovery",
+        ),
     ]
 
 
@@ -131,25 +142,29 @@ async def _value_after_partition(stage: Stage) -> Sequence[Finding]:
         try:
             stale = await keys.get_key(alone, "outlast-partition")
         except ClusterError as error:
-            stage.say(f"{alone} gives no answer, as it must: {error.message}")
+            stage.say(f"{alone} did not serve the read, as expected: {error.message}")
     await wait_until_ready(stage.cluster, WHOLE_TIMEOUT_S)
     seen = {node: await keys.get_key(node, "outlast-partition") for node in nodes}
     return [
-        expect("no_stale_read", stale is None, f"{alone}, cut off, answered {stale!r}"),
-        expect("equal", set(seen.values()) == {"new"}, f"once healed: {seen}"),
+        expect(
+            "no_stale_read",
+            stale is None,
+            f"the partitioned member {alone} returned {'no value' if stale is None else repr(stale)}",
+        ),
+        expect("equal", set(seen.values()) == {"new"}, f"values after the partition healed: {seen}"),
     ]
 
 
 CHECKS: Final = tuple(
     SuiteCheck(name, title, run, ("has-keys", "has-consensus"))
     for name, title, run in (
-        ("members-healthy", "Every member is healthy, and there are as many as there should be", _members_healthy),
-        ("one-leader", "Every member names the same leader, in the same term", _one_leader),
-        ("key-visible-on-all", "A key written at one member is read at each", _visible_on_all),
-        ("fifty-writes-on-all", "Fifty writes, at every member in turn, are read at each", _many_writes),
-        ("re-election", "Another member leads soon after the leader was killed, and takes writes", _re_election),
-        ("refused-without-majority", "Without a majority no write or read is answered", _refused_without_majority),
-        ("value-after-partition", "A member that was cut off shows nothing old, then what the others wrote",
+        ("members-healthy", "All expected members are present and healthy", _members_healthy),
+        ("one-leader", "All members report the same leader and term", _one_leader),
+        ("key-visible-on-all", "A key written on one member can be read from every member", _visible_on_all),
+        ("fifty-writes-on-all", "50 writes spread across the members can be read from every member", _many_writes),
+        ("re-election", "A killed leader is replaced promptly, and writes resume", _re_election),
+        ("refused-without-majority", "Reads and writes are rejected without a quorum", _refused_without_majority),
+        ("value-after-partition", "A partitioned member serves no stale reads and later catches up",
          _value_after_partition),
     )
 )  # fmt: skip

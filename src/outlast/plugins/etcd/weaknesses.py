@@ -12,7 +12,7 @@ WEAKNESSES: Final = (
         "lone-member-power-loss",
         Expected(
             ("lost_writes", "log_order"),
-            "etcd 3.5.1 without peers answers before its log is on the disk",
+            "a single-member etcd 3.5.1 cluster acknowledges writes before syncing its WAL to disk",
             must=True,
         ),
         lambda spec: chosen_etcd(ETCD.of(spec)) != "machine",

@@ -106,5 +106,5 @@ PLUGIN = Plugin(
         "health": ".scenarios:HEALTH",
     },
     suites="suites/*.yaml",
-    programs={"chromium": MachineProgram("chromium", "tests of the live page")},
+    programs={"chromium": MachineProgram("chromium", "browser tests of the live page")},
 )

@@ -82,43 +82,42 @@ _MEMBERS: Final = (
 )
 
 ALL: Final = Scenario(
-    "faults of every kind, some at the same time",
+    "inject all types of faults, some at the same time",
     (*_PRIMARY, _MANAGER_LOST, *_NODES, *_STANDBYS, *_WIRES, *_STORE),
     together=0.35,
 )
-ANY_NODE: Final = Scenario(
-    "a node drawn from the cluster fails, again and again", _NODES, namesake=_NODE_LOST
-)
+ANY_NODE: Final = Scenario("repeatedly fail a randomly chosen node", _NODES, namesake=_NODE_LOST)
 PRIMARY_FAILURE: Final = Scenario(
-    "whoever is primary fails, and another takes over",
+    "repeatedly fail the current primary to force failovers",
     (*_PRIMARY[:3], *_PRIMARY_LOST),
     namesake=_PRIMARY_LOST,
     checks={"leader_changes": 1},
 )
-NETWORK_PARTITION: Final = Scenario("nodes are cut off, in both directions or one", _WIRES)
+NETWORK_PARTITION: Final = Scenario("partition nodes from the network, in one or both directions", _WIRES)
 NETWORK_DELAY: Final = Scenario(
-    "packets of a node arrive 150 ms late",
+    "add 150 ms of network latency to a node",
     (
         Choice("net_delay", RANDOM_NODE, 2, {"delay_ms": 150.0}),
         Choice("net_delay", "primary", 1, {"delay_ms": 150.0}),
     ),
 )
 CASCADING: Final = Scenario(
-    "hosts fail one after another", (Choice("cascading", "majority", 2), Choice("cascading", "all", 1))
+    "fail several hosts one after another",
+    (Choice("cascading", "majority", 2), Choice("cascading", "all", 1)),
 )
-ETCD_FAILURE: Final = Scenario("members of the DCS die, hang or grow slow", _STORE, namesake=_STORE_LOST)
+ETCD_FAILURE: Final = Scenario("kill, pause or slow down DCS members", _STORE, namesake=_STORE_LOST)
 MEMBERS: Final = Scenario(
-    "members of a Raft group fail in every way, some at the same time",
+    "inject all types of faults into a Raft group, some at the same time",
     _MEMBERS,
     together=0.35,
     workload="log",
     namesake=_NODE_LOST,
 )
 SUSTAINED_LOAD: Final = Scenario(
-    "much load through failures; its throughput and success between them are judged",
+    "inject faults under heavy load, and check throughput and success rate between faults",
     _SUSTAINED,
     rate_per_s=1000.0,
     clients=16,
     checks={"throughput": 700, "success": 0.99},
 )
-HEALTH: Final = Scenario("a light load and no fault: nothing is changed", rate_per_s=20.0)
+HEALTH: Final = Scenario("run a light workload without injecting faults", rate_per_s=20.0)

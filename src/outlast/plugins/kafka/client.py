@@ -69,7 +69,7 @@ class Broker:
         except asyncio.IncompleteReadError as error:
             raise ConnectionError(f"{self.name} closed the connection") from error
         if int.from_bytes(data[:4], "big") != self._sent:
-            raise ConnectionError(f"{self.name} answers another request")
+            raise ConnectionError(f"{self.name} sent a response with an unexpected correlation ID")
         return data[4:]
 
     def close(self) -> None:
@@ -147,12 +147,12 @@ async def find_leader(config: WorkerConfig, partition: int, partitions: int = 1)
             try:
                 return await next_one
             except (OSError, TimeoutError, ValueError) as error:
-                troubles.append(str(error) or "no answer")
+                troubles.append(str(error) or "no response")
     finally:
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
-    raise ConnectionError(f"no broker names a leader: {'; '.join(dict.fromkeys(troubles))}")
+    raise ConnectionError(f"cannot find the partition leader: {'; '.join(dict.fromkeys(troubles))}")
 
 
 async def _ask_leader(config: WorkerConfig, address: Address, partition: int, partitions: int) -> Address:
@@ -168,7 +168,7 @@ async def _ask_leader(config: WorkerConfig, address: Address, partition: int, pa
             broker.close()
     leader = metadata.leaders.get(partition, -1)
     if metadata.error or leader not in metadata.brokers:
-        reason = wire.error_name(metadata.error) if metadata.error else "no leader now"
+        reason = wire.error_name(metadata.error) if metadata.error else "no leader is available"
         raise ConnectionError(f"{broker.name}: {topic}/{partition}: {reason}")
     return metadata.brokers[leader]
 
@@ -176,7 +176,7 @@ async def _ask_leader(config: WorkerConfig, address: Address, partition: int, pa
 async def _create(config: WorkerConfig, metadata: wire.Metadata, partitions: int) -> None:
     """Have the controller make a topic; raises ConnectionError when it says no."""
     if metadata.controller not in metadata.brokers:
-        raise ConnectionError("there is no controller now")
+        raise ConnectionError("no controller is available")
     topic = config.target
     broker = await Broker.open(config, metadata.brokers[metadata.controller])
     try:
@@ -187,9 +187,7 @@ async def _create(config: WorkerConfig, metadata: wire.Metadata, partitions: int
     finally:
         broker.close()
     if error not in (0, wire.TOPIC_EXISTS):
-        raise ConnectionError(
-            f"the topic {topic} cannot be made: {wire.error_name(error)} {message}".rstrip()
-        )
+        raise ConnectionError(f"cannot create topic {topic}: {wire.error_name(error)} {message}".rstrip())
 
 
 async def read_kafka_log(config: WorkerConfig) -> Contents:
@@ -211,7 +209,9 @@ async def consume(config: WorkerConfig, partition: int, *, read_committed: bool 
             body = wire.list_offsets_body(topic, partition, at)
             error, offset = wire.read_offset(await broker.ask(wire.LIST_OFFSETS, body))
             if error:
-                raise ConnectionError(f"{broker.name}: the end of {topic}: {wire.error_name(error)}")
+                raise ConnectionError(
+                    f"{broker.name}: cannot get the end offset of {topic}: {wire.error_name(error)}"
+                )
             bounds.append(offset)
         place, end = bounds
         idle = 0
@@ -219,7 +219,9 @@ async def consume(config: WorkerConfig, partition: int, *, read_committed: bool 
             body = wire.fetch_body(topic, partition, place, FETCH_BYTES, 250, read_committed=read_committed)
             error, (batches, aborted) = wire.read_fetched(await broker.ask(wire.FETCH, body))
             if error:
-                raise ConnectionError(f"{broker.name}: offset {place} of {topic}: {wire.error_name(error)}")
+                raise ConnectionError(
+                    f"{broker.name}: cannot fetch offset {place} of {topic}: {wire.error_name(error)}"
+                )
             for offset, value in wire.records(batches, aborted):
                 if offset >= place:
                     offsets.append(offset)
@@ -227,7 +229,9 @@ async def consume(config: WorkerConfig, partition: int, *, read_committed: bool 
             after = max(place, wire.batches_end(batches, place))
             idle = idle + 1 if after == place else 0
             if idle > READ_PATIENCE:
-                raise ConnectionError(f"{broker.name}: nothing at offset {place}, and {topic} ends at {end}")
+                raise ConnectionError(
+                    f"{broker.name}: no records at offset {place}, although the end offset of {topic} is {end}"
+                )
             place = after
     except ValueError as error:
         raise ConnectionError(f"{broker.name}: {topic}/{partition}: {error}") from error

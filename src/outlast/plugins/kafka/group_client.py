@@ -52,12 +52,12 @@ async def find_coordinator(config: WorkerConfig, name: str, *, transactional: bo
                 if not error:
                     return await Broker.open(config, place)
         except (OSError, TimeoutError, ValueError) as trouble:
-            troubles.append(str(trouble) or "no answer")
+            troubles.append(str(trouble) or "no response")
             continue
         troubles.append(f"{broker.name}: {wire.error_name(error)}")
         if error in _DENIED:
             raise PermissionError(f"{name}: {troubles[-1]}")
-    raise ConnectionError(f"no broker names the coordinator of {name}: {'; '.join(dict.fromkeys(troubles))}")
+    raise ConnectionError(f"cannot find the coordinator for {name}: {'; '.join(dict.fromkeys(troubles))}")
 
 
 class KafkaMember:
@@ -109,7 +109,7 @@ class KafkaMember:
         if error in (25, 82):
             self._own = self._own._replace(member="")
         if error:
-            raise ConnectionError(f"the group's coordinator: {wire.error_name(error)}")
+            raise ConnectionError(f"the group coordinator returned {wire.error_name(error)}")
 
     def seek(self, partition: int, offset: int) -> None:
         """Go on at an offset of one of its partitions."""
@@ -133,7 +133,9 @@ class KafkaMember:
                 self._places[partition] = start
                 values, after = await self._read(partition, start)
         except (OSError, TimeoutError, ValueError) as trouble:
-            return Reply(Outcome.FAIL, error=str(trouble) or "no answer", keep=False)  # nothing was committed
+            return Reply(
+                Outcome.FAIL, error=str(trouble) or "no response", keep=False
+            )  # nothing was committed
         if after == start:
             return Reply(Outcome.OK)
         taken = json.dumps([partition, start, after, values, self._own.generation])
@@ -142,7 +144,9 @@ class KafkaMember:
                 body = group_wire.commit_body(self._own, config.target, partition, after)
                 error = group_wire.read_committed(await self._ask(group_wire.OFFSET_COMMIT, body))
         except (OSError, TimeoutError, ValueError) as trouble:
-            return Reply(Outcome.INFO, taken, error=str(trouble) or "no answer to a commit", keep=False)
+            return Reply(
+                Outcome.INFO, taken, error=str(trouble) or "no response to the offset commit", keep=False
+            )
         if error:
             outcome = Outcome.FAIL if error in _NOTHING_KEPT else Outcome.INFO
             return Reply(outcome, taken, error=wire.error_name(error), keep=False)

@@ -58,11 +58,14 @@ class GroupReads:
         sure = [take for take in taken if take is not None and ops.outcome[take.op] == int(Outcome.OK)]
         unsure = [take for take in taken if take is not None and ops.outcome[take.op] == int(Outcome.INFO)]
         if not sure:
-            return Finding(self.name, Verdict.INVALID, "the group read nothing")
+            return Finding(self.name, Verdict.INVALID, "the consumer group read no messages")
         messages = sum(len(take.values) for take in sure)
         members = len({take.process for take in sure})
         generations = len({take.generation for take in sure})
-        sound = f"{messages} messages, each to one of {members} members, over {generations} generations"
+        sound = (
+            f"each message was delivered to exactly one consumer (messages: {messages:,}, consumers: {members}, "
+            f"group generations: {generations})"
+        )
         return finding_of(self.name, _violations(ops, sure, unsure), sound, EVIDENCE_MAX // 2)
 
 
@@ -88,14 +91,14 @@ def _violations(
             if other is not take:
                 yield (
                     "twice",
-                    f"{written(value)} was read by ops {other.op} and {take.op}",
+                    f"message {written(value)} was read twice, by operations {other.op} and {take.op}",
                     (other.op, take.op),
                 )
                 break
         owner = owners.setdefault((take.partition, take.generation), take)
         if owner.process != take.process:
             message = (
-                f"partition {take.partition} was read by {ops.process_name(owner.op)} and "
+                f"partition {take.partition} was read by both {ops.process_name(owner.op)} and "
                 f"{ops.process_name(take.op)} in generation {take.generation}"
             )
             yield "two-owners", message, (owner.op, take.op)
@@ -115,7 +118,8 @@ def _back(ops: Ops, partition: int, takes: list[_Take]) -> Iterator[tuple[str, s
             place += 1
         if furthest is not None and take.start < furthest.after:
             message = (
-                f"partition {partition} was committed up to {furthest.after}, and then read from {take.start}"
+                f"partition {partition} was committed up to offset {furthest.after}, but later read from offset "
+                f"{take.start}"
             )
             yield "back", message, (furthest.op, take.op)
 
@@ -127,6 +131,6 @@ def _skipped(
     reached = 0
     for take in sorted([*sure, *unsure], key=lambda take: take.start):
         if take.start > reached and reached < committed:
-            missed = f"{take.start - reached} messages of partition {partition} from offset {reached} on"
-            yield "skipped", f"nobody read {missed}, and the group went on behind them", (take.op,)
+            missed = f"offsets {reached} to {take.start - 1} of partition {partition}"
+            yield "skipped", f"the consumer group skipped {missed}", (take.op,)
         reached = max(reached, take.after)

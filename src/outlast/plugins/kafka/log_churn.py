@@ -24,9 +24,9 @@ class LogChurnWorkload(RoutedWorkload):
     name: ClassVar[str] = "log-churn"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("kib", 24, "the size of a message, in KiB"),
-        small_int("retention_mib", 16, "the topic's retention in MiB, 0 for no limit"),
-        small_int("transactions", 1, "0 for a cluster without transactions"),
+        small_int("kib", 24, "message size, in KiB"),
+        small_int("retention_mib", 16, "topic retention in MiB, or 0 for no limit"),
+        small_int("transactions", 1, "set to 0 if the cluster does not support transactions"),
     )
     checkers: ClassVar[tuple[str, ...]] = ("command_outage",)
 

@@ -32,9 +32,9 @@ class LogGroupWorkload(RoutedWorkload):
     name: ClassVar[str] = "log-group"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("members", 5, "how many of the clients are members of the consumer group"),
-        small_int("partitions", 10, "how many partitions are written to", minimum=1),
-        small_int("bytes", 64, "the least size of a message"),
+        small_int("members", 5, "number of clients that are members of the consumer group"),
+        small_int("partitions", 10, "number of partitions to write to", minimum=1),
+        small_int("bytes", 64, "minimum message size, in bytes"),
     )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "group_reads", "outage")
     read_function: ClassVar[str] = TAKE

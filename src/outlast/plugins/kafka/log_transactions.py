@@ -37,8 +37,8 @@ class LogTransactionsWorkload(RoutedWorkload):
     name: ClassVar[str] = "log-transactions"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("partitions", 4, "how many partitions are written to", minimum=1),
-        small_int("bytes", 64, "the least size of a message"),
+        small_int("partitions", 4, "number of partitions to write to", minimum=1),
+        small_int("bytes", 64, "minimum message size, in bytes"),
     )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_transactions", "outage")
 

@@ -47,7 +47,7 @@ class KafkaSecurity:
             answer = wire.Reader(await ask(SASL_HANDSHAKE, wire.text(self.mechanism)))
             if answer.i16():
                 offered = ", ".join(answer.text() for _ in range(answer.count()))
-                raise ValueError(f"the broker offers {offered or 'no SASL'}")
+                raise ValueError(f"the broker supports {offered or 'no SASL mechanisms'}")
             if self.mechanism == "PLAIN":
                 await _exchange(ask, f"\0{self.user}\0{self.password}")
                 return
@@ -126,6 +126,6 @@ def _context(given: Mapping[str, str], file: str) -> ssl.SSLContext:
             context.load_cert_chain(certificate, private_key, given.get("ssl.key.password", ""))
     except (OSError, ValueError) as error:
         raise ConfigError(
-            f"cannot be used: {error}", file=file, key=key, hint="files must be in PEM"
+            f"cannot be used: {error}", file=file, key=key, hint="use PEM-encoded files"
         ) from error
     return context

@@ -91,12 +91,12 @@ class LogTransactions:
             _copies(senders, logs, copies),
         )
         sound = (
-            f"{outcomes[Outcome.OK]} transactions committed whole, {outcomes[Outcome.FAIL]} left no trace, "
-            f"{outcomes[Outcome.INFO]} in doubt did one or the other; {len(copies)} messages transformed exactly once"
+            f"all transactions were atomic ({outcomes[Outcome.OK]:,} committed, {outcomes[Outcome.FAIL]:,} aborted, "
+            f"{outcomes[Outcome.INFO]:,} with an unknown outcome); messages processed exactly once: {len(copies):,}"
         )
         finding = finding_of(self.name, anomalies, sound, _SHOWN_EACH)
         if finding.verdict is Verdict.PASS and not copies:
-            return Finding(self.name, Verdict.INVALID, "no transaction that consumed anything was committed")
+            return Finding(self.name, Verdict.INVALID, "no committed transaction consumed any messages")
         return finding
 
 
@@ -117,29 +117,44 @@ def _sends(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anoma
         for offset, number in log:
             sender = senders.get(number)
             if sender is None or partition not in sender.partitions:
-                yield "phantom", f"nobody sent {number}, at offset {offset} of partition {partition}", ()
+                yield (
+                    "phantom",
+                    f"message {number} is at offset {offset} of partition {partition}, but was never sent",
+                    (),
+                )
             elif (first := places[number].setdefault(partition, offset)) != offset:
                 yield (
                     "duplicate",
-                    f"{number} is at offsets {first} and {offset} of partition {partition}",
+                    f"message {number} is duplicated at offsets {first} and {offset} of partition {partition}",
                     (sender.op,),
                 )
     for number, one in senders.items():
         there = places.get(number, {})
         if one.outcome is Outcome.OK and one.partitions and not there:
-            yield "lost", f"{number} was committed and is in none of its partitions", (one.op,)
+            yield (
+                "lost",
+                f"message {number} was committed, but is missing from all of its partitions",
+                (one.op,),
+            )
         if one.outcome is Outcome.FAIL and there:
             yield (
                 "aborted-read",
-                f"{number} was never committed and is in partitions {sorted(there)}",
+                f"message {number} was never committed, but appears in partitions {sorted(there)}",
                 (one.op,),
             )
         if 0 < len(there) < len(one.partitions):
-            yield "torn", f"{number} is in partitions {sorted(there)} of {sorted(one.partitions)}", (one.op,)
+            yield (
+                "torn",
+                (
+                    f"message {number} was sent to partitions {sorted(one.partitions)}, but appears only in "
+                    f"{sorted(there)}"
+                ),
+                (one.op,),
+            )
         for partition, offset in zip(one.partitions, one.offsets, strict=False):
             if there.get(partition, offset) != offset:
-                message = f"{number} was acknowledged at offset {offset} of partition {partition}"
-                yield "moved", f"{message} and is at {there[partition]}", (one.op,)
+                message = f"message {number} was acknowledged at offset {offset} of partition {partition}"
+                yield "moved", f"{message}, but is now at offset {there[partition]}", (one.op,)
 
 
 def _order(ops: Ops, senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anomalies:
@@ -151,7 +166,8 @@ def _order(ops: Ops, senders: dict[int, _LogTransaction], logs: list[_Messages])
             before = last.get(process := int(ops.process[one.op]), one)
             if before.op > one.op:
                 message = (
-                    f"{before.number} is before {one.number} in partition {partition}, and was sent after it"
+                    f"message {before.number} precedes message {one.number} in partition {partition}, but was sent "
+                    "after it"
                 )
                 yield "nonmonotonic-send", message, (one.op, before.op)
             last[process] = one
@@ -159,7 +175,10 @@ def _order(ops: Ops, senders: dict[int, _LogTransaction], logs: list[_Messages])
         index = np.array([one.op for one in committed], dtype=np.int64)
         for place in sent_too_late(ops.invoke_pos[index], ops.complete_pos[index]).tolist():
             one = committed[place]
-            message = f"{one.number} is before one in partition {partition} that was committed when it began"
+            message = (
+                f"message {one.number} precedes a message in partition {partition} that was committed before its "
+                "transaction began"
+            )
             yield "reordered", message, (one.op,)
 
 
@@ -175,27 +194,33 @@ def _polls(senders: dict[int, _LogTransaction], logs: list[_Messages]) -> _Anoma
         due = log[bisect_left(log, (start,)) : bisect_left(log, (after,))]
         for offset, number in sorted(set(polled).difference(due)):
             said, sender = (
-                f"{number} was polled at offset {offset} of partition {partition}",
+                f"message {number} was polled at offset {offset} of partition {partition}",
                 senders.get(number),
             )
             if sender is None or partition not in sender.partitions:
-                yield "phantom", f"{said}, and nobody sent it", (one.op,)
+                yield "phantom", f"{said}, but was never sent", (one.op,)
             elif number in present[partition]:
-                yield "moved", f"{said}, and is elsewhere", (sender.op, one.op)
+                yield "moved", f"{said}, but is now at a different offset", (sender.op, one.op)
             elif sender.outcome is not Outcome.OK:  # else it is lost
-                yield "aborted-read", f"{said}, and its transaction did not commit", (sender.op, one.op)
+                yield "aborted-read", f"{said}, but its transaction did not commit", (sender.op, one.op)
         if skipped := set(due).difference(polled):
             offset, number = min(skipped)
             yield (
                 "poll-skip",
-                f"a poll passed over {number}, at offset {offset} of partition {partition}",
+                f"a poll skipped message {number} at offset {offset} of partition {partition}",
                 (one.op,),
             )
         if any(first[0] >= second[0] for first, second in pairwise(polled)):
-            yield "nonmonotonic-poll", f"a poll of partition {partition} went back within itself", (one.op,)
+            yield (
+                "nonmonotonic-poll",
+                f"a poll of partition {partition} returned offsets out of order",
+                (one.op,),
+            )
         committed, by = reached.get(partition, (0, one.op))
         if start < committed:
-            message = f"partition {partition} was committed up to {committed}, and then polled from {start}"
+            message = (
+                f"partition {partition} was polled from offset {start} after offset {committed} was committed"
+            )
             yield "nonmonotonic-poll", message, (by, one.op)
         if one.outcome is Outcome.OK and after > committed:
             reached[partition] = after, one.op
@@ -215,11 +240,18 @@ def _copies(senders: dict[int, _LogTransaction], logs: list[_Messages], copies: 
     for partition, log in enumerate(logs):
         end = max([consumed[partition], *(offset for offset, number in log if (number, partition) in counts)])
         for offset, number in log:
-            said, count = f"{number}, at offset {offset} of partition {partition},", counts[number, partition]
+            said, count = (
+                f"message {number} at offset {offset} of partition {partition}",
+                counts[number, partition],
+            )
             if count > 1:
-                yield "copied-twice", f"{said} has {count} copies", sender_of(number)
+                yield "copied-twice", f"{said} was processed {count} times", sender_of(number)
             elif not count and offset < end:
-                yield "not-copied", f"{said} has no copy, and the group went on behind it", sender_of(number)
+                yield (
+                    "not-copied",
+                    f"{said} was never processed, but the consumer group advanced past it",
+                    sender_of(number),
+                )
     originals = {(number, partition) for partition, log in enumerate(logs) for _, number in log}
     polled = {
         (number, one.poll.partition)
@@ -228,4 +260,4 @@ def _copies(senders: dict[int, _LogTransaction], logs: list[_Messages], copies: 
         for _, number in one.poll.messages
     }
     for number, partition in sorted(counts.keys() - originals - polled):  # _polls has judged the polled ones
-        yield "phantom", f"there is a copy of {number}, which partition {partition} does not hold", ()
+        yield "phantom", f"message {number} was processed, but does not exist in partition {partition}", ()

@@ -86,7 +86,7 @@ class KafkaTransactor:
                 await self._ask(TRANSACTIONS, txn_wire.END_TXN, body, txn_wire.read_error)
         except (OSError, ValueError) as trouble:
             return Reply(
-                outcome, json.dumps(told), error=str(trouble) or self._trouble or "no answer", keep=False
+                outcome, json.dumps(told), error=str(trouble) or self._trouble or "no response", keep=False
             )
         if end != COMMIT:
             return Reply(outcome, json.dumps(told), error=ABORTED)

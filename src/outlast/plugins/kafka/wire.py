@@ -101,7 +101,7 @@ class Reader:
     def _take(self, form: str) -> int:
         size = struct.calcsize(form)
         if self._at + size > len(self._data):
-            raise ValueError("a response ends in the middle")
+            raise ValueError("the response is truncated")
         (value,) = struct.unpack_from(form, self._data, self._at)
         self._at += size
         return int(value)
@@ -146,7 +146,7 @@ class Reader:
     def _bytes(self, length: int) -> bytes:
         length = max(0, length)
         if self._at + length > len(self._data):
-            raise ValueError("a response ends in the middle")
+            raise ValueError("the response is truncated")
         part = self._data[self._at : self._at + length]
         self._at += length
         return part
@@ -319,9 +319,11 @@ def records(batches: bytes, aborted: Sequence[tuple[int, int]] = ()) -> Iterator
         if end > len(batches):
             return
         if magic != 2:
-            raise ValueError(f"a record batch of magic {magic}")
+            raise ValueError(f"unsupported record batch format (magic byte {magic})")
         if attributes & _CODEC_MASK:
-            raise ValueError("a compressed record batch, though none was sent compressed")
+            raise ValueError(
+                "received a compressed record batch, although all batches were sent uncompressed"
+            )
         while ahead and ahead[-1][0] <= base + last_delta:
             aborting.add(ahead.pop()[1])
         if attributes & _CONTROL:

@@ -50,7 +50,9 @@ class PatroniAttachment(SwitchoverAttachment):
     name = process = "patroni"
     superusers: Mapping[str, str] = {"PATRONI_SUPERUSER_PASSWORD": "PATRONI_SUPERUSER_USERNAME"}
     sign = "SELECT 1 FROM pg_stat_activity WHERE starts_with(application_name, 'Patroni')"
-    how_to_reach = f"add the URL of its REST API, as in https://HOST:{REST_PORT} or http://HOST:{REST_PORT}"
+    how_to_reach = (
+        f"specify the URL of its REST API, such as https://HOST:{REST_PORT} or http://HOST:{REST_PORT}"
+    )
 
     def recognises(self, source: str) -> bool:
         """Take any URL for Patroni's."""
@@ -70,7 +72,7 @@ class PatroniAttachment(SwitchoverAttachment):
         names = about if isinstance(about, Mapping) else {}
         found.members = [_member(name, said) for name, said in members(cluster).items()]
         if not found.members:
-            raise ClusterError(f"{url} names no members, as Patroni's REST API does")
+            raise ClusterError(f"{url} is not a Patroni REST API: the response lists no cluster members")
         scope = str(names.get("scope") or cluster.field("scope") or "")
         system_id = str(own.field("database_system_identifier") or "")
         found.members = [replace(member, scope=scope, system_id=system_id) for member in found.members]
@@ -115,7 +117,7 @@ class PatroniAttachment(SwitchoverAttachment):
         manager = self.manager(access)
         config, cluster = await manager.ask("/config"), await manager.ask("/cluster")
         if not isinstance(config.body, Mapping):
-            raise ConnectionError("Patroni's answer to GET /config is not a JSON object")
+            raise ConnectionError("Patroni's response to GET /config is not a JSON object")
         live.system, live.sync = self.name, _sync_policy(config)
         take_answers(config.body, members(cluster), live)
 
@@ -123,8 +125,12 @@ class PatroniAttachment(SwitchoverAttachment):
         """It needs one node's API, and certificates need HTTPS."""
         plain = [url for url in access.apis.values() if not url.startswith(HTTPS)]
         if access.tls and plain:
-            return f"has certificates for its API, but {plain[0]} is not an https URL"
-        return None if access.apis else f"needs the api of a node: http://HOST:{REST_PORT}"
+            return f"has TLS certificates for its REST API, but {plain[0]} is not an https URL"
+        return (
+            None
+            if access.apis
+            else f"requires the REST API URL of at least one node (api: http://HOST:{REST_PORT})"
+        )
 
     def manager(self, access: ManagerAccess) -> PatroniManager:
         """Return a client that asks whichever node answers."""
@@ -192,7 +198,7 @@ class PatroniManager:
 
     async def ask(self, path: str) -> http.Answer:
         """Return the first good answer of any node, beginning with the one that gave the last. Raises OSError."""
-        reason, cause = "no node has an api", None
+        reason, cause = "no node has a REST API URL", None
         for name in sorted(self._urls, key=lambda name: name != self._answered):
             try:
                 await self._recognise(name, {})
@@ -205,7 +211,7 @@ class PatroniManager:
                 self._answered = name
                 return answer
             reason = f"{self._urls[name]}: {answer.status} {str(answer.body)[:SAID_CHARS_MAX]}"
-        raise ConnectionError(f"Patroni does not answer: {reason}") from cause
+        raise ConnectionError(f"cannot reach Patroni: {reason}") from cause
 
     async def verify(self, servers: Mapping[str, ServerIdentity]) -> None:
         """Raise WrongTargetError if the API of one of these servers runs another, or a server has another scope."""
@@ -217,14 +223,14 @@ class PatroniManager:
                     about = await self._get(name, "/patroni", VERIFY_TIMEOUT_S)
             if about is not None and about.field("database_system_identifier"):
                 if mismatch := self._mismatch(about, servers):
-                    raise WrongTargetError(f"the api of {name}, {self._urls[name]}, {mismatch}")
+                    raise WrongTargetError(f"the REST API of {name} ({self._urls[name]}) {mismatch}")
                 if _started(about) and not server.started_otherwise(_started(about)):
                     return
             # Patroni starts each server with its scope as cluster_name.
             if self._scope and server.cluster_name != self._scope:
                 raise WrongTargetError(
-                    f"the address of {name} leads to another cluster: "
-                    f"its cluster_name is {server.cluster_name!r}, not the scope {self._scope!r}"
+                    f"the address of {name} points to a different cluster: expected cluster_name {self._scope!r} "
+                    f"(the Patroni scope), got {server.cluster_name!r}"
                 )
 
         for failure in await asyncio.gather(*map(check, sorted(servers)), return_exceptions=True):
@@ -237,18 +243,18 @@ class PatroniManager:
         shown = about.field("database_system_identifier")
         expected = self._system_id or next((one.system_id for one in servers.values()), "")
         if expected and str(shown) != expected:
-            return f"manages another cluster: {shown}, not {expected}"
+            return f"belongs to a different cluster: expected system identifier {expected}, got {shown}"
         scope, member = _own(about, "scope"), _own(about, "name")
         if self._scope and scope != self._scope:
-            return f"manages another cluster: its scope is {scope!r}, not {self._scope!r}"
+            return f"belongs to a different cluster: expected scope {self._scope!r}, got {scope!r}"
         # A clone may have the same scope and names in another DCS.
         server = servers.get(as_name(member))
         if server is not None and server.started_otherwise(_started(about)):
-            return f"manages another server than the attached {as_name(member)}: their start times differ"
+            return f"does not manage the attached server {as_name(member)}: their start times differ"
         names = {one.cluster_name for one in servers.values()}
         runs_none = all(one.started_otherwise(_started(about)) for one in servers.values())
         if servers and not self._scope and scope not in names and (runs_none or not _started(about)):
-            return f"manages another cluster: its scope is {scope!r}, not {min(names)!r}"
+            return f"belongs to a different cluster: expected scope {min(names)!r}, got {scope!r}"
         return ""
 
     async def _recognise(self, name: str, servers: Mapping[str, ServerIdentity]) -> None:
@@ -256,7 +262,7 @@ class PatroniManager:
         if self._system_id or self._scope or servers:
             about = await self._get(name, "/patroni")
             if mismatch := self._mismatch(about, servers):
-                raise ConnectionRefusedError(f"it {mismatch}")
+                raise ConnectionRefusedError(f"the REST API {mismatch}")
 
     async def leadership(self) -> WantedLeader:
         """Return who holds the leader's key, as any node's Patroni reads it from the store."""
@@ -292,7 +298,7 @@ class PatroniManager:
                 login = (
                     "set PATRONI_RESTAPI_USERNAME and PATRONI_RESTAPI_PASSWORD" if error.needs_login else None
                 )
-                hint = f"attach it with {CERT_OPTION}" if error.needs_certificate else login
+                hint = f"attach the cluster again with {CERT_OPTION}" if error.needs_certificate else login
                 raise ClusterError(error.message, hint=hint) from None
             except ClusterError as error:
                 # Only a refused connection proves that this node has not begun the switchover.
@@ -300,7 +306,8 @@ class PatroniManager:
                     raise
                 reasons.append(f"{name}: {error.__cause__}")
         raise ClusterError(
-            f"no Patroni could be asked for a switchover: {'; '.join(reasons) or 'no node has an api'}"
+            "cannot send the switchover request to any Patroni node: "
+            f"{'; '.join(reasons) or 'no node has a REST API URL'}"
         )
 
 

@@ -52,14 +52,13 @@ class PatroniCluster(PatroniServers):
         leader = await self.leader_record()
         if leader is None:
             raise ClusterError(
-                "there is no leader to switch over from", hint="outlast status says what there is"
+                "cannot switch over: the cluster has no primary",
+                hint="check the cluster with `outlast status`",
             )
         if target == leader:
-            raise ClusterError(f"{target} is the primary already")
+            raise ClusterError(f"{target} is already the primary")
         with contextlib.suppress(ClusterError):  # then Patroni says itself what it lacks
-            await wait_for(
-                self._sync_unknown, SYNC_TIMEOUT_S, "Patroni to write down its synchronous standby"
-            )
+            await wait_for(self._sync_unknown, SYNC_TIMEOUT_S, "Patroni to record its synchronous standby")
         await self._ask_to_move(leader, "switchover", leader=leader, candidate=target)
         return await self._new_leader(leader)
 
@@ -70,7 +69,9 @@ class PatroniCluster(PatroniServers):
             here = [view.node(node.name) for node in self.site.nodes]
             standbys = [node for node in here if node.role is Role.STANDBY and node.healthy]
             if not standbys:
-                raise ClusterError("there is no healthy standby to promote", hint="outlast status")
+                raise ClusterError(
+                    "there is no healthy standby to promote", hint="check the cluster with `outlast status`"
+                )
             target = max(standbys, key=lambda node: (node.sync in ("sync", "quorum"), node.lsn or 0)).name
         leader = await self.leader_record()
         await self._ask_to_move(leader or target, "failover", candidate=target)
@@ -88,10 +89,10 @@ class PatroniCluster(PatroniServers):
             leases.add(leader_key[1])
         # Checked after the reads: a lease that was read while the host was off belongs to no live process.
         if self.lab.hosts[node].is_on:
-            raise ClusterError(f"{node} is powered on")
+            raise ClusterError(f"{node} is still powered on")
         for lease in leases:
             await etcd.revoke(self.lab, members, lease)
-        return "its lease in etcd was revoked" if leases else "it has no lease in etcd any more"
+        return "its etcd lease was revoked" if leases else "its etcd lease had already expired"
 
     async def obstacles(self) -> Mapping[str, str]:
         """Return why Patroni would not promote a standby: what its member and its tags say, and the pause.
@@ -105,15 +106,15 @@ class PatroniCluster(PatroniServers):
                 continue
             tags = look.manager.field("tags") if look.manager is not None else None
             if not self.lab.hosts[node.name].is_on:
-                reasons[node.name] = "its host is off"
+                reasons[node.name] = "its host is powered off"
             elif look.manager is None:
-                reasons[node.name] = "its Patroni does not answer"
+                reasons[node.name] = "Patroni is not responding"
             elif look.manager.field("pause"):
-                reasons[node.name] = "Patroni is paused: it does nothing by itself"
+                reasons[node.name] = "Patroni is paused, so automatic failover is disabled"
             elif look.server is None:
-                reasons[node.name] = "its PostgreSQL does not answer"
+                reasons[node.name] = "PostgreSQL is not responding"
             elif isinstance(tags, Mapping) and not settings.may_lead(tags):
-                reasons[node.name] = "it is tagged nofailover, or has the priority 0"
+                reasons[node.name] = "it is tagged nofailover or has failover priority 0"
         return reasons
 
     def copies_slot(self, slot: str) -> bool:
@@ -136,21 +137,23 @@ class PatroniCluster(PatroniServers):
             document["tags"] = tags
             await host.put(MEMBER_FILE, json.dumps(document, indent=1).encode())
         except (OSError, ValueError) as error:
-            raise ClusterError(f"{node} could not be told whether it may lead: {error}") from error
+            raise ClusterError(f"cannot change the failover tags of {node}: {error}") from error
         await self.reload(node)
 
         async def unmet() -> str:
             tags = await self._tags(node)
             return "" if settings.may_lead(tags) is on else f"its tags are {dict(tags)}"
 
-        await wait_for(unmet, MOVE_TIMEOUT_S, f"{node} to {'be' if on else 'be no'} candidate")
+        await wait_for(
+            unmet, MOVE_TIMEOUT_S, f"{node} to become {'eligible' if on else 'ineligible'} for promotion"
+        )
 
     async def reload(self, node: str) -> None:
         """Have Patroni on a node read its file again, in its next round. Raises ClusterError when it refuses."""
         try:
             answer = await self.rest(node, "POST", "/reload", timeout_s=ASK_TIMEOUT_S)
         except OSError as error:
-            raise ClusterError(f"Patroni on {node} could not be told to reload: {error}") from error
+            raise ClusterError(f"cannot reload Patroni on {node}: {error}") from error
         if answer.status not in (200, 202):
             raise ClusterError(f"Patroni on {node} refused to reload: {answer.status} {answer.body}")
 
@@ -162,7 +165,7 @@ class PatroniCluster(PatroniServers):
             # A Patroni that is alive answers only once the restart has finished.
             is_stuck = isinstance(error, TimeoutError) and await self.manager(node) is not None
             kind = StalledError if is_stuck else ClusterError
-            raise kind(f"Patroni on {node} did not answer the request to restart: {error!r}") from error
+            raise kind(f"Patroni on {node} did not respond to the restart request: {error!r}") from error
         raise_if_unfinished(answer, "restart")
         if answer.status != 200:
             raise ClusterError(f"Patroni did not restart {node}: {answer.status} {answer.body}")
@@ -189,11 +192,13 @@ class PatroniCluster(PatroniServers):
                 seen = answer.field("dcs_last_seen")
                 # In whole seconds; what it has read takes effect at the end of the same round of its loop.
                 if not isinstance(seen, int) or seen <= asked + 1:
-                    return f"{node.name} has not read it"
+                    return f"{node.name} has not applied the settings"
             return ""
 
         await wait_for(
-            unmet, settings.timing(self.spec).loop_wait * 2 + READ_MARGIN_S, "Patroni's new settings"
+            unmet,
+            settings.timing(self.spec).loop_wait * 2 + READ_MARGIN_S,
+            "Patroni to apply the new settings",
         )
 
     async def configure(self, change: settings.Document) -> None:
@@ -202,7 +207,7 @@ class PatroniCluster(PatroniServers):
             await self._configure(site, change)
 
     async def _configure(self, site: Site, change: settings.Document) -> None:
-        said = "no Patroni answers"
+        said = "no Patroni node is reachable"
         for node in site.nodes:
             try:
                 answer = await self.rest(node.name, "PATCH", "/config", change, timeout_s=ASK_TIMEOUT_S)
@@ -211,7 +216,7 @@ class PatroniCluster(PatroniServers):
             if answer.status == 200:
                 return
             said = f"{node.name}: {answer.status} {answer.body}"
-        raise ClusterError(f"Patroni did not take {json.dumps(change)}: {said}")
+        raise ClusterError(f"cannot apply the Patroni configuration change {json.dumps(change)}: {said}")
 
     async def set_paused(self, on: bool) -> None:
         """Put Patroni into its maintenance mode, or out of it, and wait until every node's says so.
@@ -227,7 +232,7 @@ class PatroniCluster(PatroniServers):
                 for name, answer in answers
                 if answer is not None and bool(answer.field("pause")) is not on
             ]
-            return f"{', '.join(behind)}: not yet" if behind else ""
+            return f"the change is still pending on {', '.join(behind)}" if behind else ""
 
         loops_s = settings.timing(self.spec).loop_wait * 2 + READ_MARGIN_S
         await wait_for(unmet, loops_s, f"Patroni to be {'paused' if on else 'active'} on every node")
@@ -250,17 +255,21 @@ class PatroniCluster(PatroniServers):
                     timeout_s=ASK_TIMEOUT_S,
                 )
             except OSError as error:
-                return f"its REST API does not answer ({error})"
-            return "" if answer.status == 200 else f"it says {answer.status}: {answer.body}"
+                return f"the REST API is not responding ({error})"
+            return (
+                "" if answer.status == 200 else f"the REST API returned HTTP {answer.status}: {answer.body}"
+            )
 
         await wait_for_with_logs(refused, REST_TIMEOUT_S, f"Patroni on {node} to reseed it", self, [node])
 
         async def unmet() -> str:
             if (data / OLD_DATA).exists():
-                return "its old data is there yet"
+                return "the old data directory still exists"
             return await self._not_streaming(node)
 
-        await wait_for_with_logs(unmet, COPY_TIMEOUT_S, f"{node} to stream from a new copy", self, [node])
+        await wait_for_with_logs(
+            unmet, COPY_TIMEOUT_S, f"{node} to start streaming after the reseed", self, [node]
+        )
 
     async def forget_data(self) -> None:
         """Delete what etcd knows of the data of all nodes, whose Patronis are stopped. Raises ConnectionError."""
@@ -293,8 +302,8 @@ class PatroniCluster(PatroniServers):
             await self.require_standby(node, "removed", must_be_on=False)
             if (spec.sync == "strict" or spec.sync_strict) and len(left) == 1:
                 raise ClusterError(
-                    f"{node} is the last standby, and sync=strict refuses writes without one",
-                    hint="outlast add-node first",
+                    f"cannot remove {node}: it is the last standby, and sync=strict blocks writes without a standby",
+                    hint="add another standby first with `outlast add-node`",
                 )
             await self.stop_node(node)
             await self.lab.remove_host(node)
@@ -310,14 +319,15 @@ class PatroniCluster(PatroniServers):
             leader = await self.leader_record()
         except ConnectionError as error:
             raise ClusterError(
-                "etcd does not answer, so nothing can be changed", hint="outlast doctor"
+                "cannot change the cluster: etcd is unreachable",
+                hint="run `outlast doctor` to diagnose the problem",
             ) from error
         return self.standby_host(node, act, view.primary, leader, *view.primaries, must_be_on=must_be_on)
 
     async def wait_until_streaming(self, node: str) -> None:
         """Wait until Patroni calls a node a streaming standby. Raises ClusterError with its last log lines."""
         await wait_for_with_logs(
-            lambda: self._not_streaming(node), COPY_TIMEOUT_S, f"{node} to stream", self, [node]
+            lambda: self._not_streaming(node), COPY_TIMEOUT_S, f"{node} to start streaming", self, [node]
         )
 
     # parts
@@ -331,10 +341,10 @@ class PatroniCluster(PatroniServers):
     async def _who_may_lead(self, target: str | None) -> str | None:
         """Say in our words why a standby may not lead, or who may."""
         if target is not None and (reason := (await self.obstacles()).get(target)):
-            return f"{target} may not lead: {reason}"
+            return f"{target} cannot be promoted: {reason}"
         if self.spec.sync == "off" or not (able := await self.sync_record()):
             return None
-        return f"with sync={self.spec.sync} only a standby that commits wait for may lead: {able}"
+        return f"with sync={self.spec.sync}, only a synchronous standby can be promoted; choose {able}"
 
     async def _sync_unknown(self) -> str:
         """Return "" once the synchronous standby stands in etcd, seconds after it has become one.
@@ -343,7 +353,7 @@ class PatroniCluster(PatroniServers):
         """
         if self.spec.sync == "off" or await self.sync_record():
             return ""
-        return "none is recorded"
+        return "no synchronous standby is recorded"
 
     async def _new_leader(self, old: str | None) -> str:
         """Wait until another node than old leads and takes writes; return it."""
@@ -352,7 +362,11 @@ class PatroniCluster(PatroniServers):
         async def unmet() -> str:
             nonlocal leader
             leader = await self._leader_or_none()
-            return "" if leader not in (None, old) and await self.primary() == leader else f"{leader} leads"
+            return (
+                ""
+                if leader not in (None, old) and await self.primary() == leader
+                else f"{leader} holds the leader key"
+            )
 
         await wait_for(unmet, MOVE_TIMEOUT_S, "the new primary")
         assert leader is not None
@@ -364,7 +378,7 @@ class PatroniCluster(PatroniServers):
         try:
             record = json.loads(await etcd.get(self.lab, site.dcs, site.key(f"members/{node}")) or "{}")
         except (ConnectionError, ValueError) as error:
-            raise ClusterError(f"etcd does not say who {node} is: {error}") from error
+            raise ClusterError(f"cannot read the member key of {node} from etcd: {error}") from error
         tags = record.get("tags")
         return tags if isinstance(tags, dict) else {}
 
@@ -385,15 +399,15 @@ class PatroniCluster(PatroniServers):
                 connection = await self.connect(node.name)
                 async with connection:
                     if slot in await slot_names(connection):
-                        return f"{node.name} has it"
+                        return f"the slot still exists on {node.name}"
             return ""
 
         try:
-            await wait_for(held, SLOT_TIMEOUT_S, f"the slot {slot} to go")
+            await wait_for(held, SLOT_TIMEOUT_S, f"replication slot {slot} to be dropped")
         finally:
             await self.configure({"member_slots_ttl": before})
 
     async def _not_streaming(self, node: str) -> str:
         view = await self.view()
         shown = view.node(node)
-        return "" if shown.state == "streaming" and shown.healthy else f"it is {shown.state}"
+        return "" if shown.state == "streaming" and shown.healthy else f"its state is {shown.state}"

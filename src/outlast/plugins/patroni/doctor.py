@@ -41,7 +41,7 @@ async def try_cluster() -> Diagnosis:
                 await session.execute("CREATE TABLE trial AS SELECT 1 AS one")
                 server = session.info.parameter_status("server_version")
     except OutlastError as error:
-        return Diagnosis(CLUSTER_CHECK, CheckState.BAD, f"did not start: {error.message}", error.hint)
+        return Diagnosis(CLUSTER_CHECK, CheckState.BAD, f"failed to start: {error.message}", error.hint)
     except (OSError, psycopg.Error) as error:
         return Diagnosis(CLUSTER_CHECK, CheckState.BAD, f"failed: {error}")
     found = f"etcd, Patroni and PostgreSQL {server} started, committed a write and stopped"

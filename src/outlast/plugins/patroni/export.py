@@ -35,14 +35,16 @@ def config_coverage(spec: ClusterSpec) -> Coverage:
         *("fsync", "checksums", "version", "postgresql", "patroni"),
     )
     gaps = {
-        f"postgresql.parameters.{name}": "Patroni sets it"
+        f"postgresql.parameters.{name}": "Patroni manages this parameter"
         for name in ("cluster_name", "unix_socket_directories")
         if name in POSTGRESQL.of(spec).parameters
     }
     if spec.primary() != spec.nodes[0]:
         gaps[ROLES] = f"the first node to start becomes the primary; start {spec.primary().name} first"
     if not spec.checksums and spec.version is None:
-        gaps["checksums"] = f"PostgreSQL {_CHECKSUMS_BY_DEFAULT} and newer turn them on; set version"
+        gaps["checksums"] = (
+            f"PostgreSQL {_CHECKSUMS_BY_DEFAULT} and later enable data checksums by default; set version explicitly"
+        )
     return Coverage(held, gaps) | etcd.config_coverage(spec)
 
 
@@ -89,5 +91,8 @@ def _patroni_yml(spec: ClusterSpec, node: NodeSpec, defaults: Mapping[str, objec
             document, {"postgresql": {"bin_dir": f"/usr/lib/postgresql/{spec.version}/bin"}}
         )
     own = {key: value for key, value in PATRONI.of(spec).items() if key not in settings.DYNAMIC_KEYS}
-    head = f"# The node {node.name} of {spec.name}. Passwords come from the environment: {_PASSWORDS}."
+    head = (
+        f"# Patroni configuration for {node.name} in cluster {spec.name}. Passwords come from the environment: "
+        f"{_PASSWORDS}."
+    )
     return f"{head}\n{exports.yaml_text(settings.merge(settings.merge(document, defaults), own))}"

@@ -39,7 +39,7 @@ class PatroniProbe:
             can = stored is not None and not is_barred and not settings.get("pause")
             if config.sync != "off":
                 can = can and node.name in str(synchronous.get("sync_standby") or "").split(",")
-            state = str(member.get("state") or ("unknown" if stored is None else "no member"))
+            state = str(member.get("state") or ("unknown" if stored is None else "not a member"))
             samples[node.name] = ManagerSample(is_alive, state, can)
         return samples
 

@@ -107,7 +107,7 @@ class PatroniFailures(FailureCatalog):
         cut_s, away_s = max(ttl // 2, ttl - loop_wait - 6), ttl + 14
         failure = self.failure(
             "quorum-orphan",
-            "Patroni dies on the primary, and then a standby is cut off from etcd",
+            "Patroni dies on the primary, and then a standby is partitioned from etcd",
             [
                 step("process_kill", "primary", away_s, process="manager"),
                 step(
@@ -149,7 +149,7 @@ class PatroniFailures(FailureCatalog):
         return self.weakness(
             self.replaced(
                 "unconfirmed-wal",
-                "The primary loses power with WAL that no standby has",
+                "The primary loses power with unreplicated WAL",
                 step("net_partition", "primary", published_s + 1, kind="replication-only"),
                 step("host_power_off", "primary", "after_failover", START_S + published_s),
             )
@@ -177,13 +177,13 @@ class PatroniFailures(FailureCatalog):
     def untested(self) -> Iterator[UntestedItem]:
         """Add a known loss that the simulation misses, and the promotion of a standby cluster."""
         yield UntestedItem(
-            "A frozen primary that wakes up just after its successor has stopped",
-            "this can lose writes even in strict mode with a watchdog: outlast drill stale-primary-returns",
+            "A frozen primary resumes just after the new primary has stopped",
+            "this can lose data even in strict mode with a watchdog; test it with outlast drill stale-primary-returns",
         )
         if self.spec.standby_cluster:
             yield UntestedItem(
-                "The loss of the primary's site",
-                "an operator has to promote the standby cluster: outlast drill site-failover",
+                "The primary's entire site fails",
+                "the standby cluster must be promoted manually; test it with outlast drill site-failover",
             )
         yield from super().untested()
 

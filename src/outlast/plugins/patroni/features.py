@@ -37,23 +37,23 @@ class PatroniFeature:
     marker: str = ""
 
 
-UNIQUE_NAMES: Final = PatroniFeature("the check for a second node of the same name", "3.0.4")
+UNIQUE_NAMES: Final = PatroniFeature("detection of duplicate node names", "3.0.4")
 FAILOVER_PRIORITY: Final = PatroniFeature("priorities", "3.2")
-PHYSICAL_SLOT_COPIES: Final = PatroniFeature("copies of physical slots on standbys", "3.2")
-NOSTREAM: Final = PatroniFeature("the tag nostream", "3.3")
-PRIMARY_ROLE: Final = PatroniFeature("the role name primary in callbacks", "4.0")
+PHYSICAL_SLOT_COPIES: Final = PatroniFeature("copying physical slots to standbys", "3.2")
+NOSTREAM: Final = PatroniFeature("the nostream tag", "3.3")
+PRIMARY_ROLE: Final = PatroniFeature('the role name "primary" in callbacks', "4.0")
 QUORUM: Final = PatroniFeature("quorum commit", "4.0")
-CITUS_SECONDARIES: Final = PatroniFeature("the registration of standbys with Citus", "4.0")
-SYNC_PRIORITY: Final = PatroniFeature("the tag sync_priority", "4.1")
-FAILOVER_SLOTS: Final = PatroniFeature("support for failover slots", "4.1")
+CITUS_SECONDARIES: Final = PatroniFeature("registering standbys with Citus", "4.0")
+SYNC_PRIORITY: Final = PatroniFeature("the sync_priority tag", "4.1")
+FAILOVER_SLOTS: Final = PatroniFeature("failover slots", "4.1")
 RACE_BACKOFF: Final = PatroniFeature("primary_race_backoff", "4.2", "primary_race_backoff")
 STRICT_KEEPS_NAMES: Final = PatroniFeature(
-    "a strict mode that keeps the last synchronous standby's name",
+    "retaining the last synchronous standby's name in strict mode",
     "4.2",
     "__patroni_strict_sync_replica_placeholder__",
 )
 STALE_SLOTS_DROPPED: Final = PatroniFeature(
-    "the removal of a former primary's failover slots", "4.2", "failover=true and synced=false"
+    "dropping a former primary's failover slots", "4.2", "failover=true and synced=false"
 )
 
 
@@ -65,8 +65,12 @@ def require(spec: ClusterSpec, *features: PatroniFeature) -> None:
         if _numbers(release) >= _numbers(feature.since):
             continue
         if not feature.marker or not any(feature.marker in text for text in _sources(program)):
-            needed = "a build of its main branch" if feature.marker else f"{feature.since} or newer"
-            raise UnavailableError(f"Patroni {release} lacks {feature.what}, which needs {needed}")
+            needed = (
+                "a build of Patroni's main branch" if feature.marker else f"version {feature.since} or later"
+            )
+            raise UnavailableError(
+                f"Patroni {release} does not support {feature.what}, which requires {needed}"
+            )
 
 
 def features_used(spec: ClusterSpec) -> list[PatroniFeature]:
@@ -92,7 +96,7 @@ def _release(program: Path | None) -> str:
         return version("patroni")
     printed = self_description(str(program), "--version")
     if (number := re.search(r"^patroni (\d+(\.\d+)+)", printed, re.MULTILINE)) is None:
-        raise UnavailableError(f"{program} --version does not print a version of Patroni")
+        raise UnavailableError(f"{program} --version did not print a Patroni version")
     return number[1]
 
 

@@ -49,14 +49,19 @@ def explain(url: str, error: OSError) -> str:
     """Return why a request failed, with the option that would help."""
     if isinstance(error, ssl.SSLCertVerificationError):
         remedy = (
-            "use a name that it lists"
+            "use a host name that is listed in the certificate"
             if error.verify_code in _WRONG_NAME
-            else f"give its CA with {CA_OPTION}"
+            else f"specify the CA certificate with {CA_OPTION}"
         )
-        return f"{url}: its certificate is not trusted ({error.verify_message}); {remedy}"
-    reason = str(error) or "no answer"
+        return f"{url}: the server certificate is not trusted ({error.verify_message}); {remedy}"
+    reason = str(error) or "no response"
     if not url.startswith(HTTPS):
-        return f"{url}: {reason}" + ("; if it uses TLS, write https://" if _is_hang_up(error) else "")
+        return f"{url}: {reason}" + (
+            "; if the server uses TLS, use an https:// URL" if _is_hang_up(error) else ""
+        )
     if is_tls_failure(error):
-        return f"{url}: {reason}; it seems to want a client certificate that it trusts: give {CERT_OPTION}"
-    return f"{url}: {reason}" + ("; it does not use TLS" if isinstance(error, ssl.SSLError) else "")
+        return (
+            f"{url}: {reason}; the server appears to require a trusted client certificate, so specify one with "
+            f"{CERT_OPTION}"
+        )
+    return f"{url}: {reason}" + ("; the server does not use TLS" if isinstance(error, ssl.SSLError) else "")

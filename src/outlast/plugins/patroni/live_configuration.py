@@ -24,17 +24,18 @@ _LEFT_OUT: Final = "left out"
 _UNSEEN: Final[Mapping[Path, str]] = {
     (
         "watchdog",
-    ): "the watchdog is set in each node's own file, so the lab has none; if your nodes have one, "
-    "add a patroni.yml or --set watchdog=on",
+    ): "the watchdog is configured in each node's patroni.yml, so the lab runs without one; if your nodes use a "
+    "watchdog, add a patroni.yml or --set watchdog=on",
     (
         "dcs",
-    ): "Patroni does not show its DCS, so the lab has one etcd member; add a patroni.yml or --set dcs=3",
+    ): "Patroni's REST API does not report the DCS members, so the lab has one etcd member; add a patroni.yml or "
+    "--set dcs=3",
     (
         "patroni",
         "postgresql",
         "use_pg_rewind",
-    ): "use_pg_rewind is not in the dynamic configuration, so the lab has it "
-    "off; if the nodes' own files set it, add a patroni.yml or --set patroni.postgresql.use_pg_rewind=true",
+    ): "use_pg_rewind is not in the dynamic configuration, so it is disabled in the lab; if your nodes set it "
+    "locally, add a patroni.yml or --set patroni.postgresql.use_pg_rewind=true",
 }
 
 
@@ -70,7 +71,9 @@ def _node(
     if (upstream := str(tags.get("replicatefrom"))) in members and upstream != name:
         node.tags["replicatefrom"] = as_name(upstream)
     if tags.get("nostream"):
-        live.warnings.append(f"{as_name(name)} streams in the lab, although it is tagged nostream")
+        live.warnings.append(
+            f"{as_name(name)} uses streaming replication in the lab, although it is tagged nostream"
+        )
     return node
 
 

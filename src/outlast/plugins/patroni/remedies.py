@@ -53,8 +53,12 @@ class PatroniRemedies(RemedyCatalog):
         lag_bytes = int(str(dynamic_settings(self.spec)["maximum_lag_on_failover"]))
         if self.is_caused_by("lag-limit") or lag_bytes < DEFAULT_LAG_BYTES:
             allowed = DEFAULT_LAG_BYTES if lag_bytes < DEFAULT_LAG_BYTES else 16 * lag_bytes
-            cost = f"A standby that lacks up to {allowed / 2**20:.0f} MB of WAL may be promoted"
-            cost += ", but only a synchronous one." if self.mode.waits else ", and those writes are lost."
+            cost = f"A standby that is up to {allowed / 2**20:.0f} MB of WAL behind may be promoted"
+            cost += (
+                ", but only if it is synchronous."
+                if self.mode.waits
+                else ", and the missing writes are lost."
+            )
             yield Remedy({"patroni.maximum_lag_on_failover": allowed}, cost)
         if self.is_caused_by("no-synchronous-candidate") and self.mode.count < self.mode.standbys:
             yield self.more_sync_standbys()
@@ -66,15 +70,13 @@ class PatroniRemedies(RemedyCatalog):
     def for_no_rejoin(self) -> Iterator[Remedy]:
         """Yield pg_rewind, slots, and a new clone as the last resort."""
         if self.is_caused_by("wal-removed") and not postgresql_setting(self.spec, "use_slots"):
-            cost = (
-                "A standby that is away retains WAL on the primary; max_slot_wal_keep_size limits how much."
-            )
+            cost = "The primary retains WAL for a standby that is down, up to max_slot_wal_keep_size."
             yield Remedy({"patroni.postgresql.use_slots": True}, cost)
         if self.is_caused_by("wal-removed", "slot-invalidated"):
             yield from super().for_no_rejoin()
         rewind = [] if self.can_rewind() else [self.log_hints()]
         if not postgresql_setting(self.spec, "use_pg_rewind"):
-            cost = "pg_rewind discards the writes that only the old primary has, so nobody can recover them."
+            cost = "pg_rewind permanently discards writes that exist only on the old primary."
             rewind.insert(0, Remedy({"patroni.postgresql.use_pg_rewind": True}, cost))
         if rewind:
             yield together(*rewind)
@@ -104,7 +106,7 @@ class PatroniRemedies(RemedyCatalog):
             cost = (
                 f"A failover takes {ttl - now.ttl} s longer."
                 if ttl > now.ttl
-                else f"A primary that is cut off takes writes for {retry_timeout - now.retry_timeout} s longer."
+                else f"A partitioned primary keeps accepting writes for {retry_timeout - now.retry_timeout} s longer."
             )
             yield self._timing(settings.PatroniTiming(ttl, now.loop_wait, retry_timeout), cost)
 
@@ -114,8 +116,8 @@ class PatroniRemedies(RemedyCatalog):
         is_slow = self.symptom.kind is FindingKind.SLOW_RECOVERY
         if is_slow and rto_s is not None and rto_s < floor_s and self._waits_for_ttl():
             return (
-                f"Patroni accepts no ttl below {FASTEST.ttl} s, so replacing a lost primary takes about {floor_s} s. "
-                f"An RTO of {rto_s:g} s needs another manager."
+                f"Patroni's minimum ttl is {FASTEST.ttl} s, so replacing a failed primary takes about {floor_s} s. "
+                f"An RTO of {rto_s:g} s requires a different cluster manager."
             )
         return super().advice()
 
@@ -127,8 +129,8 @@ class PatroniRemedies(RemedyCatalog):
         mode = {"patroni.watchdog.mode": "required"} if "watchdog" in PATRONI.of(self.spec) else {}
         yield Remedy(
             {"watchdog": True, **mode},
-            f"The primary's host is reset when its Patroni has been silent for {after_s} s. Every node needs a "
-            "watchdog device, such as softdog, or it cannot become the primary.",
+            f"The primary's host is reset if Patroni is unresponsive for {after_s} s. Every node needs a watchdog "
+            "device, such as softdog, or it cannot become the primary.",
         )
 
     def faster_failover(self) -> Iterator[Remedy]:
@@ -150,8 +152,8 @@ class PatroniRemedies(RemedyCatalog):
         for ttl, wait in ((max(FASTEST.ttl, min(now.ttl, longest)), loop_wait), (FASTEST.ttl, 1)):
             retry_timeout = min(now.retry_timeout, (ttl - wait) // 2)
             cost = (
-                f"A primary that stalls for {ttl - wait} s may be replaced (now {now.ttl - now.loop_wait} s), and "
-                f"one that cannot reach etcd for {retry_timeout} s demotes itself."
+                f"A primary that stalls for {ttl - wait} s (currently {now.ttl - now.loop_wait} s) may be replaced. "
+                f"A primary that cannot reach etcd for {retry_timeout} s demotes itself."
             )
             if (ttl, wait) != (now.ttl, now.loop_wait):
                 yield self._timing(settings.PatroniTiming(ttl, wait, retry_timeout), cost)
@@ -165,7 +167,8 @@ class PatroniRemedies(RemedyCatalog):
             strict = {"sync_strict": True} if self.mode.is_strict else {}
             quorum = Remedy(
                 {"sync": "quorum", **strict, **self._restated("synchronous_mode", "quorum")},
-                "A failover needs an answer from enough standbys to find the latest commit. It needs Patroni 4.",
+                "A failover requires responses from enough standbys to identify the latest commit. Quorum commit "
+                "requires Patroni 4.",
             )
             yield together(quorum, *self.fences())
 
@@ -174,8 +177,8 @@ class PatroniRemedies(RemedyCatalog):
         pause_s = settings.timing(self.spec).ttl
         return Remedy(
             {"sync": "on", **self._restated("synchronous_mode", True)},
-            f"Each commit waits for a round trip to a standby. When that standby fails, writes pause for up to "
-            f"about {pause_s} s.",
+            "Each commit waits for a round trip to a standby. If that standby fails, writes pause for up to "
+            f"{pause_s} s or so.",
         )
 
     def more_sync_standbys(self) -> Remedy:
@@ -200,20 +203,20 @@ class PatroniRemedies(RemedyCatalog):
             change |= self._restated("synchronous_mode", True)
         waits = "" if self.mode.is_synchronous else "Each commit waits for a round trip to a standby. "
         change |= self._restated("synchronous_mode_strict", True)
-        return Remedy(change, f"{waits}Writes stop when no standby is left.")
+        return Remedy(change, f"{waits}Writes stop when no standby is available.")
 
     def _failsafe(self) -> Iterator[Remedy]:
         if not dynamic_settings(self.spec).get("failsafe_mode"):
             yield Remedy(
                 {"patroni.failsafe_mode": True},
-                "While etcd is away, the primary must reach the REST API of every other member, or it still "
-                "demotes itself.",
+                "While etcd is down, the primary still demotes itself unless it can reach the REST API of every "
+                "other member.",
             )
 
     def _no_restart(self) -> Remedy:
         return Remedy(
             {"patroni.primary_start_timeout": 0},
-            "Every crash of PostgreSQL becomes a failover"
+            "Every PostgreSQL crash triggers a failover"
             + ("." if self.mode.waits else ", which can lose the latest writes."),
         )
 
@@ -228,7 +231,7 @@ class PatroniRemedies(RemedyCatalog):
             change[f"nodes.{index}.tags.nofailover"] = False
         if node.tags.get("failover_priority") == 0:
             change[f"nodes.{index}.tags.failover_priority"] = 1
-        yield Remedy(change, f"{node.name} must be able to carry the primary's load.")
+        yield Remedy(change, f"{node.name} must be able to handle the primary's load.")
 
     def _timing(self, timing: settings.PatroniTiming, cost: str) -> Remedy:
         now = asdict(settings.timing(self.spec))

@@ -111,7 +111,7 @@ class PatroniApi:
         try:
             answer = await self.request("POST", f"/{action}", wanted, timeout_s=timeout_s)
         except OSError as error:
-            raise ClusterError(f"Patroni on {self.node} did not answer: {error}") from error
+            raise ClusterError(f"Patroni on {self.node} did not respond: {error}") from error
         raise_if_unfinished(answer, action)
         if answer.status != 200:
             raise MoveRefusedError(action, answer)

@@ -10,5 +10,5 @@ from pydantic import JsonValue
 from outlast.config.sections import ClusterSection
 
 PATRONI: Final[ClusterSection[Mapping[str, JsonValue]]] = ClusterSection(
-    "patroni", dict, "merged into Patroni's configuration", annotation=Mapping[str, JsonValue]
+    "patroni", dict, "settings to merge into Patroni's configuration", annotation=Mapping[str, JsonValue]
 )

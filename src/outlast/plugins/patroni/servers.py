@@ -161,7 +161,9 @@ class PatroniServers(OperableServers):
                 )
             )
             await wait_for(
-                lambda: _exists(settings.watchdog_pipe(host)), LOOK_TIMEOUT_S, f"{node}'s watchdog"
+                lambda: _exists(settings.watchdog_pipe(host)),
+                LOOK_TIMEOUT_S,
+                f"the watchdog on {node} to start",
             )
         exit_watch.unwatch(host, POSTGRES)  # from now on Patroni stops and restarts it
         own = own_program(self.spec, "patroni")
@@ -270,4 +272,4 @@ class PatroniServers(OperableServers):
 
 
 async def _exists(path: Path) -> str:
-    return "" if path.exists() else f"there is no {path.name}"
+    return "" if path.exists() else f"{path.name} does not exist"

@@ -122,12 +122,14 @@ def illegal_timing(spec: ClusterSpec) -> str:
     try:
         pace = timing(spec)
     except ValueError:
-        return "patroni.ttl, loop_wait and retry_timeout are whole seconds"
+        return "patroni.ttl, loop_wait and retry_timeout must be integers (seconds)"
     runs = effective_timing(asdict(pace))
     if runs == asdict(pace):
         return ""
     rule = "ttl ≥ 20, loop_wait ≥ 1, retry_timeout ≥ 3 and loop_wait + 2 × retry_timeout ≤ ttl"
-    return f"Patroni wants {rule}, not {_words(asdict(pace))}; it would run, without an error, with {_words(runs)}"
+    return (
+        f"Patroni requires {rule}, got {_words(asdict(pace))}; it would silently use {_words(runs)} instead"
+    )
 
 
 def _words(timing: Mapping[str, int]) -> str:
@@ -154,7 +156,7 @@ def refused_settings(spec: ClusterSpec) -> str:
         and _is_set(PATRONI.of(spec), path := result.path.removeprefix("bootstrap.dcs."))
         and path.split(".")[0] != "restapi"  # its ports are tried on this machine, which is not the lab
     ]
-    return f"Patroni says: {'; '.join(said)}" if said else ""
+    return f"Patroni rejects the configuration: {'; '.join(said)}" if said else ""
 
 
 def _is_set(settings: Mapping[str, object], path: str) -> bool:
@@ -175,27 +177,27 @@ def illegal_tags(spec: ClusterSpec) -> str:
     for node in spec.nodes:
         for name, value in node.tags.items():
             if name in SWITCH_TAGS and not isinstance(value, bool):
-                return f"nodes.{node.name}.tags.{name} is true or false, not {value!r}"
+                return f"nodes.{node.name}.tags.{name} must be true or false, got {value!r}"
             if name in PRIORITY_TAGS and (isinstance(value, bool) or not isinstance(value, int) or value < 0):
-                return f"nodes.{node.name}.tags.{name} is a whole number from 0, not {value!r}"
+                return f"nodes.{node.name}.tags.{name} must be a non-negative integer, got {value!r}"
         upstream = node.tags.get("replicatefrom")
         if upstream is not None and (upstream not in names or upstream == node.name):
             others = ", ".join(sorted(names - {node.name}))
-            return f"nodes.{node.name}.tags.replicatefrom is no other node: {upstream!r}; there are {others}"
+            return f"nodes.{node.name}.tags.replicatefrom must be the name of another node ({others}), got {upstream!r}"
         if node.tags.get("nostream") and not spec.backup:
-            return (
-                f"nodes.{node.name}.tags.nostream: it would follow from an archive alone, and there is none without "
-                "backup=on"
-            )
+            return f"nodes.{node.name}.tags.nostream requires a WAL archive to replicate from; set backup=on"
     for key, name, stated in (
         ("sync_strict", "synchronous_mode_strict", spec.sync_strict),
         ("sync_standbys", "synchronous_node_count", spec.sync_standbys if spec.sync_standbys > 1 else None),
     ):
         if stated is not None and PATRONI.of(spec).get(name, stated) != stated:
-            return f"{key} and patroni.{name} disagree; set only one of them"
+            return f"{key} conflicts with patroni.{name}; set only one of them"
     standbys = [node for node in spec.nodes if node.role != "primary"]
     if spec.sync != "off" and standbys and all(member_tags(node).get("nosync") for node in standbys):
-        return f"sync={spec.sync}, and every standby is tagged nosync: no commit could wait for one; sync=off"
+        return (
+            f"sync={spec.sync} requires a synchronous standby, but every standby is tagged nosync; remove a nosync "
+            "tag or set sync=off"
+        )
     return ""
 
 

@@ -51,13 +51,16 @@ def illegal_sites(spec: ClusterSpec) -> str:
         return ""
     if not all(site.nodes and site.dcs for site in sites(spec)):
         return (
-            f"standby_cluster: {spec.standby_cluster} must be a zone with a node and an etcd member, and both are "
-            "needed outside it too; see the preset site-with-standby-cluster"
+            f"standby_cluster: {spec.standby_cluster} must be a zone with at least one node and one etcd member, and "
+            "the rest of the cluster also needs one of each; see the site-with-standby-cluster preset"
         )
     if any(len(site.dcs) % 2 == 0 for site in sites(spec)):
         return "standby_cluster: each site needs an odd number of etcd members"
     if spec.primary() in sites(spec)[1].nodes:
-        return f"standby_cluster: the primary, {spec.primary().name}, cannot be in it"
+        return f"standby_cluster: the primary ({spec.primary().name}) cannot be in the standby cluster's zone"
     if spec.sync != "off" and any(len(site.nodes) < 2 for site in sites(spec)):
-        return f"sync={spec.sync} needs two nodes in each site: commits never wait for the other site"
+        return (
+            f"sync={spec.sync} requires two nodes in each site, because replication between sites is always "
+            "asynchronous"
+        )
     return ""

@@ -46,7 +46,8 @@ class TwoSiteCluster(PatroniCluster):
             return await super().switchover(target)
         if missing := (await self.view()).missing:
             raise ClusterError(
-                f"the other site may lack commits: {missing}", hint="outlast failover accepts that"
+                f"the other site may be missing commits: {missing}",
+                hint="to promote it anyway and accept the data loss, run `outlast failover`",
             )
         leader = await self._change_places(target, lossless=True)
         return leader if leader == target else await super().switchover(target)
@@ -73,7 +74,7 @@ class TwoSiteCluster(PatroniCluster):
         await self._set_upstream(self.site, None)  # in case the promotion was cut short
         await self._set_upstream(site, self.site)
         for other in site.nodes:
-            detail = f"made its site a standby cluster of {self.site.scope}"
+            detail = f"reconfigured its site as a standby cluster of {self.site.scope}"
             operator_log.record(self.lab.folder, "rejoin", other.name, detail)
         (self.lab.folder / FENCED).unlink(missing_ok=True)
         for other in site.nodes:
@@ -84,9 +85,13 @@ class TwoSiteCluster(PatroniCluster):
         self.node(target)  # a mistyped name is refused before anything stops
         old, new, primary = self.site, self._other, await self.primary()
         if reason := (await self.obstacles()).get(target):
-            raise ClusterError(f"{target} may not lead: {reason}", hint="outlast status")
+            raise ClusterError(
+                f"{target} cannot be promoted: {reason}", hint="check the cluster with `outlast status`"
+            )
         if not await etcd.leader(self.lab, new.dcs):
-            raise ClusterError(f"the etcd of {target} does not answer", hint="outlast status")
+            raise ClusterError(
+                f"etcd in the site of {target} is unreachable", hint="check the cluster with `outlast status`"
+            )
         # The primary goes last, so that no standby takes over; a clean shutdown sends all its WAL to the other site.
         names = sorted((node.name for node in old.nodes), key=lambda name: name == primary)
         try:
@@ -109,14 +114,16 @@ class TwoSiteCluster(PatroniCluster):
         """Wait until a standby has the shutdown checkpoint of a stopped primary. Raises ClusterError."""
         control = await PostgresServer(self.lab.hosts[primary], postgres_of(self.spec)).control_data()
         if control["Database cluster state"] != "shut down":
-            raise ClusterError(f"{primary} did not shut down cleanly, so the other site may lack commits")
+            raise ClusterError(
+                f"{primary} did not shut down cleanly, so the other site may be missing commits"
+            )
         last = parse_lsn(control["Latest checkpoint location"])
 
         async def unmet() -> str:
             shown, _followers = await self.look_inside(standby)
-            return "" if shown and shown.lsn > last else "it is behind"
+            return "" if shown and shown.lsn > last else "the standby is still behind"
 
-        await wait_for(unmet, SYNC_TIMEOUT_S, f"{standby} to have all that {primary} wrote")
+        await wait_for(unmet, SYNC_TIMEOUT_S, f"{standby} to receive all WAL from {primary}")
 
     async def _restart_site(self, names: list[str]) -> None:
         """Give up a change of places. names: the primary last; it must lead again before a standby could."""
@@ -139,4 +146,4 @@ class TwoSiteCluster(PatroniCluster):
                 return str(error)
             return ""
 
-        await wait_for(unmet, MOVE_TIMEOUT_S, f"the etcd of {site.scope} to take its new role")
+        await wait_for(unmet, MOVE_TIMEOUT_S, f"the new role of {site.scope} to be written to etcd")

@@ -88,10 +88,10 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
     other_builds = ("patroni", "etcd")
     target_needs: Mapping[str, str] = dict.fromkeys(
         ("dcs-leader", "dcs-member", "dcs-majority", "dcs-all"),
-        "a DCS, as in a Patroni lab: --system patroni",
+        "a cluster with a DCS (--system patroni)",
     )
     dcs_disk_hint = (
-        "to make etcd run out of space, set its quota: cluster: {etcd: {quota-backend-bytes: 98304}}"
+        "to make etcd run out of space, set a quota: cluster: {etcd: {quota-backend-bytes: 98304}}"
     )
     rendered_programs = on_demand(".defaults:rendered")
     config_files = on_demand(".export:config_files")
@@ -168,7 +168,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         users = (SUPERUSER, REPLICATOR, settings.REST_USER, spec.user)
         credentials.generate(lab.folder, users)
         cluster = self.attach(lab, spec)
-        progress("starting etcd and the servers")
+        progress("starting etcd and PostgreSQL")
         for node in spec.nodes:
             await cluster.make_host(node)
         servers = {node.name: PostgresServer(lab.hosts[node.name], install) for node in cluster.site.nodes}
@@ -177,7 +177,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             make_data(lab, spec, cluster.credentials, servers, self._timeouts.primary_s),
         )
         await asyncio.gather(self._start_servers(cluster, servers), self._wait_for_etcd(cluster))
-        progress("Patroni takes over")
+        progress("starting Patroni")
         await self._start_leader(cluster, spec.primary().name)
         return cluster
 
@@ -188,7 +188,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         for leader in standby_leaders:  # Patroni adopts no running standby as one, so it clones the primary
             await self._start_leader(cluster, leader.name)
         others = [node.name for node in spec.nodes if node not in leaders]
-        progress(f"{len(others)} standbys join")
+        progress("waiting for the standbys to join")
         await asyncio.gather(*(cluster.start_patroni(name) for name in others))
         await asyncio.gather(*(self._until_replica(cluster, name) for name in others))
         await asyncio.gather(*(self._keep_custom_parameters(cluster, name) for name in others))
@@ -199,7 +199,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         await wait_for_with_logs(
             lambda: self._missing(cluster),
             self._timeouts.replica_s,
-            "the cluster to be whole",
+            "the cluster to become healthy",
             cluster,
             others,
         )
@@ -216,17 +216,17 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             return
 
         async def unrecorded() -> str:
-            return "" if await cluster.sync_record() else "none is recorded"
+            return "" if await cluster.sync_record() else "no synchronous standby is recorded"
 
         with http.keep_alive(), contextlib.suppress(StalledError):
-            await wait_for(unrecorded, SYNC_RECORD_S, "Patroni to name a synchronous standby")
+            await wait_for(unrecorded, SYNC_RECORD_S, "Patroni to choose a synchronous standby")
 
     async def _start_leader(self, cluster: PatroniCluster, node: str) -> None:
         await cluster.start_patroni(node)
         await wait_for_with_logs(
             lambda: self._answers(cluster, node, "/leader"),
             self._timeouts.primary_s,
-            f"Patroni on {node} to lead",
+            f"Patroni on {node} to become the leader",
             cluster,
             [node],
         )
@@ -269,7 +269,7 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             await wait_for_with_logs(
                 lambda: not_streaming(connection, slots),
                 self._timeouts.replica_s,
-                "the standbys to stream",
+                "the standbys to start streaming",
                 cluster,
                 slots,
             )
@@ -278,17 +278,17 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
 
     async def _wait_for_etcd(self, cluster: PatroniCluster) -> None:
         async def elected() -> str:
-            return "" if await cluster.dcs_leader() else "no member leads"
+            return "" if await cluster.dcs_leader() else "etcd has no leader"
 
         await wait_for_with_logs(
-            elected, self._timeouts.dcs_s, "etcd to elect", cluster, [cluster.spec.dcs[0].name]
+            elected, self._timeouts.dcs_s, "etcd to elect a leader", cluster, [cluster.spec.dcs[0].name]
         )
 
     async def _until_replica(self, cluster: PatroniCluster, node: str) -> None:
         await wait_for_with_logs(
             lambda: self._follows(cluster, node),
             self._timeouts.replica_s,
-            f"{node} to follow",
+            f"{node} to become a standby",
             cluster,
             [node],
         )
@@ -310,7 +310,11 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             return ", ".join(name for name in custom if not is_patronis or f"\n{name} = " not in written)
 
         await wait_for_with_logs(
-            unwritten, self._timeouts.replica_s, f"Patroni on {node} to write its parameters", cluster, [node]
+            unwritten,
+            self._timeouts.replica_s,
+            f"Patroni on {node} to write the PostgreSQL parameters",
+            cluster,
+            [node],
         )
 
     async def _follows(self, cluster: PatroniCluster, node: str) -> str:
@@ -320,25 +324,29 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         """
         answer = await cluster.manager(node)
         if answer is None:
-            return "its REST API does not answer"
+            return "the REST API is not responding"
         role, state = answer.field("role"), answer.field("state")
         if role != "replica" or state not in settings.FOLLOWING:
-            return f"it says {role}, {state}"
+            return f"Patroni reports role {role} and state {state}"
         # The leader picks its synchronous standby among the members in etcd, which is written after the API is up.
         site = site_of(cluster.spec, node)
         with contextlib.suppress(ConnectionError):
             if await etcd.get(cluster.lab, site.dcs, site.key(f"members/{node}")):
                 return ""
         await etcd.check_quota(cluster.lab, cluster.spec)
-        return "it has no member key in etcd"
+        return "the node has no member key in etcd"
 
     async def _answers(self, cluster: PatroniCluster, node: str, path: str) -> str:
         """Return "" once Patroni's health check at path says 200, else what it says."""
         try:
             answer = await cluster.rest(node, "GET", path)
         except OSError as error:
-            return f"its REST API does not answer ({error})"
-        return "" if answer.status == 200 else f"it says {answer.status}: {answer.field('state')}"
+            return f"the REST API is not responding ({error})"
+        return (
+            ""
+            if answer.status == 200
+            else f"the REST API returned HTTP {answer.status}: {answer.field('state')}"
+        )
 
     async def _missing(self, cluster: PatroniCluster) -> str:
         await etcd.check_quota(cluster.lab, cluster.spec)
@@ -355,11 +363,15 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
             try:
                 answer = await cluster.rest(leader.name, "PATCH", "/config", wanted, timeout_s=10.0)
             except OSError as error:
-                return f"its REST API does not answer ({error})"
-            return "" if answer.status == 200 else f"it says {answer.status}"
+                return f"the REST API is not responding ({error})"
+            return "" if answer.status == 200 else f"the REST API returned HTTP {answer.status}"
 
         await wait_for_with_logs(
-            refused, self._timeouts.replica_s, f"Patroni to take its timing {wanted}", cluster, [leader.name]
+            refused,
+            self._timeouts.replica_s,
+            f"Patroni to apply the timing settings {wanted}",
+            cluster,
+            [leader.name],
         )
 
     def installed_versions(self, spec: ClusterSpec) -> Mapping[str, str]:

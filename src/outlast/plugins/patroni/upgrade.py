@@ -82,13 +82,13 @@ class UpgradablePatroni(PatroniCluster):
         source = self._peer(primary, postgres_of(self.spec))
         if lacking := await source.ask(logical_copy.NOT_REPLICATED):
             raise ClusterError(
-                f"logical replication would leave out {'; '.join(lacking.splitlines())}",
-                hint="use major_upgrade",
+                f"logical replication would not copy {'; '.join(lacking.splitlines())}",
+                hint="use the major_upgrade fault instead",
             )
         obstacles, synchronous = await self.obstacles(), (await self.sync_record()).split(",")
         able = [node for node in self._others(primary) if node not in obstacles]
         if not able:
-            raise ClusterError("no standby may become primary, so none can take the new version")
+            raise ClusterError("cannot upgrade: no standby is eligible for promotion")
         node = min(able, key=synchronous.__contains__)
         (self.lab.folder / REPLICATING).touch()
         # Patroni drops slots that it does not know, and the copy of each table has one of its own.
@@ -147,7 +147,7 @@ class UpgradablePatroni(PatroniCluster):
             await asyncio.to_thread(shutil.rmtree, copy, ignore_errors=True)
         stale = [node for node in self._others() if _version(self._file(node, "data")) != major]
         if stale == self._others():
-            raise ClusterError(f"no node has data of PostgreSQL {major}, so none is started")
+            raise ClusterError(f"cannot start the cluster: no node has a PostgreSQL {major} data directory")
         for node in stale:
             if not await self._runs_patroni(node):
                 await self._discard(node)

@@ -13,7 +13,7 @@ WEAKNESSES: Final = (
         "manager-kill",
         Expected(
             ("split_brain", "lost_writes", "replicas_equal", "outage"),
-            "without a watchdog nothing stops a PostgreSQL whose Patroni has died from taking writes",
+            "without a watchdog, PostgreSQL keeps accepting writes after Patroni dies",
         ),
         lambda spec: not spec.watchdog,
     ),
@@ -21,7 +21,8 @@ WEAKNESSES: Final = (
         "quorum-orphan",
         Expected(
             ("lost_writes", "split_brain", "replicas_equal", "outage", "recovery"),
-            "a standby that is cut off from etcd lets another be promoted, yet confirms the old primary's commits",
+            "a standby that is partitioned from etcd allows another standby's promotion, but keeps confirming the "
+            "old primary's commits",
             must=True,
         ),
         lambda spec: not spec.watchdog,
@@ -44,37 +45,40 @@ WEAKNESSES: Final = (
         "quorum-second-failover",
         Expected(
             ("lost_writes", "split_brain", "replicas_equal", "recovery"),
-            "a new primary commits before the synchronous state in etcd names it",
+            "a new primary accepts commits before the synchronous state in etcd lists it as the leader",
         ),
         lambda spec: spec.sync == "quorum",
     ),
     Weakness(
         "stale-primary-returns",
-        Expected(("lost_writes", "split_brain"), "a former primary that still runs takes a free leader key"),
+        Expected(
+            ("lost_writes", "split_brain"),
+            "a former primary that is still running acquires the leader key when no node holds it",
+        ),
     ),
     Weakness(
         "primary-wakes-without-etcd",
         Expected(
             ("split_brain", "lost_writes"),
-            "a former primary takes writes until its Patroni gives up on etcd",
+            "a former primary accepts writes until Patroni's connection to etcd times out",
             must=True,
         ),
         lambda spec: not spec.watchdog,
     ),
     Weakness(
         "failover-to-stale-standby",
-        Expected(("lost_writes",), "a manual failover may promote a standby that lacks commits"),
+        Expected(("lost_writes",), "a manual failover can promote a standby that is missing commits"),
     ),
     Weakness(
         "duplicate-timeline",
         Expected(
             ("replicas_equal", "recovery", "split_brain"),
-            "two promotions take the same timeline number, so Patroni does not rewind",
+            "two promotions use the same timeline ID, so Patroni does not run pg_rewind",
         ),
     ),
     Weakness(
         "sync-standby-stalls",
-        Expected(("outage",), "a synchronous standby is replaced only after wal_sender_timeout"),
+        Expected(("outage",), "an unreachable synchronous standby is replaced only after wal_sender_timeout"),
         lambda spec: spec.sync != "off",
     ),
     Weakness(
@@ -85,12 +89,12 @@ WEAKNESSES: Final = (
         "primary-hangs-in-shutdown",
         Expected(
             ("outage", "fault_effects", "leader_changes"),
-            "Patroni keeps the leader key while a restart hangs",
+            "Patroni keeps renewing the leader key while a PostgreSQL restart hangs",
         ),
     ),
     Weakness(
         "no-sync-standby-left",
-        Expected(("outage",), "without a synchronous standby no other node may be promoted"),
+        Expected(("outage",), "Patroni promotes only synchronous standbys, and none is available"),
         lambda spec: spec.sync != "off",
     ),
 )

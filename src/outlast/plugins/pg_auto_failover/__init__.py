@@ -13,7 +13,7 @@ PLUGIN = Plugin(
     drills="drills/*/*.yaml",
     drill_formats={".pgaf": ".pgaf.runner:load_run"},
     suites="suites/*.yaml",
-    programs={"pg_autoctl": MachineProgram("pg-auto-failover-cli", "the system pg_auto_failover", rank=40)},
+    programs={"pg_autoctl": MachineProgram("pg-auto-failover-cli", "pg_auto_failover clusters", rank=40)},
     exporter_probes={"pg_auto_failover": ".exporter:PROBES"},
     dashboards={"pg-auto-failover": ".dashboard:BOARD"},
     editors={"pg_auto_failover": ".editing:AutoctlEditor"},

@@ -49,8 +49,8 @@ class KeeperFailures(FailureCatalog):
     def untested(self) -> Iterator[UntestedItem]:
         """Add the failure that no setting survives."""
         yield UntestedItem(
-            "The loss of the primary while the monitor is down",
-            "only the monitor can start a failover, so writes stop until one of the two is back",
+            "The primary fails while the monitor is down",
+            "only the monitor can start a failover, so writes stop until the primary or the monitor recovers",
         )
         yield from super().untested()
 
@@ -77,8 +77,8 @@ class KeeperRemedies(RemedyCatalog):
             }
             lowered = {f"pg_auto_failover.{key}": value for key, value in wanted.items() if value < now[key]}
             cost = (
-                f"A primary that stalls for {detect_ms / 1000:g} s is replaced (now "
-                f"{settings.detection_s(self.spec):g} s), and it has less time to stop before its successor starts."
+                f"A primary that stalls for {detect_ms / 1000:g} s (currently {settings.detection_s(self.spec):g} s) "
+                "is replaced, and it has less time to shut down before the new primary starts."
             )
             yield Remedy(lowered, cost)
 
@@ -90,7 +90,7 @@ class KeeperRemedies(RemedyCatalog):
         """Also yield a higher limit on the candidate's lag."""
         if self.is_caused_by("lag-limit"):
             allowed = max(2**24, 16 * settings.pace(self.spec)["promote_wal_log_threshold"])
-            cost = f"A standby that lacks up to {allowed // 2**20} MB of WAL may be promoted."
+            cost = f"A standby that is up to {allowed // 2**20} MB of WAL behind may be promoted."
             yield Remedy({"pg_auto_failover.promote_wal_log_threshold": allowed}, cost)
         yield from super().for_no_failover()
 
@@ -109,5 +109,5 @@ class KeeperRemedies(RemedyCatalog):
     def advice(self) -> str:
         """Say where the monitor belongs."""
         if self.symptom.kind is FindingKind.NO_FAILOVER and self.hits("host_power_off", "zone:"):
-            return "Put the monitor in a zone without a data node: only the monitor can start a failover."
+            return "Run the monitor in a zone that has no data nodes, because only the monitor can start a failover."
         return super().advice()

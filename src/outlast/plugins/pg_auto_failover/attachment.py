@@ -67,7 +67,9 @@ class MonitorAttachment(SwitchoverAttachment):
         re.compile(r"postgres: .*pg_auto_failover monitor"), MONITOR_DATABASE, "autoctl_node"
     )
     sign = f"SELECT 1 FROM pg_roles WHERE rolname = '{REPLICATOR}'"
-    how_to_reach = f"add its monitor, as in 'host=MONITOR user=autoctl_node dbname={MONITOR_DATABASE}'"
+    how_to_reach = (
+        f"specify the monitor, for example 'host=MONITOR user=autoctl_node dbname={MONITOR_DATABASE}'"
+    )
 
     def recognises(self, source: str) -> bool:
         """Raises ConfigError for a malformed connection string."""
@@ -80,8 +82,8 @@ class MonitorAttachment(SwitchoverAttachment):
             found.members, pace = await monitor.members(), await monitor.timeouts()
         except (psycopg.Error, OSError) as error:
             raise ClusterError(
-                f"the monitor does not answer: {' '.join(str(error).split())}",
-                hint=f"its database is {MONITOR_DATABASE}",
+                f"cannot connect to the monitor: {' '.join(str(error).split())}",
+                hint=f"check the connection string; the monitor's database is {MONITOR_DATABASE}",
             ) from error
         found.manager, found.monitor, found.name = self.name, source, found.name or "pg-auto-failover"
         spec = PG_AUTO_FAILOVER.replace(ClusterSpec(system="pg_auto_failover"), pace)
@@ -99,16 +101,17 @@ class MonitorAttachment(SwitchoverAttachment):
             live.nodes[as_name(name)] = LiveNode(priority, is_read_only=is_excluded and not priority)
             if is_excluded and priority:
                 live.warnings.append(
-                    f"{as_name(name)} has replication-quorum false, but in the lab it has a vote"
+                    f"{as_name(name)} has replication-quorum set to false, but the lab includes it in the quorum"
                 )
         key = f"{self.name}.network_partition_timeout"
         live.unseen[self.name, "network_partition_timeout"] = (
-            f"the keepers' timeouts are in each node's own file, so the lab has the defaults; --set {key}=N sets one"
+            "keeper timeouts are stored in each node's local configuration, so the lab uses the defaults; change "
+            f"one with --set {key}=N"
         )
 
     def missing(self, access: ManagerAccess) -> str | None:
         """It needs the monitor."""
-        return None if access.monitor else "needs the connection string of its monitor"
+        return None if access.monitor else "requires the monitor's connection string"
 
     def manager(self, access: ManagerAccess) -> OutsideMonitor:
         """Return a client of the monitor."""
@@ -129,7 +132,7 @@ class OutsideMonitor(Monitor):
         try:
             group = self._group(await self.members(), self._verified)
         except psycopg.Error as error:
-            raise ConnectionError(f"the monitor does not answer: {one_line(error)}") from error
+            raise ConnectionError(f"cannot query the monitor: {one_line(error)}") from error
         except WrongTargetError as error:
             raise ConnectionError(error.message) from error
         return WantedLeader(
@@ -154,7 +157,7 @@ class OutsideMonitor(Monitor):
                     await connection.execute(_SYNC, (int(group), list(WRITES), formation))
                 ).fetchall()
         except psycopg.Error as error:
-            raise ConnectionError(f"the monitor does not answer: {one_line(error)}") from error
+            raise ConnectionError(f"cannot query the monitor: {one_line(error)}") from error
         if not voters:
             return SyncPolicy("off", 0, False)
         return SyncPolicy("quorum", number, True) if number else SyncPolicy("on", 1, False)
@@ -164,7 +167,7 @@ class OutsideMonitor(Monitor):
         try:
             group = self._group(await self.members(), self._verified)
         except (psycopg.Error, OSError) as error:
-            raise ClusterError(f"the monitor does not answer: {one_line(error)}") from error
+            raise ClusterError(f"cannot query the monitor: {one_line(error)}") from error
         formation, _, number = group[0].scope.rpartition("/")
         names = {as_name(one.name): one.name for one in group}
         if target is None:
@@ -173,7 +176,8 @@ class OutsideMonitor(Monitor):
             await self.ask("perform_promotion", formation, names[target])
         else:
             raise WrongTargetError(
-                f"the monitor has no node {target} in {group[0].scope}", hint=f"it has: {', '.join(names)}"
+                f"the monitor has no node named {target} in {group[0].scope}",
+                hint=f"use one of: {', '.join(names)}",
             )
 
     def _group(
@@ -190,13 +194,13 @@ class OutsideMonitor(Monitor):
         )
         if len(scopes) > 1:
             raise WrongTargetError(
-                f"the attached nodes fit several groups of the monitor: {', '.join(scopes)}",
-                hint=f"name theirs in the cluster's file, as in `scope: {scopes[0]}`",
+                f"the attached nodes match more than one group on the monitor: {', '.join(scopes)}",
+                hint=f"specify the group in the cluster file, for example `scope: {scopes[0]}`",
             )
         if not scopes:
             raise WrongTargetError(
-                f"the monitor has no group {access.scope + ' ' if access.scope else ''}with the attached nodes' "
-                f"system identifier; it has: {', '.join(scopes_of(members)) or 'none'}"
+                f"no group {access.scope + ' ' if access.scope else ''}on the monitor matches the system identifier "
+                f"of the attached nodes; available groups: {', '.join(scopes_of(members)) or 'none'}"
             )
         group = [one for one in members if one.scope == scopes[0]]
         slots = {one.slot for one in group}

@@ -46,7 +46,8 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         old = await self.primary()
         if old is None:
             raise ClusterError(
-                "there is no primary to switch over from", hint="outlast status says what there is"
+                "cannot switch over: the cluster has no primary",
+                hint="check the cluster with `outlast status`",
             )
         return await self._move(old, target)
 
@@ -68,19 +69,21 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
                 continue
             host = self.lab.hosts.get(node.name)
             if host is None or not host.is_on:
-                reasons[node.name] = "its host is off"
+                reasons[node.name] = "its host is powered off"
             elif rows is None:
-                reasons[node.name] = f"the monitor {self.monitor.name} does not answer: nobody is promoted"
+                reasons[node.name] = (
+                    f"the monitor {self.monitor.name} is unreachable, so no standby can be promoted"
+                )
             elif row is None:
-                reasons[node.name] = "the monitor does not know it"
+                reasons[node.name] = "it is not registered with the monitor"
             elif shown is None:
-                reasons[node.name] = "its PostgreSQL does not answer"
+                reasons[node.name] = "PostgreSQL is not responding"
             elif row.priority == 0:
                 reasons[node.name] = "its candidate priority is 0"
             elif not await self.process_ids(node.name, keeper.PROCESS):
-                reasons[node.name] = "its pg_autoctl does not run"
+                reasons[node.name] = "pg_autoctl is not running"
             elif row.state != "secondary":
-                reasons[node.name] = f"it is {row.state}"
+                reasons[node.name] = f"its state is {row.state}"
         return reasons
 
     async def restart(self, node: str) -> None:
@@ -102,9 +105,9 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
 
         async def unmet() -> str:
             now = await self.started_at(node)
-            return "" if now not in (None, before) else f"it has run since {now}"
+            return "" if now not in (None, before) else f"the server has been running since {now}"
 
-        await wait_for(unmet, MOVE_TIMEOUT_S, f"PostgreSQL on {node} to start anew")
+        await wait_for(unmet, MOVE_TIMEOUT_S, f"PostgreSQL on {node} to restart")
 
     # nodes and settings
 
@@ -133,7 +136,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
                 return error.message
             return ""
 
-        await wait_for(refused, SETTINGS_TIMEOUT_S, f"number-sync-standbys {wanted}")
+        await wait_for(refused, SETTINGS_TIMEOUT_S, f"the monitor to set number-sync-standbys to {wanted}")
 
     async def reseed(self, node: str) -> None:
         """Drop a standby, remove its data, and register it again: pg_autoctl then makes a base backup."""
@@ -156,8 +159,8 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
             if spec.sync in ("strict", "quorum") and len(spec.nodes) <= spec.sync_standbys + 2:
                 needed = "two" if spec.sync_standbys == 1 else spec.sync_standbys + 1
                 raise ClusterError(
-                    f"{node} cannot go: sync={spec.sync} needs {needed} standbys",
-                    hint="outlast add-node first",
+                    f"cannot remove {node}: sync={spec.sync} requires a standby count of at least {needed}",
+                    hint="add another standby first with `outlast add-node`",
                 )
             node_id = await self._drop(node)
             await self.lab.remove_host(node)
@@ -170,21 +173,23 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
     async def set_maintenance(self, node: str, on: bool) -> None:
         """Have the monitor take a standby out and stop its server, or have it join again."""
         if on:
-            await self.require_standby(node, "taken out")
+            await self.require_standby(node, "put into maintenance")
         row = next((row for row in await self.rows() or () if row.name == node), None)
         if row is None:
             raise ClusterError(
-                f"the monitor {self.monitor.name} does not answer, or does not know {node}",
-                hint="outlast doctor --lab",
+                f"the monitor {self.monitor.name} is unreachable, or {node} is not registered with it",
+                hint="run `outlast doctor --lab` to diagnose the problem",
             )
         await self.monitor.ask("start_maintenance" if on else "stop_maintenance", row.node_id)
 
         async def not_out() -> str:
             rows = {row.name: row.state for row in await self.rows() or ()}
-            return "" if rows.get(node) == "maintenance" else f"the monitor says {rows.get(node)}"
+            return "" if rows.get(node) == "maintenance" else f"the monitor reports state {rows.get(node)}"
 
         if on:
-            await wait_for_with_logs(not_out, MAINTENANCE_TIMEOUT_S, f"{node} to go out", self, [node])
+            await wait_for_with_logs(
+                not_out, MAINTENANCE_TIMEOUT_S, f"{node} to enter maintenance", self, [node]
+            )
             # Its keeper lets go of the server, and leaves what is to be done with it to whoever asked.
             install = keeper.find(self.spec.version, postgres_origin(self.spec))
             await PostgresServer(self.lab.hosts[node], install).stop(STOP_TIMEOUT_S)
@@ -196,8 +201,8 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
         view = await self.view()
         if await self.rows() is None:
             raise ClusterError(
-                f"the monitor {self.monitor.name} does not answer, so {node} cannot be {act}",
-                hint="outlast heal",
+                f"the monitor {self.monitor.name} is unreachable, so {node} cannot be {act}",
+                hint="run `outlast heal` to undo active faults",
             )
         return self.standby_host(node, act, view.primary, *view.primaries, must_be_on=must_be_on)
 
@@ -216,15 +221,15 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
                     async with await self.connect(view.primary, timeout_s=STOP_TIMEOUT_S) as connection:
                         await connection.execute("CHECKPOINT")
                 nudged = now_ns()
-            return f"it is {shown.state}"
+            return f"its state is {shown.state}"
 
-        await wait_for_with_logs(unmet, COPY_TIMEOUT_S, f"{node} to stream", self, [node])
+        await wait_for_with_logs(unmet, COPY_TIMEOUT_S, f"{node} to start streaming", self, [node])
 
     # parts
 
     async def _move(self, old: str | None, target: str | None) -> str:
         if target is not None and target == old:
-            raise ClusterError(f"{target} is the primary already")
+            raise ClusterError(f"{target} is already the primary")
         if target is None:
             await self.monitor.ask("perform_failover", settings.FORMATION, settings.GROUP)
         else:
@@ -238,7 +243,9 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
             if leader is None or leader == old:
                 return f"the primary is {leader}"
             row = rows.get(leader)
-            return "" if row is not None and row.state in WRITES else f"{leader} is {row and row.state}"
+            return (
+                "" if row is not None and row.state in WRITES else f"{leader} is in state {row and row.state}"
+            )
 
         await wait_for(unmet, MOVE_TIMEOUT_S, "the new primary")
         assert leader is not None
@@ -273,7 +280,11 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
             with contextlib.suppress(psycopg.OperationalError, OSError, TimeoutError, ClusterError):
                 connection = await self.connect(node.name)
                 async with connection:
-                    await wait_for(partial(_holds, connection, slot), SLOT_TIMEOUT_S, "the slot to go")
+                    await wait_for(
+                        partial(_holds, connection, slot),
+                        SLOT_TIMEOUT_S,
+                        "the replication slot to be dropped",
+                    )
             with contextlib.suppress(psycopg.Error, OSError, TimeoutError):
                 async with await self.connect(node.name) as connection:
                     if await _holds(connection, slot):
@@ -281,4 +292,4 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
 
 
 async def _holds(connection: Connection, slot: str) -> str:
-    return f"{slot} is there" if slot in await slot_names(connection) else ""
+    return f"{slot} still exists" if slot in await slot_names(connection) else ""

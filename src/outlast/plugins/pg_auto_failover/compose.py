@@ -79,12 +79,12 @@ def _settings_script(spec: ClusterSpec) -> str:
         commands.append(
             f"pg_autoctl set formation number-sync-standbys {settings.number_sync_standbys(spec)}"
         )
-    return lines(["# keeper.sh runs this once, after its node is initialised.", "set -eu", *commands])
+    return lines(["# keeper.sh runs this script once, after the node is initialized.", "set -eu", *commands])
 
 
 def _coverage(spec: ClusterSpec) -> Coverage:
     held = (ROLES, PRIORITIES, "sync", "sync_strict", "sync_standbys", "profile", "pg_auto_failover")
-    unmended = {"pg_auto_failover.mend_fast_forward": "the project always has this fix"}
+    unmended = {"pg_auto_failover.mend_fast_forward": "the exported Compose project always applies this fix"}
     return Coverage(held, {} if settings.pace(spec)["mend_fast_forward"] else unmended)
 
 

@@ -57,7 +57,7 @@ class PgAutoFailoverContainers:
             return ContainerRole(
                 MANAGED + 1,
                 at,
-                excluded="a worker of Citus is a cluster of its own; the lab is the coordinator's",
+                excluded="a Citus worker is a separate cluster; only the coordinator's cluster is imported",
             )
         monitors = {_monitor_host(other) for other in project} - {""}
         formation = _setting(container, "formation") or "default"
@@ -71,7 +71,7 @@ class PgAutoFailoverContainers:
             if priority and not (re.fullmatch("[0-9]{1,3}", priority) and int(priority) <= 100):
                 draft.warn(
                     priority.at,
-                    f"the candidate priority {shown(priority)} is not a number to 100; the lab uses 50",
+                    f"the candidate priority {shown(priority)} is not a number from 0 to 100; the lab uses 50",
                 )
             elif priority:
                 for node in nodes:
@@ -88,7 +88,7 @@ class PgAutoFailoverContainers:
         hosts = " ".join(map(_monitor_host, cluster.nodes))
         for monitor in [other for other in monitors if other.is_named_in(hosts)][:1] or monitors[:1]:
             draft.service("monitor", monitor.name, monitor.at)
-            draft.accept(monitor.at, "a service of kind monitor")
+            draft.accept(monitor.at, "the pg_auto_failover monitor")
             _take_timing([monitor, *cluster.nodes, *cluster.others.get("job", ())], draft)
         if not cluster.primary.find(_CREATE) and not _setting(cluster.primary, "kind"):
             report_unseen(cluster.primary, draft, Fact.SYNC, Fact.TIMING)
@@ -137,7 +137,8 @@ def _take_sync(cluster: ContainerCluster, draft: Draft) -> None:
             r"pg_autoctl[ \t]+set[ \t]+node[ \t]+(replication-quorum|candidate-priority)"
         ):
             draft.warn(
-                changed.at, f"a script changes a node's {changed.match[1]}, which the lab does not repeat"
+                changed.at,
+                f"a script changes a node's {changed.match[1]}; the lab does not apply this change",
             )
     if outside and standbys < 1:
         take_sync(draft, next(iter(outside.values())).at, "off")
@@ -146,10 +147,13 @@ def _take_sync(cluster: ContainerCluster, draft: Draft) -> None:
         if all(node.priority == 0 for node in cluster.nodes[container]):
             for node in cluster.nodes[container]:
                 node.role = "read-only"
-            draft.accept(value.at, f"{container.name} is read-only: outside the quorum, and never promoted")
+            draft.accept(
+                value.at,
+                f"{container.name} is a read-only standby that is excluded from the quorum and never promoted",
+            )
         else:
             draft.warn(
-                value.at, f"{container.name} is outside the replication quorum; in the lab it is inside"
+                value.at, f"{container.name} is excluded from the replication quorum, but the lab includes it"
             )
     stated = [
         found
@@ -161,7 +165,9 @@ def _take_sync(cluster: ContainerCluster, draft: Draft) -> None:
         take_sync(draft, stated[-1].at, "quorum" if count else "on", count=max(count, 1))
     else:
         draft.default(
-            ("sync",), "quorum" if standbys > 1 else "on", "pg_auto_failover's default for this many standbys"
+            ("sync",),
+            "quorum" if standbys > 1 else "on",
+            "pg_auto_failover's default for this number of standbys",
         )
 
 

@@ -78,7 +78,9 @@ class EnvSettings:
             postgresql = replace(POSTGRESQL.of(spec), pg_hba=(*POSTGRESQL.of(spec).pg_hba, line))
             spec = POSTGRESQL.replace(spec, postgresql)
         if self.autoctl and spec.system != "pg_auto_failover":
-            raise ConfigError(f"PG_AUTOCTL_… is for pg_auto_failover, and {spec.name} runs {spec.system}")
+            raise ConfigError(
+                f"PG_AUTOCTL_* variables apply only to pg_auto_failover, but {spec.name} uses {spec.system}"
+            )
         spec = PG_AUTO_FAILOVER.replace(spec, {**PG_AUTO_FAILOVER.of(spec), **self.autoctl})
         return replace(spec, environment={**spec.environment, **self.environment})
 
@@ -133,9 +135,13 @@ def _autoctl(values: _Values, file: str) -> dict[str, int]:
         if key not in _AUTOCTL and key != _HEARTBEAT:
             continue
         if not value.isdecimal():
-            unit = "seconds" if key == _HEARTBEAT else "the setting's own unit"
+            unit = "seconds" if key == _HEARTBEAT else "the unit that the setting uses"
             raise ConfigError(
-                "must be a whole number", file=file, key=key, line=line, hint=f"write digits only, in {unit}"
+                "must be an integer",
+                file=file,
+                key=key,
+                line=line,
+                hint=f"specify a number without a suffix, in {unit}",
             )
         if key == _HEARTBEAT:
             settings["health_check_period"] = int(value) * 1000
@@ -153,8 +159,8 @@ def _name(values: _Values, key: str, file: str) -> str | None:
     try:
         return value and TypeAdapter(RoleName).validate_python(value)
     except ValidationError:
-        hint = "up to 63 letters, digits, - and _; no role of the cluster's own"
-        raise ConfigError("must be a name", file=file, key=key, line=values[key][1], hint=hint) from None
+        hint = "use up to 63 letters, digits, - and _, and do not use the name of a built-in role"
+        raise ConfigError("is not a valid name", file=file, key=key, line=values[key][1], hint=hint) from None
 
 
 def _switch(values: _Values, key: str, file: str) -> bool | None:
@@ -173,5 +179,7 @@ def _network(values: _Values, key: str, file: str) -> str | None:
     try:
         return str(ip_network(value))
     except ValueError:
-        hint = "for example 172.28.0.0/24"
-        raise ConfigError("must be a network", file=file, key=key, line=values[key][1], hint=hint) from None
+        hint = "use CIDR notation, for example 172.28.0.0/24"
+        raise ConfigError(
+            "must be a network address", file=file, key=key, line=values[key][1], hint=hint
+        ) from None

@@ -83,7 +83,7 @@ class PgAutoFailoverProbe:
     async def _connect(self) -> Connection:
         monitor = self._config.monitor
         if monitor is None:
-            raise ConnectionError("there is no monitor")
+            raise ConnectionError("the cluster has no monitor")
         return await psycopg.AsyncConnection.connect(
             host=monitor.address,
             port=monitor.port,
@@ -109,11 +109,13 @@ def manager_sample(state: str, health: int, priority: int, silent_s: float) -> M
 
 _METRICS: Final = (
     ManagerMetric(
-        "pg_auto_failover_node_state_health_code", "monitor's view: -1 unknown, 0 bad, 1 good", "health"
+        "pg_auto_failover_node_state_health_code",
+        "node health according to the monitor: -1 unknown, 0 unhealthy, 1 healthy",
+        "health",
     ),
     ManagerMetric(
         "pg_auto_failover_node_state_reported_state_code",
-        "state that the node reported, as a code",
+        "numeric code of the state that the node reported",
         "state_code",
     ),
 )

@@ -23,7 +23,7 @@ from outlast.systems.credentials import PASSFILE
 
 PROCESS: Final = "pg_autoctl"
 LOG: Final = "log/pg_autoctl.log"
-HINT: Final = "make systems, as root; or apt-get install postgresql-VERSION-auto-failover"
+HINT: Final = "run `make systems` as root, or run `apt-get install postgresql-VERSION-auto-failover`"
 """Kept for compatibility; errors name the version."""
 COMMAND_TIMEOUT_S: Final = 30.0
 _LIBRARY: Final = "pgautofailover"
@@ -40,9 +40,8 @@ def find(version: int | None, origin: Origin = None) -> PostgresInstall:
             return install
     there = ", ".join(str(candidate.major) for candidate in able) or "none"
     raise UnavailableError(
-        f"no PostgreSQL {version or ''} with pg_auto_failover's extension; with it: {there}".replace(
-            "  ", " "
-        ),
+        f"no PostgreSQL {version or ''} installation has the pg_auto_failover extension; versions that have it: "
+        f"{there}".replace("  ", " "),
         hint=postgres_package_hint("-auto-failover", version),
     )
 

@@ -80,12 +80,12 @@ class Monitor:
                 await connection.execute(f"SELECT pgautofailover.{function}({places})".encode(), arguments)
         except (psycopg.Error, OSError, TimeoutError) as error:
             said = " ".join(str(error).split())
-            raise ClusterError(f"the monitor {self.name} did not do {function}: {said}") from error
+            raise ClusterError(f"{function} failed on the monitor {self.name}: {said}") from error
 
     async def _connect(self, timeout_s: float) -> views.Connection:
         port = self._lab.published.get(self.name)
         if port is None or not self._lab.hosts[self.name].is_on:
-            raise ConnectionError(f"{self.name} is off")
+            raise ConnectionError(f"{self.name} is powered off")
         return await views.connect(
             port.port,
             database=MONITOR_DATABASE,

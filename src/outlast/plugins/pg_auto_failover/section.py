@@ -39,6 +39,6 @@ KEEPER_DEFAULTS: Final[Mapping[str, int]] = {
 PG_AUTO_FAILOVER: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
     "pg_auto_failover",
     dict,
-    "settings of the pg_auto_failover monitor, without their prefix",
+    "pg_auto_failover monitor and keeper settings, without their prefix",
     annotation=Mapping[str, Parameter],
 )

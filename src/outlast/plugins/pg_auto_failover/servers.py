@@ -80,7 +80,7 @@ class PgAutoFailoverServers(OperableServers):
         """Return the node that the monitor wants to take writes. Raises OSError when it does not answer."""
         rows = await self.rows()
         if rows is None:
-            raise ConnectionError(f"{self.monitor.name} does not answer")
+            raise ConnectionError(f"{self.monitor.name} is unreachable")
         return next((row.name for row in rows if row.assigned in WRITES), None)
 
     async def rows(self) -> tuple[MonitorRow, ...] | None:
@@ -140,14 +140,14 @@ class PgAutoFailoverServers(OperableServers):
             if node.name in out:
                 continue
             if not node.healthy:
-                return f"{node.name} is not healthy: {node.state}"
+                return f"{node.name} is not healthy (reported state: {node.state})"
             if node.role is Role.MONITOR:
                 continue
             if node.state != node.assigned_state:
-                return f"{node.name} goes from {node.state} to {node.assigned_state}"
+                return f"{node.name} is in transition from {node.state} to {node.assigned_state}"
             wanted = alone if node.role is Role.PRIMARY else "secondary"
             if node.state != wanted:
-                return f"{node.name} is {node.state}, not {wanted}"
+                return f"{node.name} is in state {node.state}, expected {wanted}"
         if len(voters) > 1 and not any(node.sync in ("sync", "quorum") for node in nodes):
             return "no standby is synchronous yet"
         return ""

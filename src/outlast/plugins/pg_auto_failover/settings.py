@@ -89,27 +89,31 @@ def illegal(spec: ClusterSpec) -> str:
     known = {**MONITOR_DEFAULTS, **KEEPER_DEFAULTS, **OUR_DEFAULTS}
     for key, value in PG_AUTO_FAILOVER.of(spec).items():
         if key not in known:
-            return f"pg_auto_failover has no setting {key}; it has: {', '.join(sorted(known))}"
+            return f"unknown pg_auto_failover setting {key}; valid settings: {', '.join(sorted(known))}"
         if isinstance(value, bool) or not isinstance(value, int) or value < 0:
-            return f"pg_auto_failover.{key} is a whole number (milliseconds for the monitor, seconds for keepers)"
+            return f"pg_auto_failover.{key} must be an integer (milliseconds for the monitor, seconds for keepers)"
         if key in OUR_DEFAULTS and value > 1:
-            return f"pg_auto_failover.{key} is 0 or 1"
+            return f"pg_auto_failover.{key} must be 0 or 1"
     monitors = [service.name for service in spec.services if service.kind == "monitor"]
     if len(monitors) != 1:
-        return f"a pg_auto_failover cluster has one monitor, not {len(monitors)}: {', '.join(monitors)}"
+        return f"a pg_auto_failover cluster must have exactly one monitor, got {len(monitors)}: {', '.join(monitors)}"
     if spec.sync in ("strict", "quorum") and len(voters(spec)) < 3:
         return (
-            f"sync={spec.sync} needs two standbys: pg_auto_failover wants one more than number-sync-standbys"
+            f"sync={spec.sync} requires two standbys, because pg_auto_failover needs one more than "
+            "number-sync-standbys"
         )
     if spec.sync_standbys > 1 and spec.sync == "on":
-        return "pg_auto_failover never lowers number-sync-standbys above 1: sync_standbys needs sync=quorum"
+        return (
+            "with pg_auto_failover, sync_standbys above 1 requires sync=quorum, because the monitor never lowers "
+            "such a value"
+        )
     if spec.sync_standbys > 1 and len(voters(spec)) < spec.sync_standbys + 2:
         return (
-            f"sync_standbys={spec.sync_standbys} needs {spec.sync_standbys + 1} standbys: "
-            "pg_auto_failover wants one more than number-sync-standbys"
+            f"sync_standbys={spec.sync_standbys} requires {spec.sync_standbys + 1} standbys, because "
+            "pg_auto_failover needs one more than number-sync-standbys"
         )
     if spec.watchdog:
-        return "pg_auto_failover knows no watchdog: watchdog=off"
+        return "pg_auto_failover does not support a watchdog; set watchdog=off"
     return ""
 
 
@@ -153,8 +157,8 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
     unhealthy_s, demote_s = detection_s(spec), pace(spec)["primary_demote_timeout"] / 1000
     return OutageModel(
         unhealthy_s + demote_s + MARGIN_S,
-        f"{unhealthy_s:g} s until a silent node counts as unhealthy + primary_demote_timeout {demote_s:g} s"
-        f" + {MARGIN_S:g} s",
+        f"{unhealthy_s:g} s to mark an unreachable node as unhealthy + primary_demote_timeout {demote_s:g} s + "
+        f"{MARGIN_S:g} s",
     )
 
 

@@ -12,27 +12,27 @@ CHECKS: Final = tuple(
     for name, title, run in (
         (
             "clinic-health",
-            "One primary, its replicas in recovery, equal counts everywhere",
+            "The cluster has one primary, its standbys are in recovery, and row counts match on all nodes",
             healthcare_checks.health,
         ),
         (
             "clinic-load",
-            "A hundred appointments arrive everywhere and are cleaned up",
+            "100 test appointments replicate to every node and are then deleted",
             healthcare_checks.load,
         ),
         (
             "clinic-controlled-failover",
-            "A planned move of the primary loses nothing, and clients are back at once",
+            "A switchover loses no data, and clients reconnect promptly",
             healthcare_checks.controlled_failover,
         ),
         (
             "clinic-automatic-failover",
-            "A thousand rows of the log outlive the primary, which rejoins by itself",
+            "1,000 audit log rows survive a failover, and the old primary rejoins automatically",
             healthcare_checks.automatic_failover,
         ),
         (
             "clinic-partition",
-            "A primary that is cut off is noticed and replaced; never two writers",
+            "A partitioned primary is detected and replaced without split brain",
             healthcare_checks.partition,
         ),
     )

@@ -63,7 +63,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
     weaknesses = WEAKNESSES
     other_builds = ("pg_autoctl",)
     needs_extension = True
-    target_needs: Mapping[str, str] = {"monitor": "a monitor: --system pg_auto_failover"}
+    target_needs: Mapping[str, str] = {"monitor": "a cluster with a monitor (--system pg_auto_failover)"}
     rendered_programs = on_demand(".defaults:rendered")
     failure_catalog = on_demand(".assessment:KeeperFailures")
     remedy_catalog = on_demand(".assessment:KeeperRemedies")
@@ -127,7 +127,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         await wait_for_with_logs(
             lambda: self._writable(cluster, first.name),
             self._timeouts.primary_s,
-            f"pg_autoctl to make {first.name} a single primary",
+            f"pg_autoctl to initialize {first.name} as the primary",
             cluster,
             [first.name, watcher.name],
         )
@@ -137,7 +137,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         """Have the other nodes join, highest priority first, and set what the formation waits for."""
         spec = cluster.spec
         others = [node for node in spec.nodes if node is not spec.primary()]
-        progress(f"{len(others)} standbys join")
+        progress("waiting for the standbys to join")
         names = [node.name for node in spec.nodes]
         monitor = cluster.monitor.name
         joining = {node.name for node in others}
@@ -150,7 +150,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
             await wait_for_with_logs(
                 lambda: self._unjoined(cluster, joining, progress),
                 self._timeouts.replica_s,
-                "the cluster to be whole",
+                "the cluster to become healthy",
                 cluster,
                 [*names, monitor],
             )
@@ -183,10 +183,14 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         await keeper.start(spec, host, keeper.monitor_words(spec, host.folder / "data"))
 
         async def silent() -> str:
-            return "it does not answer" if await cluster.rows() is None else ""
+            return "the monitor is not responding" if await cluster.rows() is None else ""
 
         await wait_for_with_logs(
-            silent, self._timeouts.monitor_s, f"the monitor {host.name} to answer", cluster, [host.name]
+            silent,
+            self._timeouts.monitor_s,
+            f"the monitor {host.name} to accept connections",
+            cluster,
+            [host.name],
         )
 
     async def _make_data(self, cluster: PgAutoFailoverCluster, install: PostgresInstall) -> None:
@@ -212,8 +216,8 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
     async def _writable(self, cluster: PgAutoFailoverCluster, name: str) -> str:
         rows = {row.name: row for row in await cluster.rows() or ()}
         if name not in rows or rows[name].state != "single":
-            return f"the monitor says {rows[name].state if name in rows else 'nothing'}"
-        return "" if await cluster.primary() == name else "it takes no writes"
+            return f"the monitor reports state {rows[name].state if name in rows else 'unknown'}"
+        return "" if await cluster.primary() == name else "the node does not accept writes"
 
     async def _unjoined(self, cluster: PgAutoFailoverCluster, joining: set[str], progress: Progress) -> str:
         """Say what is missing; run a joining node's pg_autoctl again if it has ended, once, as its systemd unit would.
@@ -223,7 +227,7 @@ class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
         view = await cluster.view()
         for name in sorted(joining):
             if not await cluster.process_ids(name, keeper.PROCESS):
-                progress(f"pg_autoctl on {name} has ended while joining; starting it again")
+                progress(f"pg_autoctl on {name} exited while joining the cluster; restarting it")
                 joining.remove(name)
                 if view.node(name).assigned_state:
                     await cluster.start_node(name)

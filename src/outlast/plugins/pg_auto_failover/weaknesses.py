@@ -13,7 +13,7 @@ WEAKNESSES: Final = (
         "load-through-failover",
         Expected(
             ("availability", "outage"),
-            "a primary that is shut down is noticed by time-outs alone, so that the pause is 5 to 8 s of the load's 40",
+            "the monitor detects a stopped primary only by timeouts, so writes pause for 5 to 8 s of the 40 s run",
         ),
     ),
 )

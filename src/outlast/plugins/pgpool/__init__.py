@@ -16,7 +16,7 @@ PLUGIN = Plugin(
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
     suites="suites/*.yaml",
-    programs={"pgpool": MachineProgram("pgpool2", "the system pgpool", rank=20)},
+    programs={"pgpool": MachineProgram("pgpool2", "Pgpool-II clusters", rank=20)},
     exporter_probes={"pgpool": ".exporter:PROBES"},
     dashboards={"pgpool": ".dashboard:BOARD"},
     editors={"pgpool": ".editing:PgpoolEditor"},

@@ -79,8 +79,8 @@ class Agent:
         if await server.pids():
             await kill(server)
             self._lost_lease = True
-            print(timestamp(), "the lease was not renewed: the server is stopped", flush=True)
-            self._record("stopped the primary, whose lease had run out")
+            print(timestamp(), "the lease was not renewed; stopping the server", flush=True)
+            self._record("stopped the primary because its lease expired")
 
     def _record(self, detail: str) -> None:
         with contextlib.suppress(OSError):  # a full disk must not end the agent
@@ -91,8 +91,8 @@ class Agent:
         async with self._lock:
             server, lost, self._lost_lease = self._config().server, self._lost_lease, False
             if lost and not await server.pids():
-                print(timestamp(), "the lease is renewed: the server is started", flush=True)
-                self._record("started the primary again, whose lease was renewed")
+                print(timestamp(), "the lease was renewed; starting the server", flush=True)
+                self._record("restarted the primary because its lease was renewed")
                 try:
                     await server.start(standby_server.START_TIMEOUT_S)
                 except (ClusterError, TimeoutError) as error:
@@ -128,7 +128,7 @@ class Agent:
                     await standby_server.configure(config, None)
                     await config.server.reload()
                 case _:
-                    raise ValueError(f"there is no order {what!r}")
+                    raise ValueError(f"unknown command {what!r}")
         return {"done": what}
 
 
@@ -148,9 +148,9 @@ async def fence(server: PostgresServer) -> bool:
         try:
             await server.stop(STOP_TIMEOUT_S)
         except (ClusterError, TimeoutError) as error:
-            print(f"it does not stop in order: {error}", flush=True)
+            print(f"the server did not shut down cleanly: {error}", flush=True)
     await kill(server)
-    print("the server is stopped: it is no primary any more", flush=True)
+    print("stopped the server because it is no longer the primary", flush=True)
     return was_running
 
 
@@ -170,7 +170,7 @@ async def follow(config: ServerConfig, primary: str) -> None:
             await standby_server.streams(config)
             return
         except ClusterError as error:
-            print(f"it does not follow as it is: {error}", flush=True)
+            print(f"cannot follow the new primary with the current data directory: {error}", flush=True)
     await standby_server.rejoin(config, primary, lambda line: print(line, flush=True))
 
 

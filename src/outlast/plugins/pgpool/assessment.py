@@ -40,7 +40,7 @@ class PgpoolFailures(FailureCatalog):
         yield self.weakness(
             self.replaced(
                 "balancer-loses-primary",
-                "Pgpool-II is cut off from a healthy primary",
+                "Pgpool-II is partitioned from a healthy primary",
                 step("net_partition", "primary", self.partition_heal(), peers=balancers),
                 pinned=True,
             )
@@ -53,7 +53,7 @@ class PgpoolFailures(FailureCatalog):
             moved_s = int(heartbeats["wd_heartbeat_deadtime"]) + 20  # an election follows the detection
             yield self.survived(
                 "watchdog-leader-power-off",
-                "The Pgpool-II that holds the virtual address loses power",
+                "The Pgpool-II instance that holds the virtual IP loses power",
                 step("host_power_off", WATCHDOG_LEADER, moved_s),
             )
 
@@ -76,7 +76,8 @@ class PgpoolFailures(FailureCatalog):
         """Add the loss of the only Pgpool-II."""
         if not settings.uses_watchdog(self.spec):
             yield UntestedItem(
-                "The loss of Pgpool-II", "there is only one, so no client gets through until it is back"
+                "Pgpool-II fails",
+                "there is only one Pgpool-II instance, so clients cannot connect until it recovers",
             )
         yield from super().untested()
 
@@ -89,15 +90,15 @@ class PgpoolRemedies(RemedyCatalog):
         if not settings.lease_s(self.spec):
             yield Remedy(
                 {f"pgpool.{settings.LEASE}": LEASE_S},
-                f"Pgpool-II has no such lease: it takes an agent on each server that stops a primary which has lost "
-                f"Pgpool-II for {LEASE_S} s, and a failover command that waits that long.",
+                "Pgpool-II has no built-in lease. You need an agent on each server that stops the primary after "
+                f"{LEASE_S} s without contact with Pgpool-II, and a failover command that waits at least that long.",
             )
 
     def for_no_failover(self) -> Iterator[Remedy]:
         """Yield a health check, and no replication check that can block the failover."""
         if not settings.pace(self.spec).period_s:
             checks = settings.PACES["default"]
-            yield self._health_check(checks, f"Pgpool-II connects to every server every {checks.period_s} s.")
+            yield self._health_check(checks, f"Pgpool-II connects to each server every {checks.period_s} s.")
         yield from self._no_replication_check()
         yield from super().for_no_failover()
 
@@ -115,7 +116,7 @@ class PgpoolRemedies(RemedyCatalog):
         if self.is_caused_by("standby-detached"):
             yield Remedy(
                 {"pgpool.auto_failback": True},
-                "Pgpool-II attaches any standby that streams, even one that you have detached on purpose.",
+                "Pgpool-II reattaches any streaming standby, even one that you detached deliberately.",
             )
         yield from super().for_no_rejoin()
 
@@ -137,7 +138,7 @@ class PgpoolRemedies(RemedyCatalog):
             dead_s = max(4, int(target_s or settings.outage_model(self.spec).outage_s) - 15)
             yield Remedy(
                 {"pgpool.wd_heartbeat_keepalive": 1, "pgpool.wd_heartbeat_deadtime": dead_s},
-                f"A Pgpool-II that is silent for {dead_s} s loses the virtual address.",
+                f"A Pgpool-II instance that is unresponsive for {dead_s} s loses the virtual IP.",
             )
             return
         if target_s is None:
@@ -162,9 +163,9 @@ class PgpoolRemedies(RemedyCatalog):
         """Say what belongs in the user's own failover command."""
         is_unsafe = self.symptom.kind in (FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS)
         if is_unsafe and "failover_command" in PGPOOL.of(self.spec):
-            return "Have failover_command power the old primary's host off before it promotes a standby."
+            return "Make failover_command power off the old primary's host before it promotes a standby."
         if self.is_caused_by("no-watchdog-quorum"):
-            return "Run three Pgpool-II, on hosts that do not fail together."
+            return "Run three Pgpool-II instances in separate failure domains."
         return super().advice()
 
     def _no_replication_check(self) -> Iterator[Remedy]:

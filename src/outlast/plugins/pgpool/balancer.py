@@ -67,15 +67,17 @@ class BalancerProcess:
 
         async def unmet() -> str:
             if not await self.pids():
-                raise ClusterError(f"Pgpool-II on {host.name} has ended")
+                raise ClusterError(f"Pgpool-II on {host.name} has exited")
             try:
                 nodes = await Pcp(host).nodes()
             except PcpError as error:
                 return error.message
-            return "" if any(node.role == "primary" for node in nodes) else "it knows no primary"
+            return (
+                "" if any(node.role == "primary" for node in nodes) else "Pgpool-II has not found a primary"
+            )
 
         try:
-            await wait_for(unmet, READY_TIMEOUT_S, f"Pgpool-II on {host.name} to serve")
+            await wait_for(unmet, READY_TIMEOUT_S, f"Pgpool-II on {host.name} to accept connections")
         except ClusterError as error:
             raise ClusterError(f"{error.message}\n{last_lines(host.folder / settings.LOG)}") from error
 
@@ -85,13 +87,13 @@ class BalancerProcess:
             await self._host.signal(signal.SIGINT, pids=pids[:1])
 
         async def unmet() -> str:
-            return f"{len(left)} processes run" if (left := await self.pids()) else ""
+            return f"processes still running: {len(left)}" if (left := await self.pids()) else ""
 
         try:
-            await wait_for(unmet, STOP_TIMEOUT_S, f"Pgpool-II on {self._host.name} to end")
+            await wait_for(unmet, STOP_TIMEOUT_S, f"Pgpool-II on {self._host.name} to exit")
         except ClusterError:
             await self._host.signal(signal.SIGKILL, pids=await self.pids())
-            await wait_for(unmet, STOP_TIMEOUT_S, f"Pgpool-II on {self._host.name} to end")
+            await wait_for(unmet, STOP_TIMEOUT_S, f"Pgpool-II on {self._host.name} to exit")
 
     async def restart(self, *, watchdog: bool) -> None:
         """End it and start it with its watchdog on or off. Raises ClusterError."""
@@ -109,17 +111,17 @@ class BalancerProcess:
         """
         collectors = [pid for pid in await self.pids() if _is_collector(pid)]
         if not collectors:
-            raise ClusterError("its log collector does not run")
+            raise ClusterError("Pgpool-II's log collector is not running")
         log = self._host.folder / settings.LOG
         old = f"{settings.LOG}.{datetime.now(UTC):%Y%m%dT%H%M%S.%f}"
         log.rename(self._host.folder / old)
         await self._host.signal(signal.SIGUSR1, pids=collectors)
 
         async def unmet() -> str:
-            return "" if log.exists() else f"there is no {settings.LOG}"
+            return "" if log.exists() else f"{settings.LOG} does not exist"
 
         try:
-            await wait_for(unmet, STOP_TIMEOUT_S, "Pgpool-II to begin a new log")
+            await wait_for(unmet, STOP_TIMEOUT_S, "Pgpool-II to open a new log file")
         except ClusterError:  # its settings name another file
             (self._host.folder / old).rename(log)
             raise

@@ -47,7 +47,7 @@ async def obey(folder: Path, order: Mapping[str, Any]) -> Mapping[str, object]:
         case "announce":
             virtual_address.announce(str(order["address"]))
         case _:
-            raise ValueError(f"there is no order {what!r}")
+            raise ValueError(f"unknown command {what!r}")
     return {"done": what}
 
 

@@ -90,11 +90,11 @@ class BalancerSpec:
 
     def __post_init__(self) -> None:
         if not self.replicas:
-            raise problem("a balancer needs at least one replica to spread reads over", "replicas")
+            raise problem("a balancer needs at least one replica for read load balancing", "replicas")
         seen: set[int] = set()
         for index, replica in enumerate(self.replicas):
             if replica.node_id in seen:
-                raise problem(f"node_id {replica.node_id} is taken", "replicas", index, "node_id")
+                raise problem(f"node_id {replica.node_id} is already in use", "replicas", index, "node_id")
             seen.add(replica.node_id)
 
 
@@ -110,13 +110,16 @@ class BalancerCluster:
         if not self.balancers:
             raise problem("a cluster needs at least one balancer", "balancers")
         if len(self.cluster_name) + max(len(balancer.name) for balancer in self.balancers) > 62:
-            raise problem("is too long: with a balancer's name it must stay below 64 letters", "cluster_name")
+            raise problem(
+                "is too long: combined with a balancer's name, it must be shorter than 64 characters",
+                "cluster_name",
+            )
         taken: dict[str | int, str] = {}
         for path, owner, value in self._used():
             if path[-1] == "ip_address":
                 check_address(self.network.subnet, str(value), path)
             if value in taken:
-                raise problem(f"{value} is taken by {taken[value]}", *path)
+                raise problem(f"{value} is already used by {taken[value]}", *path)
             taken[value] = owner
 
     def _used(self) -> Iterator[tuple[Path, str, str | int]]:

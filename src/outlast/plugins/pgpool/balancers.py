@@ -76,11 +76,11 @@ class Balancers:
             return ""
         for place, look in enumerate(looks):
             if look.state != (WATCHDOG_STANDBY if place else WATCHDOG_LEADER):
-                return f"the watchdog has not settled: {look.name} is {look.state}"
+                return f"the Pgpool-II watchdog is not ready: {look.name} is {look.state}"
         if PGPOOL.of(self._spec).get("wd_lifecheck_method") == "external":
             return ""
         waiting = [host.name for host in self.hosts if self.process(host).awaits_life_check()]
-        return f"the watchdog's life check has not begun on {', '.join(waiting)}" if waiting else ""
+        return f"the watchdog life check has not started on {', '.join(waiting)}" if waiting else ""
 
     async def pcp(self) -> Pcp:
         """Return the administration of the balancer that decides; without a leader, of one that runs."""

@@ -1,6 +1,7 @@
 # Rules that identify the cause of a failure from the logs of Pgpool-II and its failover command. The format is in
 # checkers/causes/rules.py.
 # Source of the messages: Pgpool-II, health_check.c, pgpool_main.c and pool_internal_comms.c.
+# Patterns for the failover command's log also accept the wording in runs stored by earlier releases.
 changes:
   not-fenced: [sync, synchronous_commit]
   standby-detached: [auto_failback]
@@ -32,7 +33,7 @@ rules:
     facts: [new-primary]
     cause: Pgpool-II could not reach {node} to fence it, so it kept accepting writes after {outcome}.
     when:
-      - {log: failover, match: 'could not be fenced|nobody has stopped'}
+      - {log: failover, match: 'could not be fenced|was not fenced|nobody has stopped'}
     quote:
       - *check-failed
       - &promoted {log: failover, match: 'is promoted'}
@@ -46,7 +47,9 @@ rules:
     cause: Pgpool-II detached {node} after a failed health check, and does not reattach servers automatically.
     settings: {pgpool.auto_failback: 'off|'}
     when:
-      - {log: failover, at: until-end, match: '^(?P<node>[^ ,]+)(, a standby, is| does not answer .*: left) detached'}
+      - log: failover
+        at: until-end
+        match: '^(?P<node>[^ ,]+)(, a standby, is| is unreachable .* and remains| does not answer .*: left) detached'
       - {log: finding, match: 'detached|down|did not rejoin'}
       - {log: fault, node: subject, at: until-end, match: '.'}
       - {log: postgresql, node: subject, at: until-end, match: 'started streaming WAL from primary'}

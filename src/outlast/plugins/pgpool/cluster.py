@@ -112,9 +112,9 @@ class PgpoolCluster(BalancedServers):
 
         async def unmet() -> str:
             backend = await self._backend(node)
-            return "it still leads to it" if backend is not None and backend.attached else ""
+            return "the node is still attached" if backend is not None and backend.attached else ""
 
-        await wait_for(unmet, ATTACH_TIMEOUT_S, f"Pgpool-II to lead nobody to {node}")
+        await wait_for(unmet, ATTACH_TIMEOUT_S, f"Pgpool-II to detach {node}")
 
     async def _reload_balancer(self, node: str) -> None:
         """Have the balancer read its files, and wait until it knows node."""
@@ -122,34 +122,40 @@ class PgpoolCluster(BalancedServers):
         async def unmet() -> str:
             backends = await self.balancers.backends()
             known = any(backend.address == self.address(node) for backend in backends or ())
-            return "" if known else f"it knows {[backend.address for backend in backends or ()]}"
+            return "" if known else f"its backends are {[backend.address for backend in backends or ()]}"
 
         if await self.balancers.backends() is None:
             return
         await self.balancers.reload()
-        await wait_for(unmet, ATTACH_TIMEOUT_S, f"Pgpool-II to know {node}")
+        await wait_for(unmet, ATTACH_TIMEOUT_S, f"Pgpool-II to add {node} as a backend")
 
     async def switchover(self, target: str | None) -> str:
         """Have Pgpool-II move a healthy primary to target, by default its synchronous standby; returns it."""
         view = await self.view()
         if view.primary is None:
-            raise ClusterError("no node takes writes, so none can hand over", hint="outlast failover")
+            raise ClusterError(
+                "cannot switch over: the cluster has no primary",
+                hint="promote a standby with `outlast failover`",
+            )
         if target == view.primary:
-            raise ClusterError(f"{target} is the primary already")
+            raise ClusterError(f"{target} is already the primary")
         able = servers.candidates(self.spec, view.primary)
         fit = [node for node in view.nodes if node.name in able and node.state == "streaming"]
         if target is None:
             fit.sort(key=lambda node: node.sync not in ("sync", "quorum"))
             target = next((node.name for node in fit), None)
         if target is None or target not in [node.name for node in view.nodes if node.state == "streaming"]:
-            raise ClusterError(f"{target or 'no standby'} streams", hint="outlast status")
+            raise ClusterError(
+                f"cannot switch over: {f'{target} is not' if target else 'no standby is'} streaming",
+                hint="check the cluster with `outlast status`",
+            )
         return await self.failover(target)
 
     async def failover(self, target: str | None) -> str:
         """Have Pgpool-II promote a standby, also when there is no primary that takes writes; returns it."""
         old = self.leadership.read().primary
         if target == old:
-            raise ClusterError(f"{target} is the primary already")
+            raise ClusterError(f"{target} is already the primary")
         wishes = [await host.put(command.TARGET, (target or "").encode()) for host in self.balancers.hosts]
         try:
             if target is None:
@@ -169,16 +175,16 @@ class PgpoolCluster(BalancedServers):
             nonlocal primary
             primary = await self.primary()
             if not wanted(primary):
-                return f"{primary} leads"
+                return f"the primary is {primary or 'unknown'}"
             backends = await self.balancers.backends() or ()
             known = any(
                 backend.role == "primary" and backend.address == self.address(str(primary))
                 for backend in backends
             )
-            return "" if known else "Pgpool-II does not know it yet"
+            return "" if known else "Pgpool-II has not detected the new primary yet"
 
         try:
-            await wait_for(unmet, MOVE_TIMEOUT_S, f"{who} to lead")
+            await wait_for(unmet, MOVE_TIMEOUT_S, f"{who} to become the primary")
         except ClusterError as error:
             logs = [last_lines(host.folder / command.LOG) for host in self.balancers.hosts]
             raise ClusterError("\n".join([error.message, *filter(None, logs)])) from error
@@ -191,5 +197,5 @@ class PgpoolCluster(BalancedServers):
         for backend in await self.balancers.backends() or ():
             name = next((node.name for node in self.spec.nodes if node.address == backend.address), "")
             if name and not backend.attached and name != self.leadership.read().primary:
-                reasons.setdefault(name, "Pgpool-II has it detached")
+                reasons.setdefault(name, "it is detached from Pgpool-II")
         return reasons

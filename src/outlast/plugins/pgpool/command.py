@@ -87,7 +87,7 @@ class Commands:
         # Since 4.4, Pgpool-II repeats the command for every backend that went down earlier in the same queue of
         # requests, even one that has been attached and promoted since. With no backend left, it skips writing STATUS.
         if new_main != UNKNOWN and self._is_attached(failed):
-            say(f"{self._nodes[failed].name} is attached: nothing to do")
+            say(f"{self._nodes[failed].name} is still attached; nothing to do")
             return
         with self._record() as record:
             # Unknown: it looked for one while that was dead already, say because a standby was attached just then.
@@ -96,13 +96,13 @@ class Commands:
                 return
             if self._allows("failover_script"):
                 with operator_log.recording(self._folder, "failover_script", record.primary) as steps:
-                    steps.append("ran its script, called by Pgpool-II, to fence and replace this primary")
+                    steps.append("ran the Pgpool-II failover command to fence and replace this primary")
                     self._primary_lost(record, failed, new_main)
                     steps.append(f"promoted {self._leadership.read().primary}")
 
     def _allows(self, action: Literal["failover_script", "follow_script"]) -> bool:
         if not (allowed := operator_log.allows(self._folder, action)):
-            say(f"the drill has turned {action} off: nothing is done")
+            say(f"skipping {action}, because the drill disables it")
         return allowed
 
     def _is_attached(self, number: int) -> bool:
@@ -119,7 +119,7 @@ class Commands:
                 target = self._nodes[new_main].name  # pcp_promote_node, as far as its arguments tell
             say(f"{old.name} is fenced")
         except (CommandError, OSError) as error:
-            say(f"{old.name} could not be fenced: {error}; Pgpool leads no client to it")
+            say(f"{old.name} could not be fenced: {error}; Pgpool-II no longer routes clients to it")
             if self._lease_s:
                 self._wait_out_lease(old, record.term)
         with contextlib.suppress(FileNotFoundError):
@@ -136,13 +136,13 @@ class Commands:
         try:
             name = choose(held, record.waits_for, candidates, None)
         except ClusterError as error:
-            raise CommandError(f"nobody is promoted: {error.message}") from error
+            raise CommandError(f"failover aborted: {error.message}") from error
         new = self._named(name)
         waits_for: Sequence[str] = new.eligible if self._sync != "off" else ()
         if self._sync == "on" and sum(other in held for other in waits_for) < self._sync_standbys:
             waits_for = [other for other in waits_for if other in held]
         self._write(Record(name, record.term + 1, tuple(waits_for)))
-        say(f"{name} leads from now on (term {record.term + 1})")
+        say(f"{name} is the new primary (term {record.term + 1})")
         names = synchronous_standby_names(self._sync, waits_for, self._sync_standbys)
         self._tell(new, {"do": "promote", "old": old.address, "standby_names": names}, PROMOTE_TIMEOUT_S)
         say(f"{name} is promoted")
@@ -162,10 +162,11 @@ class Commands:
         agreed = 1 + len(orders.tell_all(self._folder, self._peers, order, STATE_TIMEOUT_S))
         if 2 * agreed <= self._balancers:
             raise CommandError(
-                f"nobody is promoted: only {agreed} of {self._balancers} balancers withhold the lease of {old.name}"
+                f"failover aborted: only {agreed} of {self._balancers} Pgpool-II instances stopped renewing the "
+                f"lease of {old.name}"
             )
         time.sleep(self._lease_s)
-        say(f"{old.name} is fenced: its lease has run out")
+        say(f"{old.name} is fenced: its lease has expired")
 
     def _catch_up(self, node: CommandNode, source: CommandNode, lsn: int) -> None:
         try:
@@ -177,21 +178,21 @@ class Commands:
     def _repoint(self, node: CommandNode, new: CommandNode) -> None:
         try:
             self._tell(node, {"do": "repoint", "primary": new.address}, REPOINT_TIMEOUT_S)
-            say(f"{node.name} is told to follow {new.name}")
+            say(f"{node.name} was reconfigured to follow {new.name}")
         except (CommandError, OSError) as error:
-            say(f"{node.name} could not be told to follow {new.name}: {error}")
+            say(f"cannot reconfigure {node.name} to follow {new.name}: {error}")
 
     def _standby_lost(self, failed: int) -> None:
-        say(f"{self._nodes[failed].name}, a standby, is detached: nothing to promote")
+        say(f"{self._nodes[failed].name}, a standby, is detached; no promotion is needed")
 
     def promote(self, failed: int, new_main: int, old_primary: int) -> None:
         """Promote the new main node and do nothing else: no fence, no record, no choice."""
         if failed == old_primary and self._allows("failover_script"):
             order = {"do": "promote", "old": self._nodes[failed].address}
             with operator_log.recording(self._folder, "failover_script", self._nodes[failed].name) as steps:
-                steps.append(f"ran its script, called by Pgpool-II, to promote {self._nodes[new_main].name}")
+                steps.append(f"ran the Pgpool-II failover command to promote {self._nodes[new_main].name}")
                 self._tell(self._nodes[new_main], order, PROMOTE_TIMEOUT_S)
-            say(f"{self._nodes[new_main].name} is promoted; nobody has stopped {self._nodes[failed].name}")
+            say(f"{self._nodes[new_main].name} is promoted; {self._nodes[failed].name} was not fenced")
 
     def follow(self, number: int, new_primary: int) -> None:
         """Have a node follow the new primary and attach it. Raises CommandError when it does not come to that."""
@@ -199,17 +200,17 @@ class Commands:
         if not self._allows("follow_script"):
             return
         with operator_log.recording(self._folder, "follow_script", node.name) as steps:
-            steps.append(f"ran its script, called by Pgpool-II, to make it follow {primary.name}")
+            steps.append(f"ran the Pgpool-II follow_primary_command to make this node follow {primary.name}")
             try:
                 self._tell(node, {"do": "follow", "primary": primary.address}, FOLLOW_TIMEOUT_S)
             except OSError as error:
-                say(f"{node.name} does not answer ({error}): left detached")
+                say(f"{node.name} is unreachable ({error}) and remains detached")
                 steps.clear()
                 return
-            say(f"{node.name} follows {primary.name}")
+            say(f"{node.name} now follows {primary.name}")
             self._wait_for(node, primary)
             self._attach(number)
-            steps.append("attached it")
+            steps.append("attached it to Pgpool-II")
 
     def _attach(self, number: int) -> None:
         node = self._nodes[number]
@@ -231,7 +232,7 @@ class Commands:
     def recover(self, address: str, primary: str) -> None:
         """Have the node at address replace its data with a copy of the primary's, and stream. Raises CommandError."""
         orders.tell(self._folder, address, {"do": "reseed", "primary": primary}, FOLLOW_TIMEOUT_S)
-        say(f"{address} streams from a fresh copy of {primary}")
+        say(f"{address} was reseeded from {primary} and is streaming")
 
     def move_address(self, what: str, address: str) -> None:
         """Have this balancer's agent take, drop or announce the virtual address. Raises CommandError."""
@@ -266,7 +267,7 @@ class Commands:
             try:
                 return self._tell(node, {"do": "state"}, STATE_TIMEOUT_S)
             except (CommandError, OSError) as error:
-                say(f"{node.name} does not answer: {error}")
+                say(f"{node.name} is unreachable: {error}")
                 return {"running": False}
 
         with ThreadPoolExecutor(max(1, len(nodes))) as pool:
@@ -304,7 +305,7 @@ class Commands:
                 return
             except BlockingIOError:
                 if time.monotonic() > end:
-                    raise CommandError("somebody else is moving the primary") from None
+                    raise CommandError("another failover or switchover is in progress") from None
             time.sleep(0.02)
 
 
@@ -320,7 +321,7 @@ def main() -> int:
     handle = os.open(folder / LOG, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
     os.dup2(handle, 1)
     os.dup2(handle, 2)
-    say(f"asked to {' '.join(sys.argv[2:])}")
+    say(f"called with arguments: {' '.join(sys.argv[2:])}")
     commands = Commands(folder)
     try:
         match what:

@@ -37,7 +37,11 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         "failover_command": failover_command(spec, CONFIG),
     }
     stated = settings.own_parameters(spec)
-    gaps = {f"pgpool.{name}": "the project sets it" for name in own if name in stated}
+    gaps = {
+        f"pgpool.{name}": "the exported Compose project sets this parameter itself"
+        for name in own
+        if name in stated
+    }
     failback = {
         "auto_failback": "on",
         "auto_failback_interval": "5",

@@ -10,7 +10,7 @@ BOARD: Final = Dashboard(
     "pgpool",
     "outlast-pgpool",
     "Pgpool-II",
-    "What Pgpool-II thinks of its backends, and what it sends to each.",
+    "Backend status as reported by Pgpool-II, and the queries sent to each backend.",
     "pgpool",
     (
         DashboardRow("Summary", SUMMARY),
@@ -19,18 +19,18 @@ BOARD: Final = Dashboard(
             (
                 one(
                     "Backend up",
-                    "1 while Pgpool-II sends to it.",
+                    "1 if Pgpool-II routes queries to the backend.",
                     "outlast_manager_up",
                     kind="state-timeline",
                 ),
                 one(
-                    "Its word",
-                    "Status and role, as it says.",
+                    "Backend status",
+                    "Status and role of each backend, as reported by Pgpool-II.",
                     "outlast_manager_state",
                     "{{node}} {{state}}",
                 ),
                 one("Queries sent", "A second.", "rate(outlast_balancer_selects_total[10s])", unit="ops"),
-                one("Role", "1 while a node takes writes.", "outlast_node_writable", kind="state-timeline"),
+                one("Role", "1 if the node accepts writes.", "outlast_node_writable", kind="state-timeline"),
             ),
         ),
         DashboardRow(

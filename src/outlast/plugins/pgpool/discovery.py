@@ -31,5 +31,6 @@ class PgpoolAttachment(ManagerAttachment):
         if access.clients and is_listed and not live.system:
             live.system, live.is_certain = self.name, False
             live.unseen[self.name,] = (
-                "Pgpool-II's health checks were not read, so the lab has its own; add your pgpool.conf"
+                "Pgpool-II's health check settings could not be read, so the lab uses its defaults; add your "
+                "pgpool.conf"
             )

@@ -23,7 +23,7 @@ class PgpoolEditor(ConfigEditor):
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """A reload does not apply every setting."""
-        return ["Make this change for every Pgpool-II, and restart each."]
+        return ["Make this change on every Pgpool-II instance, and restart each one."]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """Name the lines. The lease is Outlast's own, and no setting of Pgpool-II."""
@@ -33,7 +33,7 @@ class PgpoolEditor(ConfigEditor):
         steps = [f"In every pgpool.conf, set {lines}, and restart Pgpool-II."] if lines else []
         if lease_s:
             steps.append(
-                f"On each server, run an agent that stops a primary which has lost Pgpool-II for {lease_s} s. "
-                "Make your failover_command wait longer than that before it promotes."
+                f"On each server, run an agent that stops the primary after {lease_s} s without contact with "
+                "Pgpool-II. Make your failover_command wait longer than that before it promotes a standby."
             )
         return steps

@@ -23,10 +23,13 @@ def config_files(spec: ClusterSpec) -> dict[str, str]:
     if not settings.balancers(spec):
         return {}
     if any(node.priority is not None or node.role == "read-only" for node in spec.nodes):
-        note = f"# {FAILOVER_SCRIPT} promotes by priority. It connects to the nodes by name, as postgres."
+        note = (
+            f"# {FAILOVER_SCRIPT} promotes the standby with the highest priority. It connects to the nodes by name "
+            "as the postgres user."
+        )
         conf = pgpool_conf(spec, {"failover_command": failover_command(spec, _CONFIG_FOLDER)})
         return {"pgpool.conf": f"{note}\n{conf}", FAILOVER_SCRIPT: script(FAILOVER_SCRIPT, __package__)}
-    note = f"# A lab's own {' and '.join(_COMMANDS)} run inside the lab only: put yours here."
+    note = f"# The lab's {' and '.join(_COMMANDS)} work only inside a lab. Add your own here."
     return {"pgpool.conf": f"{note}\n{pgpool_conf(spec, {})}"}
 
 
@@ -34,7 +37,9 @@ def config_coverage(spec: ClusterSpec) -> Coverage:
     """Return what ``config_files`` holds."""
     if not settings.balancers(spec):
         return Coverage()
-    gaps = {f"pgpool.{name}": "it applies only to a lab" for name in _COMMANDS if name in PGPOOL.of(spec)}
+    gaps = {
+        f"pgpool.{name}": "this setting applies only to labs" for name in _COMMANDS if name in PGPOOL.of(spec)
+    }
     only_numbers = all(node.tags.keys() <= {"node_id"} for node in spec.nodes)
     roles = [ROLES] if spec.primary() == spec.nodes[0] else []  # pgpool.conf names no primary
     return Coverage((*roles, PRIORITIES, "profile", "pgpool", *([TAGS] if only_numbers else [])), gaps)
@@ -59,13 +64,13 @@ def pgpool_conf(spec: ClusterSpec, own: Mapping[str, str], release: Release | No
     """
     if settings.uses_watchdog(spec):
         raise UnavailableError(
-            "Pgpool-II's watchdog cannot be exported: its commands need a lab's agents",
-            hint="export a cluster with one Pgpool-II, such as the preset pgpool",
+            "cannot export the Pgpool-II watchdog: its commands work only inside a lab",
+            hint="export a cluster with a single Pgpool-II instance, such as the pgpool preset",
         )
     if PGPOOL.of(spec).get(settings.LEASE):
         raise UnavailableError(
-            f"pgpool.{settings.LEASE} cannot be exported: a lab's agents keep the lease",
-            hint=f"--set pgpool.{settings.LEASE}=0",
+            f"cannot export pgpool.{settings.LEASE}: the lease works only inside a lab",
+            hint=f"add --set pgpool.{settings.LEASE}=0",
         )
     given = {name: value for name, value in settings.own_parameters(spec).items() if name not in _COMMANDS}
     defaults = renamed(settings.parameters(spec), release or release_of(spec))

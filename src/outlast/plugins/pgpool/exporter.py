@@ -46,7 +46,7 @@ class PgpoolProbe:
     async def _connect(self) -> Connection:
         config = self._config
         if config.balancer is None:
-            raise ConnectionError("there is no balancer")
+            raise ConnectionError("the cluster has no Pgpool-II instance")
         return await psycopg.AsyncConnection.connect(
             host=config.balancer.address,
             port=config.balancer.port,
@@ -70,6 +70,9 @@ def backend_sample(status: str, role: str, selects: int) -> ManagerSample:
 
 
 _SELECTS: Final = ManagerMetric(
-    "outlast_balancer_selects", "queries that the balancer has sent to the node", "selects", is_counter=True
+    "outlast_balancer_selects",
+    "number of queries that the balancer has sent to the node",
+    "selects",
+    is_counter=True,
 )
 PROBES: Final = SystemProbes(PgpoolProbe, metrics=(_SELECTS,))

@@ -20,12 +20,12 @@ from outlast.plugins.postgres.importers.postgres import take_version
 
 _BACKEND: Final = re.compile(r"backend_(hostname|port|weight|flag|application_name|data_directory)(\d+)")
 _COMMANDS: Final = {
-    "failover_command": "Outlast's own command replaces it, and fences the old primary without SSH",
-    "follow_primary_command": "Outlast's own command replaces it: the others are rewound and follow",
-    "follow_master_command": "Outlast's own command replaces it: the others are rewound and follow",
-    "failback_command": "a program on your machines, which the lab does not have",
-    "recovery_1st_stage_command": "outlast reseed copies a node",
-    "recovery_2nd_stage_command": "outlast reseed copies a node",
+    "failover_command": "the lab uses Outlast's failover command, which fences the old primary without SSH",
+    "follow_primary_command": "the lab uses Outlast's command, which rewinds and repoints the standbys",
+    "follow_master_command": "the lab uses Outlast's command, which rewinds and repoints the standbys",
+    "failback_command": "this program is not available in the lab",
+    "recovery_1st_stage_command": "in the lab, rebuild a node with outlast reseed",
+    "recovery_2nd_stage_command": "in the lab, rebuild a node with outlast reseed",
 }
 _RENAMED: Final = {
     "fail_over_on_backend_error": "failover_on_backend_error",
@@ -111,7 +111,8 @@ class PgpoolImporter:
         if not is_manager:
             manager = draft.options.system or draft.system
             draft.warn(
-                at, f"a lab of {manager} has no Pgpool-II, so only the backends of this file are taken"
+                at,
+                f"a {manager} lab does not run Pgpool-II, so only the backends are imported from this file",
             )
             return
         draft.service("pgpool", "pgpool", at)
@@ -119,7 +120,7 @@ class PgpoolImporter:
         for line in lines.values():
             is_superseded = _RENAMED.get(line.name) in lines
             if is_superseded:
-                draft.leave_out(line.at, f"{_RENAMED[line.name]} replaces it")
+                draft.leave_out(line.at, f"superseded by {_RENAMED[line.name]}")
             elif has_watchdog and _WATCHDOG_TIMING.fullmatch(line.name):
                 draft.take(line.at, ("pgpool", line.name), line.value)
             elif not _BACKEND.fullmatch(line.name) and line.name != "use_watchdog":
@@ -129,13 +130,13 @@ class PgpoolImporter:
         if str({**draft.defaults, **draft.settings}["pgpool", "health_check_period"][0]) == "0":
             draft.warn(
                 lines["health_check_period"].at if "health_check_period" in lines else At(at.file, None, ""),
-                "health_check_period is 0, so Pgpool-II notices a failed server only when a client uses it",
+                "health_check_period is 0, so Pgpool-II detects a failed server only when a client uses it",
             )
         if not _value(lines, "failover_command"):
             draft.warn(
                 At(at.file, None, "failover_command"),
-                "failover_command is not set, so your Pgpool-II promotes no standby, but the lab's does; "
-                "if another manager promotes, name it with --system",
+                "failover_command is not set, so your Pgpool-II never promotes a standby, but the lab's does; if "
+                "another cluster manager handles failover, specify it with --system",
             )
 
 
@@ -153,9 +154,11 @@ def _check_mode(draft: Draft, lines: Mapping[str, Assignment]) -> None:
         mode = _value(lines, "master_slave_sub_mode") or "stream" if line.value.lower() in _ON else "raw"
     if line is None or mode in ("streaming_replication", "stream"):
         return
-    text = f"the mode is {shown(mode)}, but a lab's Pgpool-II has only streaming_replication"
+    text = f"the clustering mode is {shown(mode)}, but labs support only streaming_replication"
     if mode != "raw" and draft.options.system is None:
-        raise line.at.error(text, hint="--system pgpool imports the servers as a primary and its standbys")
+        raise line.at.error(
+            text, hint="pass --system pgpool to import the servers as a primary and its standbys"
+        )
     draft.warn(line.at, text)
 
 
@@ -171,30 +174,30 @@ def _take_backends(draft: Draft, lines: Mapping[str, Assignment], *, is_manager:
             servers[number] = _server(parts)
             continue
         for line in parts.values():
-            draft.leave_out(line.at, f"backend {number} names no PostgreSQL server")
+            draft.leave_out(line.at, f"backend {number} does not specify a PostgreSQL server")
         if host:
             draft.warn(
-                parts["hostname"].at, f"{shown(host)} is taken for a proxy, and does not become a node"
+                parts["hostname"].at, f"{shown(host)} appears to be a proxy, so it is not imported as a node"
             )
     nodes = listed_nodes(draft, [list(servers.values())])
     for place, (number, server) in enumerate(servers.items()):
         node, parts = nodes[server], backends[number]
-        draft.accept(server.at, f"the node {node.name}, Pgpool-II's {number}")
+        draft.accept(server.at, f"the node {node.name} (Pgpool-II backend {number})")
         for part, line in parts.items():
             if part == "port":
                 note = draft.accept if line.value == "5432" else draft.change
-                note(line.at, "the lab's servers listen on port 5432, each on its own host")
+                note(line.at, "in the lab, each server listens on port 5432 on a separate host")
             elif part == "application_name":
-                draft.accept(line.at, "the node's name")
+                draft.accept(line.at, "used as the node name")
             elif part == "data_directory":
                 version = version_in(line.value)
                 if version and ("production_version",) not in draft.settings:
                     take_version(draft, version, line.at)
                 else:
-                    draft.leave_out(line.at, "the lab decides where its files are")
+                    draft.leave_out(line.at, "the lab uses its own file locations")
             elif part != "hostname" and is_manager:
                 value = _flags(line) if part == "flag" else line.value
-                why = "" if value == line.value else f"{shown(line.value)} in the file"
+                why = "" if value == line.value else f"the file has {shown(line.value)}"
                 draft.take(line.at, ("pgpool", f"backend_{part}{place}"), value, why=why)
         if is_manager:
             node.tags["node_id"] = place
@@ -208,7 +211,7 @@ def _take_backends(draft: Draft, lines: Mapping[str, Assignment], *, is_manager:
 def _server(parts: Mapping[str, Assignment]) -> ListedServer:
     hostname, port = parts["hostname"], parts.get("port")
     if port is not None and not re.fullmatch("[0-9]{1,5}", port.value):
-        raise port.at.error(f"must be a port, got {shown(port.value)}")
+        raise port.at.error(f"must be a port number, got {shown(port.value)}")
     name = parts["application_name"].value if "application_name" in parts else ""
     host = "localhost" if hostname.value.startswith("/") else hostname.value
     return ListedServer(hostname.at, name, host, int(port.value) if port else 5432)
@@ -217,7 +220,9 @@ def _server(parts: Mapping[str, Assignment]) -> ListedServer:
 def _flags(line: Assignment) -> str:
     flags = line.value.upper().replace("ALWAYS_MASTER", "ALWAYS_PRIMARY") or BACKEND_FLAGS[0]
     if not set(flags.split("|")) <= set(BACKEND_FLAGS):
-        raise line.at.error(f"must be of {', '.join(BACKEND_FLAGS)}, got {shown(line.value)}")
+        raise line.at.error(
+            f"must contain only the flags {', '.join(BACKEND_FLAGS)}, got {shown(line.value)}"
+        )
     return flags
 
 
@@ -227,20 +232,22 @@ def _take_watchdog(draft: Draft, lines: Mapping[str, Assignment]) -> bool:
     if line is None:
         return False
     if line.value.lower() not in _ON:
-        draft.accept(line.at, "off, as with one Pgpool-II in a lab")
+        draft.accept(line.at, "the watchdog is off, so the lab runs a single Pgpool-II instance")
         return False
     named = [name for name, member in lines.items() if member.value]
     count = sum(re.fullmatch(r"hostname\d+", name) is not None for name in named) or 1 + sum(
         name.startswith("other_pgpool_hostname") for name in named
     )
     if count < 2:
-        draft.leave_out(line.at, "the watchdog has one member")
-        draft.warn(line.at, "the file names one member of the watchdog, so the lab has one Pgpool-II")
+        draft.leave_out(line.at, "the watchdog has only one member")
+        draft.warn(
+            line.at, "the file lists only one watchdog member, so the lab runs a single Pgpool-II instance"
+        )
         return False
     for number in range(2, count + 1):
         if sum(kind == "pgpool" for kind, _ in draft.services.values()) < count:
             draft.services[f"pgpool-{number}"] = ("pgpool", line.at)
-    draft.accept(line.at, f"a watchdog of {count} Pgpool-II")
+    draft.accept(line.at, f"a watchdog with {count} Pgpool-II instances")
     return True
 
 
@@ -248,7 +255,7 @@ def _in_units(line: Assignment) -> str:
     """Return a time of the health check as a whole number of the setting's own unit."""
     match = re.fullmatch(r"([0-9]{1,9}) *(ms|s|min|h|d|)", line.value)
     if match is None:
-        raise line.at.error(f"must be a whole number, got {shown(line.value)}")
+        raise line.at.error(f"must be an integer, got {shown(line.value)}")
     own_ms = 1 if line.name == "connect_timeout" else 1000
     return str(int(match[1]) * _UNITS_MS.get(match[2], own_ms) // own_ms)
 
@@ -259,38 +266,44 @@ def _setting(draft: Draft, line: Assignment) -> None:
         priorities = {node: int(rank) for node, rank in re.findall(r"(\S+)=(\d+)", ranks[1])}
         for node in draft.nodes:
             node.priority = priorities.get(node.name, node.priority)
-        draft.accept(at, "the nodes' priorities")
+        draft.accept(at, "used as the node priorities")
     elif name in _COMMANDS:
         if line.value:
             draft.leave_out(at, _COMMANDS[name])
     elif is_secret(name) and name != "enable_pool_hba":
-        draft.leave_out(at, "a password or key: the lab generates its own")
+        draft.leave_out(at, "the lab generates its own passwords and keys")
     elif name in _OURS:
-        draft.leave_out(at, "the lab decides where its Pgpool-II listens and keeps its files")
+        draft.leave_out(at, "the lab uses its own listen addresses and file locations for Pgpool-II")
     elif name in _LOGS:
-        draft.leave_out(at, "outlast logs shows what it writes")
+        draft.leave_out(at, "the lab configures logging itself; view the logs with outlast logs")
     elif name == "enable_pool_hba":
-        draft.leave_out(at, "the lab's Pgpool-II always asks for passwords")
+        draft.leave_out(at, "in the lab, Pgpool-II always requires password authentication")
     elif name.rstrip("0123456789") in _CHECKED_AS:
-        draft.leave_out(at, "the lab's Pgpool-II logs in to its servers as the superuser")
+        draft.leave_out(at, "in the lab, Pgpool-II connects to the servers as the superuser")
     elif name.startswith(
         ("wd_", "hostname", "pgpool_port", "heartbeat_", "other_", "delegate_", "if_", "arping_", "trusted_")
     ):
-        draft.leave_out(at, "the lab sets the addresses and commands of a watchdog")
+        draft.leave_out(at, "the lab uses its own watchdog addresses and commands")
     elif name == "backend_clustering_mode":
         note = draft.accept if line.value == "streaming_replication" else draft.change
         note(at, "the lab's servers use streaming replication")
     elif name in _GONE:
-        draft.leave_out(at, "Pgpool-II 4.2 replaced it with backend_clustering_mode")
+        draft.leave_out(at, "Pgpool-II 4.2 replaced this parameter with backend_clustering_mode")
     elif name.startswith("ssl"):
-        draft.leave_out(at, "the lab does not have your certificates; tls=on generates some")
+        draft.leave_out(
+            at, "the lab does not use your certificates; set tls=on to generate test certificates"
+        )
     elif name == "health_check_max_retries" and not re.fullmatch("[0-9]{1,9}", line.value):
-        raise at.error(f"must be a whole number, got {shown(line.value)}")
+        raise at.error(f"must be an integer, got {shown(line.value)}")
     elif name in _CHECK_TIMES:
         draft.take(at, ("pgpool", name), _in_units(line))
     elif line.value == "" or "/" in line.value:
-        draft.leave_out(at, "it is empty" if line.value == "" else "a path on your machines")
+        draft.leave_out(
+            at, "the value is empty" if line.value == "" else "this path does not exist in the lab"
+        )
     elif name in _RENAMED:
-        draft.take(at, ("pgpool", _RENAMED[name]), line.value, why=f"{name} in older releases")
+        draft.take(
+            at, ("pgpool", _RENAMED[name]), line.value, why=f"{name} is the former name of this setting"
+        )
     else:
         draft.take(at, ("pgpool", name), line.value)

@@ -51,7 +51,7 @@ def tell(folder: Path, address: str, order: Mapping[str, object], timeout_s: flo
         with connection.makefile("r") as reader:
             line = reader.readline(LINE_BYTES_MAX)
     if not line.endswith("\n"):
-        raise CommandError(f"the agent at {address} hung up")
+        raise CommandError(f"the agent at {address} closed the connection")
     answer: dict[str, Any] = json.loads(line)
     if "error" in answer:
         raise CommandError(f"{address}: {answer['error']}")
@@ -82,7 +82,7 @@ async def serve(folder: Path, obey: Obey) -> None:
         try:
             order = json.loads(await reader.readline())
             if not hmac.compare_digest(str(order.get("token")), config["token"]):
-                raise ValueError("the token is wrong")
+                raise ValueError("invalid token")
             answer = await obey(order)
         except (OutlastError, OSError, TimeoutError, ValueError) as error:
             answer = {"error": str(error)}

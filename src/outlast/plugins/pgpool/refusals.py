@@ -26,17 +26,17 @@ def refusals(parameters: Mapping[str, object]) -> dict[str, str]:
     It has no option for that, but ``reload`` reads the whole file before it looks for a running Pgpool-II, and stops
     at the first value that it refuses. Cost: a run of some milliseconds for each refused value, and one more.
     """
-    refused_by_name = dict.fromkeys(unknown(parameters), "Pgpool-II has no such setting")
+    refused_by_name = dict.fromkeys(unknown(parameters), "unknown Pgpool-II setting")
     for name, value in parameters.items():  # Pgpool-II's own error does not name the setting
         if name.startswith("backend_flag") and not set(text(value).upper().split("|")) <= set(BACKEND_FLAGS):
-            refused_by_name[name] = f"must be of {', '.join(BACKEND_FLAGS)}, got {value}"
+            refused_by_name[name] = f"must contain only the flags {', '.join(BACKEND_FLAGS)}, got {value}"
     left = {name: text(value) for name, value in parameters.items() if name not in refused_by_name}
     if not left or missing(SERVICE):
         return refused_by_name
     with tempfile.TemporaryDirectory() as folder:
         while (refused := _first_refusal(Path(folder), left)) is not None:
             name, reason = refused
-            refused_by_name[name] = f"Pgpool-II says: {reason}"
+            refused_by_name[name] = f"rejected by Pgpool-II: {reason}"
             del left[name]
     return refused_by_name
 

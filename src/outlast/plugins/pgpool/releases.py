@@ -48,8 +48,8 @@ def broken_life_check(spec: ClusterSpec) -> str | None:
     if not (4, 6, 0) <= release < (4, 6, 3):  # fixed by its commit b249a118c
         return None
     return (
-        f"Pgpool-II {'.'.join(map(str, release))} listens for heartbeats on loopback only, so its watchdog never "
-        "starts its life check: use 4.6.3 or newer, or --set pgpool.wd_lifecheck_method=query"
+        f"Pgpool-II {'.'.join(map(str, release))} listens for heartbeats only on the loopback interface, so its "
+        "watchdog life check never starts; use 4.6.3 or newer, or add --set pgpool.wd_lifecheck_method=query"
     )
 
 

@@ -68,7 +68,7 @@ class BalancedServers(ReplicationCluster):
                 self.lab.hosts[look.name].address,
                 settings.MAIN_PORT,
                 self.published(look.name),
-                "refuses clients" if look.state == "running" and not serves[look.name] else look.state,
+                "rejecting clients" if look.state == "running" and not serves[look.name] else look.state,
                 look.backends is not None and serves[look.name],
             )
             for look in sorted(looks, key=lambda look: names.index(look.name))
@@ -77,7 +77,7 @@ class BalancedServers(ReplicationCluster):
             view.missing,
             *(self._balancing(look.name, nodes, view.primary, look.backends) for look in looks),
             self.balancers.watchdog_missing(looks),
-            *(f"{way} answers no client's query" for way in ways if not serves[way]),
+            *(f"{way} is not responding to client queries" for way in ways if not serves[way]),
         )
         missing = next(filter(None, lacks), "")
         return ClusterView(not missing, view.primary, (*nodes, *balancers), missing)
@@ -99,14 +99,14 @@ class BalancedServers(ReplicationCluster):
     ) -> str:
         """Say what a balancer lacks; "" when it leads to every node and takes the primary for it."""
         if backends is None:
-            return f"{balancer} does not answer"
+            return f"{balancer} is not responding"
         statuses = {backend.address: backend.status for backend in backends}
         for node in nodes:
             if node.state != maintenance.STATE and statuses.get(node.address) not in ("up", "waiting"):
-                return f"{balancer} has {node.name} {statuses.get(node.address)}"
+                return f"{balancer} reports {node.name} as {statuses.get(node.address)}"
         believed = [backend.address for backend in backends if backend.role == "primary"]
         if primary is not None and believed != [self.address(primary)]:
-            return f"{balancer} takes {believed} for the primary, not {primary}"
+            return f"{balancer} considers {believed} the primary, but the primary is {primary}"
         return ""
 
     def routes(self) -> tuple[RouteView, ...]:
@@ -179,7 +179,7 @@ class BalancedServers(ReplicationCluster):
         await self.let_commits_wait_for(node)
         record = self.leadership.read()
         if node in record.waits_for and node not in before:
-            detail = f"made commits wait for {', '.join(record.waits_for)}"
+            detail = f"set the synchronous standbys to {', '.join(record.waits_for)}"
             operator_log.record(self.lab.folder, "sync_standbys", record.primary, detail)
 
     async def _attach_again(self, node: str) -> None:
@@ -208,16 +208,16 @@ class BalancedServers(ReplicationCluster):
         async def unmet() -> str:
             view = await super(BalancedServers, self).view()
             node_view = view.node(node)
-            return "" if node_view.healthy else f"it is {node_view.state}"
+            return "" if node_view.healthy else f"its state is {node_view.state}"
 
         try:
-            await wait_for(unmet, ATTACH_TIMEOUT_S, f"{node} to be fit for clients")
+            await wait_for(unmet, ATTACH_TIMEOUT_S, f"{node} to become healthy")
             with operator_log.recording(self.lab.folder, "attach", node) as steps:
-                steps.append("attached it to Pgpool-II, as pcp_attach_node does")
+                steps.append("attached it to Pgpool-II (equivalent to pcp_attach_node)")
                 await (await self.balancers.pcp()).attach(self.number(node))
                 await self._until_attached(node)
         except ClusterError as error:
-            self.say(f"{node} is left detached: {error.message}")
+            self.say(f"{node} remains detached: {error.message}")
 
     async def _until_attached(self, node: str) -> None:
         """Wait until Pgpool-II leads clients to a node: it says yes to an attach before it does it, and then
@@ -227,10 +227,14 @@ class BalancedServers(ReplicationCluster):
         async def unmet() -> str:
             backend = await self._backend(node)
             if backend is None or not backend.attached:
-                return f"it has it {backend.status if backend else 'nowhere'}"
-            return "" if await self._serves(self.balancers.entrance) else "it answers no client's query"
+                return f"the backend status is {backend.status if backend else 'unknown'}"
+            return (
+                ""
+                if await self._serves(self.balancers.entrance)
+                else "Pgpool-II is not responding to client queries"
+            )
 
-        await wait_for(unmet, ATTACH_TIMEOUT_S, f"Pgpool-II to lead to {node}")
+        await wait_for(unmet, ATTACH_TIMEOUT_S, f"Pgpool-II to attach {node}")
 
     async def start_agent(self, member: str) -> None:
         """Start the agent of a node or a balancer where it does not run."""

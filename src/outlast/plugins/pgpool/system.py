@@ -51,7 +51,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
     knob = KNOB
     other_builds = ("pgpool",)
     target_needs: Mapping[str, str] = dict.fromkeys(
-        (WATCHDOG_LEADER, WATCHDOG_STANDBY), "Pgpool-II's watchdog: --system pgpool-watchdog"
+        (WATCHDOG_LEADER, WATCHDOG_STANDBY), "a cluster with a Pgpool-II watchdog (--system pgpool-watchdog)"
     )
     rendered_programs = on_demand(".defaults:rendered")
     failure_catalog = on_demand(".assessment:PgpoolFailures")
@@ -78,14 +78,17 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
     def illegal(self, spec: ClusterSpec) -> str | None:
         """Return what of spec no machine can give it, None when it is sound."""
         if not settings.balancers(spec):
-            return "the cluster has no service of kind pgpool"
+            return "a pgpool cluster requires a service with kind: pgpool"
         if not spec.image and "pgpool" not in spec.bin:
             own = settings.own_parameters(spec)
             own.pop("use_watchdog", None)  # alone it is incomplete
             for name, reason in refusals(own).items():
                 return f"pgpool.{name}: {reason}"
         if spec.watchdog:
-            return "watchdog=on is for Patroni; the preset pgpool-watchdog has Pgpool-II's: watchdog=off"
+            return (
+                "watchdog=on applies only to Patroni; set watchdog=off, and use the pgpool-watchdog preset for "
+                "Pgpool-II's watchdog"
+            )
         return _illegal_watchdog(spec) or _illegal_lease(spec) or refused_parameters(spec)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
@@ -123,8 +126,10 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         names = ", ".join(balancer.name for balancer in balancers)
         if reason := missing(*(tool for tool in TOOLS if tool not in spec.bin), image=spec.image):
             if "pgpool" in spec.bin:
-                raise UnavailableError(reason, hint="put the folder of your build's programs on PATH")
-            progress(f"left out: {names}, because {reason}; the servers come up without it")
+                raise UnavailableError(
+                    reason, hint="add the directory that contains your Pgpool-II binaries to PATH"
+                )
+            progress(f"skipping {names}: {reason}; starting only the PostgreSQL servers")
             alone = StreamingCluster(lab, spec, passwords)
             await start_servers(alone, progress)
             return alone
@@ -148,7 +153,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         for balancer in balancers:
             await publish(lab, spec, ports, balancer)
         if reason := rest.unavailable():
-            progress(f"left out: the REST API of {names}, because {reason}")
+            progress(f"skipping the REST API of {names}: {reason}")
         return cluster
 
     async def complete(self, cluster: ReplicationCluster, progress: Progress) -> None:
@@ -157,7 +162,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         if isinstance(cluster, PgpoolCluster) and rest.unavailable() is None:
             for host in cluster.balancers.hosts:
                 unmet = partial(_rest_missing, cluster.lab, host)
-                await wait_for_with_logs(unmet, REST_TIMEOUT_S, "the REST API", cluster, [host.name])
+                await wait_for_with_logs(unmet, REST_TIMEOUT_S, "the REST API to start", cluster, [host.name])
 
     async def reported_versions(self, cluster: ReplicationCluster) -> Mapping[str, str]:
         """Add the version of Pgpool-II."""
@@ -169,22 +174,25 @@ def _illegal_watchdog(spec: ClusterSpec) -> str | None:
     several = settings.uses_watchdog(spec)
     asked = text(PGPOOL.of(spec).get("use_watchdog", several)).lower() in ("on", "true", "yes", "1")
     if several and not asked:
-        return "several Pgpool-II without their watchdog would each fail over alone: pgpool.use_watchdog=on"
+        return (
+            "multiple Pgpool-II instances would fail over independently without a watchdog; set "
+            "pgpool.use_watchdog=on"
+        )
     if not several and (asked or PGPOOL.of(spec).keys() & {"delegate_ip", "delegate_IP"}):
-        return "a watchdog with its delegate_ip needs several Pgpool-II: the preset pgpool-watchdog has three"
+        return "the watchdog and delegate_ip require more than one Pgpool-II instance; use the pgpool-watchdog preset"
     if several and spec.tls:
-        return "Pgpool-II's watchdog has no TLS: tls=off"
+        return "the Pgpool-II watchdog does not support TLS; set tls=off"
     if several and spec.runtime == "docker":
-        return "the virtual address of Pgpool-II's watchdog is not set up for containers: runtime=netns"
+        return "the Pgpool-II watchdog's virtual IP is not supported in containers; set runtime=netns"
     return None
 
 
 def _illegal_lease(spec: ClusterSpec) -> str | None:
     given = str(PGPOOL.of(spec).get(settings.LEASE, 0))
     if not given.isdecimal() or 0 < int(given) < lease.LEASE_S_MIN:
-        return f"pgpool.{settings.LEASE} must be 0, or whole seconds from {lease.LEASE_S_MIN} on; got {given}"
+        return f"pgpool.{settings.LEASE} must be 0 or an integer of at least {lease.LEASE_S_MIN} (seconds), got {given}"
     if int(given) and "failover_command" in PGPOOL.of(spec):
-        return f"only our own failover command waits for pgpool.{settings.LEASE}: leave pgpool.failover_command out"
+        return f"pgpool.{settings.LEASE} works only with Outlast's failover command; remove pgpool.failover_command"
     return None
 
 
@@ -210,8 +218,8 @@ async def _rest_missing(lab: Lab, host: Host) -> str:
             timeout_s=ANSWER_TIMEOUT_S,
         )
     except OSError as error:
-        return f"no answer ({error})"
-    return "" if answer.status == 401 else f"it says {answer.status}"
+        return f"the REST API is not responding ({error})"
+    return "" if answer.status == 401 else f"the REST API returned HTTP {answer.status}"
 
 
 class PgpoolService(SystemService):

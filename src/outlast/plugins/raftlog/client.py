@@ -66,7 +66,7 @@ class RaftlogRegisters:
     async def _read(self, path: str) -> Reply:
         connection = self._near or self._leader
         if connection is None:
-            raise ConnectionError("no connection")
+            raise ConnectionError("not connected")
         status, body = await connection.request("GET", path)
         if status == 200:
             return Reply(Outcome.OK, int(body), self._name(connection))
@@ -88,7 +88,7 @@ class RaftlogRegisters:
         )
         named = [answer for answer in answers if not isinstance(answer, BaseException) and answer[1]]
         if not named:
-            raise ConnectionError("no member names a leader")
+            raise ConnectionError("no member reports a leader")
         return addresses_of(max(named)[1])[0]
 
     async def _ask(self, address: tuple[str, int]) -> tuple[int, str]:
@@ -100,7 +100,7 @@ class RaftlogRegisters:
             finally:
                 connection.close()
         if status != 200:
-            raise ConnectionError(f"{connection.name} answers {status}")
+            raise ConnectionError(f"{connection.name} returned HTTP {status}")
         said = json.loads(body)
         return int(said["term"]), said["addresses"].get(str(said["leader"]), {}).get("admin", "")
 

@@ -47,7 +47,7 @@ class RaftlogCluster(ConsensusCluster):
             _total(status, "commit_index"),
             _total(status, "applied_index"),
             str(status["role"]).replace("_", "-"),
-            str(status["failure"] or ("" if has_leaders else "it knows no leader")),
+            str(status["failure"] or ("" if has_leaders else "no known leader")),
         )
 
     async def position(self) -> int:
@@ -55,7 +55,7 @@ class RaftlogCluster(ConsensusCluster):
         answers = await asyncio.gather(*map(self._shards_of, self.spec.nodes))
         replicas = list(zip(*filter(None, answers), strict=True))
         if not replicas or not all(any(one["role"] == "leader" for one in shard) for shard in replicas):
-            raise ClusterError("no member leads")
+            raise ClusterError("the cluster has no leader")
         return sum(max(int(one["commit_index"]) for one in shard) for shard in replicas)
 
     async def _shards_of(self, node: NodeSpec) -> list[Mapping[str, Any]]:
@@ -79,11 +79,11 @@ class RaftlogCluster(ConsensusCluster):
         number = settings.node_ids(self.spec)[target.name]
         answer = await self._request(leader, "POST", f"/transfer/{number}")
         if answer.status != 200:
-            raise ClusterError(f"{leader.name} refuses to transfer leadership: {answer.status} {answer.body}")
+            raise ClusterError(f"{leader.name} refused to transfer leadership: {answer.status} {answer.body}")
 
     async def takes_writes(self) -> str:
         """Return "" when some member can read linearizably, which needs a leader that a majority confirms."""
-        last = "no member answers"
+        last = "no member is reachable"
         for node in self.spec.nodes:
             try:
                 answer = await self._request(node, "GET", "/kv/outlast")
@@ -92,7 +92,7 @@ class RaftlogCluster(ConsensusCluster):
                 continue
             if answer.status in (200, 404):
                 return ""
-            last = f"{node.name} answered {answer.status}: {answer.field('error')}"
+            last = f"{node.name} returned HTTP {answer.status}: {answer.field('error')}"
         return last
 
     async def content(self, node: str, position: int) -> NodeContent | None:
@@ -122,13 +122,13 @@ class RaftlogCluster(ConsensusCluster):
                 break
             asked = self.node(leader)
         if answer.status != 200:
-            raise ClusterError(f"{asked.name} answered {answer.status}: {answer.field('error')}")
+            raise ClusterError(f"{asked.name} returned HTTP {answer.status}: {answer.field('error')}")
 
     async def get_key(self, node: str, key: str) -> str | None:
         """Return what a member says that a register holds, linearizably."""
         answer = await self._key_request(self.node(node), "GET", key)
         if answer.status not in (200, 404):
-            raise ClusterError(f"{node} answered {answer.status}: {answer.field('error')}")
+            raise ClusterError(f"{node} returned HTTP {answer.status}: {answer.field('error')}")
         return None if answer.status == 404 else answer.raw.decode()
 
     async def _key_request(
@@ -145,7 +145,7 @@ class RaftlogCluster(ConsensusCluster):
                 body=data,
             )
         except OSError as error:
-            raise ClusterError(f"{node.name} did not answer in {KEY_TIMEOUT_S:g} s: {error}") from error
+            raise ClusterError(f"{node.name} did not respond within {KEY_TIMEOUT_S:g} s: {error}") from error
 
     def routes(self) -> tuple[RouteView, ...]:
         """Return the Kafka bootstrap addresses and, for registers, the admin addresses."""
@@ -160,7 +160,7 @@ class RaftlogCluster(ConsensusCluster):
     async def _status(self, node: NodeSpec, path: str = "/status") -> Mapping[str, Any]:
         answer = await self._request(node, "GET", path)
         if answer.status != 200 or not isinstance(answer.body, Mapping):
-            raise ConnectionError(f"{node.name} answered {answer.status}")
+            raise ConnectionError(f"{node.name} returned HTTP {answer.status}")
         return answer.body
 
     async def _request(self, node: NodeSpec, method: str, path: str) -> http.Answer:

@@ -10,7 +10,7 @@ BOARD: Final = Dashboard(
     "raft",
     "outlast-raft",
     "Raft",
-    "A Raft-replicated log: health, lag, elections, commits, snapshots, requests.",
+    "Health, replication lag, elections, commits, snapshots and requests of a raftlog cluster.",
     "raftlog",
     (
         DashboardRow(
@@ -18,30 +18,44 @@ BOARD: Final = Dashboard(
             (
                 one(
                     "Members up",
-                    "1 while a member answers.",
+                    "1 if the member is responding.",
                     "outlast_dcs_member_up",
                     "{{member}}",
                     kind="state-timeline",
                 ),
                 one(
-                    "Leader", "1 on the leader.", "raft_is_leader", "node {{node_id}}", kind="state-timeline"
+                    "Leader",
+                    "1 if the member is the leader.",
+                    "raft_is_leader",
+                    "node {{node_id}}",
+                    kind="state-timeline",
                 ),
                 one(
                     "Peers connected",
-                    "1 while a node can send to its peer.",
+                    "1 if the node is connected to the peer.",
                     "raft_peer_connected",
                     "{{node_id}} to {{peer}}",
                 ),
-                one("Quorum", "1 while reads are answered.", "outlast_dcs_quorum", "quorum"),
+                one(
+                    "Quorum",
+                    "1 if the cluster has a quorum and can serve reads.",
+                    "outlast_dcs_quorum",
+                    "quorum",
+                ),
             ),
         ),
         DashboardRow(
             "Elections",
             (
-                one("Term", "Each node's term.", "raft_current_term", "node {{node_id}}"),
-                one("Elections won", "By each node.", "raft_leader_elections_total", "node {{node_id}}"),
+                one("Term", "The current Raft term of each node.", "raft_current_term", "node {{node_id}}"),
                 one(
-                    "Votes asked for",
+                    "Elections won",
+                    "Number of elections that each node has won.",
+                    "raft_leader_elections_total",
+                    "node {{node_id}}",
+                ),
+                one(
+                    "Vote requests",
                     "A second.",
                     "rate(raft_vote_requests_total[10s])",
                     "node {{node_id}}",
@@ -49,7 +63,7 @@ BOARD: Final = Dashboard(
                 ),
                 one(
                     "Heartbeats",
-                    "Sent a second.",
+                    "Number sent per second.",
                     "rate(raft_heartbeats_total[10s])",
                     "node {{node_id}}",
                     "ops",
@@ -59,24 +73,33 @@ BOARD: Final = Dashboard(
         DashboardRow(
             "Commit",
             (
-                one("Commit index", "Highest committed entry.", "raft_commit_index", "node {{node_id}}"),
                 one(
-                    "Commits", "Entries a second.", "rate(raft_commit_index[10s])", "node {{node_id}}", "ops"
+                    "Commit index",
+                    "Index of the highest committed entry.",
+                    "raft_commit_index",
+                    "node {{node_id}}",
                 ),
                 one(
-                    "Not yet applied",
-                    "Entries committed and not applied.",
+                    "Commits",
+                    "Entries committed per second.",
+                    "rate(raft_commit_index[10s])",
+                    "node {{node_id}}",
+                    "ops",
+                ),
+                one(
+                    "Unapplied entries",
+                    "Entries that are committed but not yet applied.",
                     "raft_commit_index - raft_applied_index",
                     "node {{node_id}}",
                 ),
                 one(
-                    "Lag of followers",
-                    "Entries a follower has yet to store.",
+                    "Follower lag",
+                    "Number of entries that each follower is behind the leader.",
                     "raft_peer_lag_entries",
                     "peer {{peer}}",
                 ),
                 one(
-                    "Time to write a batch",
+                    "Batch write latency",
                     "Median and 99th percentile.",
                     "histogram_quantile(0.99, sum by (le, node_id) (rate(raft_append_seconds_bucket[10s])))",
                     "node {{node_id}} p99",
@@ -94,20 +117,25 @@ BOARD: Final = Dashboard(
         DashboardRow(
             "Snapshots and log",
             (
-                one("Snapshots taken", "By each node.", "raft_snapshots_total", "node {{node_id}}"),
+                one(
+                    "Snapshots taken",
+                    "Number of snapshots that each node has taken.",
+                    "raft_snapshots_total",
+                    "node {{node_id}}",
+                ),
                 one(
                     "Snapshots sent and fetched",
-                    "By each node.",
+                    "Number of snapshots that each node has transferred.",
                     "raft_snapshots_sent_total + raft_snapshots_received_total",
                     "node {{node_id}}",
                 ),
                 one(
                     "Entries in the log",
-                    "Since the newest snapshot's truncation.",
+                    "Entries retained since the log was last truncated after a snapshot.",
                     "raft_log_entries",
                     "node {{node_id}}",
                 ),
-                one("Log on disk", "Bytes.", "raft_wal_bytes", "node {{node_id}}", "bytes"),
+                one("Log size on disk", "Bytes.", "raft_wal_bytes", "node {{node_id}}", "bytes"),
             ),
         ),
         DashboardRow(

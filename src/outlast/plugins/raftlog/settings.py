@@ -60,5 +60,5 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
     election_s = ELECTION_S[spec.profile]
     return OutageModel(
         election_s + MARGIN_S,
-        f"a new leader within {election_s:g} s of the last word of the old one + {MARGIN_S:g} s",
+        f"{election_s:g} s to elect a new leader after the last heartbeat + {MARGIN_S:g} s",
     )

@@ -12,6 +12,6 @@ PLUGIN = Plugin(
     containers={"repmgr": ".containers:RepmgrContainers"},
     presets="presets/*.yaml",
     drills="drills/*/*.yaml",
-    programs={"repmgr": MachineProgram("repmgr", "the system repmgr", rank=40)},
+    programs={"repmgr": MachineProgram("repmgr", "repmgr clusters", rank=40)},
     editors={"repmgr": ".editing:RepmgrEditor", "bitnami-repmgr": ".editing:BitnamiRepmgrEditor"},
 )

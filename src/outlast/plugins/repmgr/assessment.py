@@ -42,16 +42,16 @@ class RepmgrFailures(FailureCatalog):
         if settings.witnesses(self.spec):
             failure = self.survived(
                 "witness-sees-primary",
-                "The standbys lose the primary, while the witness still sees it",
+                "The standbys cannot reach the primary, but the witness can",
                 step("net_partition", "primary", self.failover_s, kind="replication-only"),
                 pinned=True,
             )
-            blocked = "commits wait for a standby until the link is back" if self.mode.waits else ""
+            blocked = "commits wait for a standby until the link is restored" if self.mode.waits else ""
             yield replace(failure, origin="weakness", needs_manual_recovery=blocked)
         elif len(self.standbys) == 1:
             failure = self.survived(
                 "standby-cut-off",
-                "The only standby is cut off from the network",
+                "The only standby is partitioned from the network",
                 step("net_partition", self.standbys[0].name, self.failover_s),
                 pinned=True,
             )
@@ -61,12 +61,13 @@ class RepmgrFailures(FailureCatalog):
         """Add what depends on the user's service manager."""
         if not settings.rejoin_delay_s(self.spec):
             yield UntestedItem(
-                "An old primary that starts PostgreSQL at boot",
-                "Outlast rejoins it first; if your hosts start it by themselves, add --set repmgr.rejoin_delay=10",
+                "A former primary starts PostgreSQL automatically at boot",
+                "Outlast rejoins the node before starting it; if your hosts start PostgreSQL at boot, add --set "
+                "repmgr.rejoin_delay=10",
             )
         yield UntestedItem(
-            "The death of repmgrd",
-            "nothing fails over then, and its node cannot be promoted until it is restarted",
+            "repmgrd crashes",
+            "a repmgrd crash does not trigger a failover, and the node cannot be promoted until repmgrd is restarted",
         )
         yield from super().untested()
 
@@ -101,12 +102,12 @@ class RepmgrRemedies(RemedyCatalog):
         if REPMGR.of(self.spec).get("failover") == "manual":
             yield Remedy(
                 {"repmgr.failover": "automatic"},
-                "repmgrd promotes a standby without an operator, and does not stop the old primary.",
+                "repmgrd promotes a standby automatically, but does not stop the old primary.",
             )
         if self.is_caused_by("connection-check-hung"):
             yield Remedy(
                 {"repmgr.connection_check_type": "ping"},
-                "repmgrd no longer notices a primary that accepts connections but cannot run a query.",
+                "repmgrd no longer detects a primary that accepts connections but cannot run queries.",
             )
         yield from super().for_no_failover()
 
@@ -122,7 +123,7 @@ class RepmgrRemedies(RemedyCatalog):
 
     def sync_on(self) -> Remedy:
         """Return synchronous replication, which repmgr never suspends."""
-        stop = "while the standby is away" if self.mode.standbys == 1 else "when no standby is left"
+        stop = "while the standby is down" if self.mode.standbys == 1 else "when no standby is available"
         return Remedy({"sync": "on"}, f"Each commit waits for a round trip to a standby. Writes stop {stop}.")
 
     def fences(self) -> Iterator[Remedy]:
@@ -137,8 +138,9 @@ class RepmgrRemedies(RemedyCatalog):
         }
         yield Remedy(
             fence,
-            f"The primary stops itself about {third_s + max(3, third_s)} s after it has lost its last standby, even "
-            "if only the standbys failed. The command must stop PostgreSQL, as pg_ctl stop -m immediate does.",
+            f"The primary stops itself about {third_s + max(3, third_s)} s after its last standby disconnects, even "
+            "if only the standbys failed. The command must stop PostgreSQL, for example with pg_ctl stop -m "
+            "immediate.",
         )
 
     def faster_failover(self) -> Iterator[Remedy]:
@@ -153,16 +155,16 @@ class RepmgrRemedies(RemedyCatalog):
             if count * (wait + connect_s) < attempts * (pause_s + connect_s):
                 yield Remedy(
                     {"repmgr.reconnect_attempts": count, "repmgr.reconnect_interval": wait},
-                    f"A primary that is unreachable for about {count * wait} s is replaced "
-                    f"(now {attempts * pause_s} s).",
+                    f"A primary that is unreachable for about {count * wait} s (currently {attempts * pause_s} s) is "
+                    "replaced.",
                 )
 
     def advice(self) -> str:
         """Say what repmgr leaves to others."""
         if self.symptom.kind is FindingKind.NO_FAILOVER and self.is_caused_by("no-majority"):
             return (
-                "repmgrd promotes a standby only if it sees a majority and a node of the primary's location. "
-                "Add a witness there, or give all nodes one location."
+                "repmgrd promotes a standby only if it can reach a majority of the nodes, including one in the "
+                "primary's location. Add a witness in that location, or put all nodes in the same location."
             )
         if self.symptom.kind is FindingKind.NO_REJOIN:
             return "Run repmgr node rejoin --force-rewind on the node, or clone it again."
@@ -175,12 +177,12 @@ class RepmgrRemedies(RemedyCatalog):
         has_consensus = text(REPMGR.of(self.spec).get("primary_visibility_consensus")) in ("on", "yes")
         if is_link_cut and not has_consensus:
             yield Remedy(
-                consensus, "No standby is promoted while another node or the witness sees the primary."
+                consensus, "No standby is promoted while another node or the witness can reach the primary."
             )
         if self.hits_standby() and not settings.witnesses(self.spec):
             services = to_document(self.spec)["services"]
             assert isinstance(services, list)
             yield Remedy(
                 {"services": [*services, {"name": "witness", "kind": "witness"}], **consensus},
-                "It takes a third host, in the primary's location, with a small PostgreSQL server as the witness.",
+                "The witness requires a third host in the primary's location that runs a small PostgreSQL server.",
             )

@@ -43,15 +43,16 @@ class RepmgrAttachment(ManagerAttachment):
             return
         live.system, live.unseen = self.name, {}
         live.unseen[self.name, "failover"] = (
-            "repmgrd's settings are in each node's own file, so the lab has automatic failover with the default "
-            "timing; add your repmgr.conf"
+            "repmgrd's settings are stored in each node's repmgr.conf, so the lab uses automatic failover with the "
+            "default timeouts; add your repmgr.conf"
         )
         try:
             rows = await fetch_within(primary, _ROLES, LOOK_TIMEOUT_S)
         except (psycopg.errors.UndefinedTable, psycopg.errors.InsufficientPrivilege):
             live.is_certain = False
             live.warnings.append(
-                "priorities, locations and a witness were not read; attach it with repmgr's own database and user"
+                "the node priorities, locations and witness could not be read; attach the cluster with the repmgr "
+                "database and user"
             )
             return
         for name, kind, priority, location in rows:
@@ -63,7 +64,7 @@ class RepmgrAttachment(ManagerAttachment):
                 )
             else:
                 live.warnings.append(
-                    f"repmgr's node {as_name(name)} is not among the attached nodes; attach it again"
+                    f"the repmgr node {as_name(name)} is not one of the attached nodes; attach the cluster again"
                 )
 
 

@@ -101,11 +101,11 @@ class RepmgrCluster(OperableServers):
             if node.name == primary:
                 continue
             if (status := statuses.get(node.name)) is None:
-                reasons[node.name] = "its PostgreSQL does not answer"
+                reasons[node.name] = "PostgreSQL is not responding"
             elif not status.runs or status.paused:
-                reasons[node.name] = f"its repmgrd {'is paused' if status.runs else 'does not run'}"
+                reasons[node.name] = f"repmgrd {'is paused' if status.runs else 'is not running'}"
             elif settings.priority(node) == 0:
-                reasons[node.name] = "it has the priority 0"
+                reasons[node.name] = "its priority is 0"
         return reasons
 
     def log_files(self, node: str) -> Mapping[str, Path]:
@@ -151,7 +151,7 @@ class RepmgrCluster(OperableServers):
         with operator_log.recording(self.lab.folder, "rejoin", node) as steps:
             steps.append(f"ran repmgr node rejoin --force-rewind to make it a standby of {primary}")
             if await self.member(node).rejoin(self.address(primary)):
-                steps.append("cloned it, because that failed")
+                steps.append("cloned it because the rejoin failed")
 
     async def _start(self, node: str, *, rejoin: bool) -> None:
         if maintenance.is_out(self.lab.hosts[node]):
@@ -223,10 +223,12 @@ class RepmgrCluster(OperableServers):
                 peer = view.primary or next(standbys, None)
                 try:
                     if peer and self.lab.hosts[node.name].is_on and await self._reaches(node.name, peer):
-                        say(f"{node.name}, a former primary, reaches {peer} again and is taken back")
+                        say(
+                            f"the former primary {node.name} can reach {peer} again; rejoining it as a standby"
+                        )
                         await self._start(node.name, rejoin=True)
                 except (ClusterError, HostError) as error:
-                    say(f"{node.name} could not be taken back: {error.message}")
+                    say(f"cannot rejoin {node.name}: {error.message}")
 
     async def stop_node(self, node: str) -> None:
         """Stop a member's repmgrd and server; nothing where its host is off."""
@@ -249,7 +251,7 @@ class RepmgrCluster(OperableServers):
                 ) as connection:
                     await connection.execute("SELECT repmgr.repmgrd_pause(%s)", (on,))
             except psycopg.Error as error:
-                raise ClusterError(f"repmgrd on {name} could not be paused or resumed: {error}") from error
+                raise ClusterError(f"cannot pause or resume repmgrd on {name}: {error}") from error
 
     @contextlib.asynccontextmanager
     async def _paused(self) -> AsyncIterator[None]:
@@ -266,7 +268,10 @@ class RepmgrCluster(OperableServers):
         """Move a healthy primary by the steps of ``repmgr standby switchover``, which itself needs SSH."""
         view = await self.view()
         if view.primary is None:
-            raise ClusterError("there is no primary to switch over from", hint="outlast failover")
+            raise ClusterError(
+                "cannot switch over: the cluster has no primary",
+                hint="promote a standby with `outlast failover`",
+            )
         return await self._promote(view, [node for node in view.nodes if node.state == "streaming"], target)
 
     async def failover(self, target: str | None) -> str:
@@ -280,9 +285,12 @@ class RepmgrCluster(OperableServers):
             ranks = [(node.lsn, settings.priority(self.node(node.name)), node.name) for node in standbys]
             target = next((name for _lsn, priority, name in sorted(ranks, reverse=True) if priority), None)
         if target is not None and target == view.primary:
-            raise ClusterError(f"{target} is the primary already")
+            raise ClusterError(f"{target} is already the primary")
         if target is None or all(node.name != target for node in standbys):
-            raise ClusterError(f"{target or 'each standby'} is unfit to be promoted", hint="outlast status")
+            raise ClusterError(
+                f"{f'{target} is not' if target else 'no standby is'} eligible for promotion",
+                hint="check the cluster with `outlast status`",
+            )
         async with self._paused():
             with accepted():
                 if view.primary is not None:
@@ -346,8 +354,9 @@ class RepmgrCluster(OperableServers):
             await self.require_standby(node, "removed", must_be_on=False)
             if self.spec.sync != "off" and eligible(self.spec, primary) == (node,):
                 raise ClusterError(
-                    f"{node} is the last standby, and sync={self.spec.sync} refuses writes without one",
-                    hint="outlast add-node first",
+                    f"cannot remove {node}: it is the last standby, and sync={self.spec.sync} blocks writes without "
+                    "a standby",
+                    hint="add another standby first with `outlast add-node`",
                 )
             await self.stop_node(node)
             await self.lab.remove_host(node)
@@ -365,7 +374,7 @@ class RepmgrCluster(OperableServers):
                 return str(error)
             return ""
 
-        await wait_for(refused, 2 * START_TIMEOUT_S, f"{primary} to forget {node}")
+        await wait_for(refused, 2 * START_TIMEOUT_S, f"{node} to be unregistered on {primary}")
         self.spec = without_node(self.spec, node, primary)
         await self._reconfigure()
 
@@ -378,13 +387,13 @@ class RepmgrCluster(OperableServers):
 
         async def unmet() -> str:
             state = (await self.view()).node(node).state
-            return "" if state == "streaming" else f"it is {state}"
+            return "" if state == "streaming" else f"its state is {state}"
 
-        await wait_for_with_logs(unmet, START_TIMEOUT_S, f"{node} to stream", self, [node])
+        await wait_for_with_logs(unmet, START_TIMEOUT_S, f"{node} to start streaming", self, [node])
 
     async def _the_primary(self) -> str:
         if (primary := await self.primary()) is None:
-            raise ClusterError("no node accepts writes", hint="outlast status")
+            raise ClusterError("no node accepts writes", hint="check the cluster with `outlast status`")
         return primary
 
 

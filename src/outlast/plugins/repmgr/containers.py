@@ -37,7 +37,7 @@ _HINTED: Final = 4
 """The strength of a variable that a client of the cluster may have too, such as repmgr's password."""
 
 _CONNECT_TIMEOUT_S: Final = 5
-_DEFAULT: Final = "the default of Bitnami's image"
+_DEFAULT: Final = "the Bitnami image's default"
 _YES: Final = ("yes", "true", "1")
 
 
@@ -78,7 +78,7 @@ class RepmgrContainers:
         """Take the primary, the witness, priorities, repmgrd's settings and the servers' parameters."""
         for witness in cluster.others.get("witness", [])[:1]:
             draft.service("witness", witness.name, witness.at)
-            draft.accept(witness.at, "a service of kind witness")
+            draft.accept(witness.at, "the repmgr witness")
         for container, nodes in cluster.nodes.items():
             first = container.variable("REPMGR_PRIMARY_HOST", "REPLICATION_PRIMARY_HOST", "PRIMARY_HOST")
             for other, theirs in cluster.nodes.items() if first else ():
@@ -104,10 +104,10 @@ class RepmgrContainers:
                     and not is_bitnami
                     and container is cluster.primary
                 ):
-                    draft.unknown(Fact.TIMING, "set in a repmgr.conf that cannot be seen", container.at)
+                    draft.unknown(Fact.TIMING, "set in a repmgr.conf that was not found", container.at)
                     draft.warn(
                         container.at,
-                        f"the repmgr.conf of {container.name} cannot be seen; import it too, or use --set",
+                        f"the repmgr.conf of {container.name} was not found; import it as well, or use --set",
                     )
         if missing := next(
             (name for name in cluster.primary.missing if re.search("repmgr.*conf|env|Dockerfile", name)), None
@@ -156,7 +156,7 @@ def _take_configuration(draft: Draft, container: Container, node: DraftNode) -> 
 
 def _number(value: Text) -> int:
     if not re.fullmatch("-?[0-9]{1,9}", value):
-        raise value.at.error(f"must be a whole number, got {shown(value)}")
+        raise value.at.error(f"must be an integer, got {shown(value)}")
     return int(value)
 
 

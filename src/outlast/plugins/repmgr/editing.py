@@ -20,7 +20,7 @@ from outlast.plugins.postgres.editing.editor import (
 from outlast.plugins.repmgr.containers import BITNAMI_VARIABLES
 
 _FENCE: Final = "child_nodes_disconnect_command"
-_RESTART: Final = "restart repmgrd there: systemctl restart repmgrd"
+_RESTART: Final = "restart repmgrd: systemctl restart repmgrd"
 
 
 def _settings(change: SettingsChange) -> dict[str, JsonValue]:
@@ -50,13 +50,13 @@ class RepmgrEditor(ConfigEditor):
         """Name the lines."""
         lines = [f"{name}={conf_value(value)}" for name, value in _settings(change).items()]
         if options := change.named("repmgr").get("conninfo"):
-            lines.append(f"{options} within conninfo")
+            lines.append(f"{options} in conninfo")
         steps = [f"In the repmgr.conf of every node, set {', '.join(lines)}, and {_RESTART}"] if lines else []
         for path, value in change.below("nodes").items():
             if path[1:] == ("priority",):
                 name = change.after.nodes[int(path[0])].name
                 steps.append(
-                    f"In the repmgr.conf of {name}, set priority={value}. Then: repmgr standby register --force"
+                    f"In the repmgr.conf of {name}, set priority={value}. Then run: repmgr standby register --force"
                 )
         return steps
 

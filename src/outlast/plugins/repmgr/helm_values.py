@@ -48,9 +48,7 @@ def _matches(values: Values, chart: str) -> bool:
 def _take(walk: Walk, name: str) -> None:
     draft, at = walk.draft, walk.at(_SERVERS, "replicaCount")
     draft.claim("repmgr", 9, walk.at(_SERVERS))
-    draft.warn(
-        None, "the chart puts Pgpool-II in front of repmgr; the lab has none, so clients connect directly"
-    )
+    draft.warn(None, "the chart puts Pgpool-II in front of repmgr; in the lab, clients connect directly")
     count = whole_number(walk, _SERVERS, "replicaCount")
     if count is None:
         count = len(draft.nodes) or _NODES
@@ -77,7 +75,7 @@ def _take(walk: Walk, name: str) -> None:
     bitnami.take_configuration(walk, "postgresql.configuration", "postgresql.extendedConf")
     unseen = ("repmgrConfiguration", "configurationCM", "extendedConfCM", "extraEnvVarsCM")
     bitnami.warn_of_unseen(walk, *(f"{_SERVERS}.{key}" for key in unseen))
-    walk.rest("the lab has no Pgpool-II in front of repmgr", "pgpool")
+    walk.rest("the lab does not run Pgpool-II in front of repmgr", "pgpool")
 
 
 def _take_repmgr(walk: Walk) -> None:

@@ -58,7 +58,9 @@ def take_repmgr_conf(draft: Draft, source: Source, node: DraftNode | None) -> No
     lines = read_conf(source, draft)
     named = lines.get("node_name") or lines.get("conninfo")
     if named is None and node is None:
-        raise At(source.file, None, "").error("names no node", hint="repmgr needs node_name and conninfo")
+        raise At(source.file, None, "").error(
+            "does not define a node", hint="set node_name and conninfo, as repmgr requires"
+        )
     at = named.at if named else At(source.file, None, "")
     draft.claim("repmgr", 8, at)
     draft.unknown(Fact.SYNC, IN_POSTGRESQL_CONF)
@@ -67,9 +69,15 @@ def take_repmgr_conf(draft: Draft, source: Source, node: DraftNode | None) -> No
     host, port = options.get("host") or options.get("hostaddr", ""), options.get("port", "5432")
     if node is None and "witness" in f"{name} {host}".lower():
         draft.service("witness", name or "witness", at)
-        draft.warn(at, f"{shown(name)} is taken for the witness, by its name: repmgr.conf states no role")
+        draft.warn(
+            at,
+            f"{shown(name)} is assumed to be the witness because of its name; repmgr.conf does not specify a role",
+        )
         for line in lines.values():
-            draft.leave_out(line.at, "the lab's witness has the nodes' settings and the primary's location")
+            draft.leave_out(
+                line.at,
+                "in the lab, the witness uses the same settings as the nodes and is in the primary's location",
+            )
         return
     node = node or draft.node(name, host, int(port) if re.fullmatch("[0-9]{1,5}", port) else None, at)
     _take_node(draft, node, lines)
@@ -83,7 +91,7 @@ def take_repmgr_conf(draft: Draft, source: Source, node: DraftNode | None) -> No
 
 def _number(line: Assignment, least: int) -> int:
     if not re.fullmatch(r"-?[0-9]{1,9}", line.value) or int(line.value) < least:
-        raise line.at.error(f"must be a whole number from {least}, got {shown(line.value)}")
+        raise line.at.error(f"must be an integer of at least {least}, got {shown(line.value)}")
     return int(line.value)
 
 
@@ -123,10 +131,16 @@ def _take_failover(draft: Draft, node: DraftNode, line: Assignment | None, at: A
             draft.take(at, _FAILOVER, mode)
         draft.default(_FAILOVER, mode, _DEFAULT)
         if before is None:
-            draft.warn(at, f"failover is manual{'' if line else f', {_DEFAULT}'}: no standby promotes itself")
+            draft.warn(
+                at,
+                f"failover is manual{'' if line else f' ({_DEFAULT})'}, so no standby is promoted automatically",
+            )
     for other in never:
         other.priority = 0
-        draft.warn(other.at, f"{other.name} has failover=manual and others do not, so it gets priority 0")
+        draft.warn(
+            other.at,
+            f"{other.name} has failover=manual but other nodes do not, so the lab sets its priority to 0",
+        )
 
 
 def _take_connection(draft: Draft, options: Mapping[str, str], at: At) -> None:
@@ -145,18 +159,24 @@ def _default_timing(draft: Draft, lines: Mapping[str, Assignment], at: At) -> No
             stated = str(draft.settings.get(key, (default,))[0])
             draft.default(key, default, _DEFAULT)
         if str(stated) != str(default):
-            draft.warn(at, f"all nodes get {name} {shown(stated)}, though one has {_DEFAULT} of {default}")
+            draft.warn(
+                at,
+                f"the lab sets {name} to {shown(stated)} on all nodes, although one node uses {_DEFAULT} of {default}",
+            )
 
 
 def _take_setting(draft: Draft, line: Assignment) -> None:
     name, at = line.name, line.at
     if name in _HOOKS or name in _USUAL_COMMANDS:
         if name in _USUAL_COMMANDS and _USUAL_COMMANDS[name] in line.value:
-            draft.accept(at, f"repmgr {_USUAL_COMMANDS[name]}, as in the lab")
+            draft.accept(at, f"the lab also uses repmgr {_USUAL_COMMANDS[name]}")
             return
-        draft.leave_out(at, "a program on your machines, which the lab does not have")
+        draft.leave_out(at, "this program is not available in the lab")
         if line.value:
-            draft.warn(at, f"the lab does not run your {name}, so any fencing or rerouting in it is missing")
+            draft.warn(
+                at,
+                f"the lab does not run your {name}, so any fencing or rerouting that it performs is not tested",
+            )
     elif name in ("pg_bindir", "data_directory") and (version := version_in(line.value)):
         take_version(draft, version, at)
     elif name == "use_replication_slots":
@@ -165,9 +185,9 @@ def _take_setting(draft: Draft, line: Assignment) -> None:
     elif name in settings.DEFAULTS and name != "rejoin_delay" and name != "log_level":
         draft.take(at, ("repmgr", name), _value(line))
     else:
-        draft.leave_out(at, "not a setting of the lab's repmgr")
+        draft.leave_out(at, "this repmgr setting is not used in the lab")
         if name in _DELAYS and re.match(r"0*[1-9]", line.value):
-            draft.warn(at, f"the lab has no {name}")
+            draft.warn(at, f"the lab does not support {name}")
 
 
 def _value(line: Assignment) -> JsonValue:

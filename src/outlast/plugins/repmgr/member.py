@@ -78,11 +78,11 @@ class RepmgrMember:
         """End repmgrd, then stop the server. mode: as in pg_ctl."""
 
         async def runs() -> str:
-            return "it runs" if await self.daemon_pids() else ""
+            return "the process is still running" if await self.daemon_pids() else ""
 
         if pids := await self.daemon_pids():
             await self.server.host.signal(signal.SIGKILL, pids=pids)  # on SIGTERM it waits for its primary
-            await wait_for(runs, START_TIMEOUT_S, f"{DAEMON} on {self.server.host.name} to end")
+            await wait_for(runs, START_TIMEOUT_S, f"{DAEMON} on {self.server.host.name} to exit")
         if await self.server.pids():
             await self.server.stop(START_TIMEOUT_S, mode)
 
@@ -107,10 +107,10 @@ class RepmgrMember:
 
         async def unmet() -> str:
             registered = await self.server.ask(primary, query, START_TIMEOUT_S, database=DATABASE)
-            return "" if registered == conninfo(primary) else "it is not"
+            return "" if registered == conninfo(primary) else "it is not registered as the primary"
 
         with contextlib.suppress(ClusterError):  # promoted behind its back: then repmgr says so itself
-            await wait_for(unmet, ELECTION_S, f"{primary} to be the registered primary")
+            await wait_for(unmet, ELECTION_S, f"{primary} to be registered as the primary")
 
     async def clone(self, primary: str) -> None:
         """Replace its data by a copy of the server at address primary, start it and register it as a standby."""

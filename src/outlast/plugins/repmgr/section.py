@@ -11,6 +11,6 @@ from outlast.config.sections import ClusterSection
 REPMGR: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
     "repmgr",
     dict,
-    "repmgr.conf settings of failover, fencing and connections, by name",
+    "repmgr.conf settings for failover, fencing and connections",
     annotation=Mapping[ParameterName, Parameter],
 )

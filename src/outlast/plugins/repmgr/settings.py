@@ -116,13 +116,14 @@ def illegal(spec: ClusterSpec) -> str | None:
     """Return what of spec repmgr would refuse or silently ignore, None when there is nothing."""
     if spec.watchdog:
         return (
-            "repmgr has no watchdog: watchdog=off; repmgr.child_nodes_disconnect_command=fence comes closest"
+            "repmgr does not support a watchdog; set watchdog=off, and use "
+            "repmgr.child_nodes_disconnect_command=fence for fencing"
         )
     if len(witnesses(spec)) > 1:
-        return "repmgr takes one witness at most"
+        return "repmgr supports at most one witness"
     for node in spec.nodes:
         if unknown := sorted(set(node.tags) - {"location"}):
-            return f"{node.name} has the tag {unknown[0]}; the only tag for repmgr is location"
+            return f"{node.name} has the unsupported tag {unknown[0]}; repmgr supports only the location tag"
     for name, value in REPMGR.of(spec).items():
         if name not in DEFAULTS:
             return f"repmgr.{name} cannot be set; {did_you_mean(name, DEFAULTS)}"
@@ -131,7 +132,7 @@ def illegal(spec: ClusterSpec) -> str | None:
         if choices and servers.text(value) not in choices:
             return f"repmgr.{name} must be one of {', '.join(choices)}, got {value}"
         if type(default) is int and not (type(value) is int and value >= min(default, 1)):
-            return f"repmgr.{name} must be a whole number from {min(default, 1)}, got {value}"
+            return f"repmgr.{name} must be an integer of at least {min(default, 1)}, got {value}"
     return _illegal_conninfo(spec)
 
 
@@ -139,16 +140,16 @@ def _illegal_conninfo(spec: ClusterSpec) -> str | None:
     try:
         options = connection_options(spec)
     except ProgrammingError:  # its message may quote a password
-        return 'repmgr.conninfo must be options of libpq, such as "connect_timeout=2 keepalives_idle=5"'
+        return 'repmgr.conninfo must contain libpq options, such as "connect_timeout=2 keepalives_idle=5"'
     for name, value in options.items():
         if name not in CONNECTION_MAXIMA:
             return (
-                f"repmgr.conninfo cannot have {name}: Outlast sets each node's address, login and TLS; "
-                f"it may have {', '.join(CONNECTION_MAXIMA)}"
+                f"repmgr.conninfo cannot contain {name}, because Outlast sets each node's address, credentials and "
+                f"TLS options; allowed options: {', '.join(CONNECTION_MAXIMA)}"
             )
         least, most = int(name.startswith("keepalives_")), CONNECTION_MAXIMA[name]
         if not (re.fullmatch("[0-9]{1,9}", value) and least <= int(value) <= most):
-            return f"repmgr.conninfo: {name} must be a whole number from {least} to {most}, got {value}"
+            return f"repmgr.conninfo: {name} must be an integer from {least} to {most}, got {value}"
     return None
 
 

@@ -87,7 +87,7 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
         """Put the cluster on a fresh lab and return once its primary takes writes."""
         users = (SUPERUSER, REPLICATOR, settings.USER, spec.user)
         cluster = RepmgrCluster(lab, spec, credentials.generate(lab.folder, users))
-        progress(f"starting {len(spec.nodes)} servers")
+        progress("starting PostgreSQL")
         for node in spec.nodes:
             await cluster.join_host(node)
         servers = {node.name: cluster.member(node.name).server for node in spec.nodes}
@@ -109,7 +109,7 @@ class RepmgrSystem(PostgresSystem[RepmgrCluster]):
         async def missing() -> str:
             return (await cluster.view()).missing
 
-        await wait_for_with_logs(missing, TIMEOUT_S, "the cluster to be whole", cluster, names)
+        await wait_for_with_logs(missing, TIMEOUT_S, "the cluster to become healthy", cluster, names)
 
     def postgres(self, spec: ClusterSpec) -> PostgresInstall:
         """Return a PostgreSQL that has the extension."""
@@ -143,7 +143,9 @@ async def _add_standby(cluster: RepmgrCluster, node: NodeSpec) -> None:
     async with await cluster.connect(primary.name, timeout_s=TIMEOUT_S) as connection:
         await connection.execute("SELECT pg_create_physical_replication_slot(%s, true)", (slot,))
         await standby.start_server()
-        await wait_for(lambda: not_streaming(connection, [node.name]), TIMEOUT_S, f"{node.name} to stream")
+        await wait_for(
+            lambda: not_streaming(connection, [node.name]), TIMEOUT_S, f"{node.name} to start streaming"
+        )
     await standby.run("standby", "register", "--wait-sync")
 
 

@@ -12,7 +12,8 @@ WEAKNESSES: Final = (
     Weakness(
         "candidate-behind",
         Expected(
-            ("by_priority",), "repmgr promotes the standby with the most WAL; priority only breaks a tie"
+            ("by_priority",),
+            "repmgr promotes the standby with the most WAL, and uses priority only to break ties",
         ),
     ),
 )

@@ -15,9 +15,9 @@ class StreamingFailures(FailureCatalog):
     def untested(self) -> Iterator[UntestedItem]:
         """Add the time that a real operator needs."""
         yield UntestedItem(
-            "The time until an operator acts",
-            "nothing in this cluster fails over by itself; Outlast promotes a standby within seconds, so add your "
-            "own response time to each RTO",
+            "Operator response time",
+            "this cluster has no automatic failover; Outlast promotes a standby within seconds, so add your own "
+            "response time to each RTO",
         )
         yield from super().untested()
 
@@ -28,5 +28,8 @@ class StreamingRemedies(RemedyCatalog):
     def advice(self) -> str:
         """Say that no setting makes a failover faster."""
         is_slow = self.symptom.kind in (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER)
-        manager = "Without a manager, a failover takes as long as its operator. Use one, such as Patroni."
+        manager = (
+            "Without a cluster manager, failover time depends on how fast an operator responds. Use a cluster "
+            "manager such as Patroni."
+        )
         return super().advice() or (manager if is_slow else "")

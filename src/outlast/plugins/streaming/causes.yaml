@@ -1,5 +1,6 @@
 # Rules that identify the cause of a failure from the simulated operator's log. The format is in
 # checkers/causes/rules.py.
+# The patterns also accept the wording in runs stored by earlier releases.
 rules:
   - id: operator-delay
     explains: [outage]
@@ -8,7 +9,7 @@ rules:
       This cluster has no automatic failover, so writes stopped until the simulated operator replaced {node};
       {outcome}.
     when:
-      - {log: operator, node: subject, match: '^seen in \d+ '}
-      - {log: operator, node: subject, match: 'leads from now on'}
+      - {log: operator, node: subject, match: '^(failure detected by|seen in) \d+ '}
+      - {log: operator, node: subject, match: 'is the new primary|leads from now on'}
     remedy: Use a cluster manager with automatic failover, such as Patroni.
     fallback: true

@@ -47,7 +47,9 @@ def parts(spec: ClusterSpec, roles: Mapping[str, str]) -> Parts:
         "server.conf": server_conf({**server_parameters(spec), **waits}),
         "server.pg_hba.conf": lines(hba_lines(spec)),
     }
-    never_relaxed = {"sync": "exported as strict: nothing lets commits go on when the standbys are lost"}
+    never_relaxed = {
+        "sync": "exported as strict, because without a cluster manager commits block when all standbys are down"
+    }
     coverage = Coverage(
         (ROLES, "sync", "sync_strict", "sync_standbys"), never_relaxed if spec.sync == "on" and waits else {}
     )

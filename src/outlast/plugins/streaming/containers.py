@@ -74,26 +74,34 @@ class StreamingContainers:
             if link is None or container is primary:
                 continue
             if link.is_guess:
-                draft.assume(Fact.ROLES, "from the names of the services", link.at)
+                draft.assume(Fact.ROLES, "inferred from the service names", link.at)
                 draft.warn(
                     link.at,
-                    f"{container.name} is taken for a standby by its name alone; no file shows how it replicates",
+                    f"{container.name} is assumed to be a standby because of its name; none of the files shows how "
+                    "it replicates",
                 )
             elif link.proxy:
                 draft.assume(
-                    Fact.ROLES, f"the only server behind {link.proxy.name} that follows none", link.at
+                    Fact.ROLES,
+                    f"it is the only server behind {link.proxy.name} that is not a standby",
+                    link.at,
                 )
                 draft.warn(
                     link.at,
                     f"the standbys replicate through {link.proxy.name}; in the lab they connect directly",
                 )
             elif link.upstream and link.upstream not in links:
-                draft.assume(Fact.ROLES, f"no file shows the primary behind {link.upstream.name}", link.at)
+                draft.assume(
+                    Fact.ROLES,
+                    f"none of the files shows which server behind {link.upstream.name} is the primary",
+                    link.at,
+                )
             else:
                 draft.read(Fact.ROLES, link.at)
             if link.upstream in links and link.upstream is not primary:
                 draft.warn(
-                    link.at, f"{container.name} follows another standby; in the lab it follows the primary"
+                    link.at,
+                    f"{container.name} is a cascading standby; in the lab it replicates directly from the primary",
                 )
             if delay := container.find(r"recovery_min_apply_delay"):
                 draft.warn(delay.at, f"{container.name} is a delayed standby; in the lab it is not delayed")
@@ -105,7 +113,8 @@ class StreamingContainers:
         if primary.copies > 1:
             draft.warn(
                 primary.at,
-                f"nothing shows replication between the replicas of {primary.name}; in the lab they are one cluster",
+                f"none of the files shows replication between the replicas of {primary.name}; the lab runs them as "
+                "one cluster",
             )
         if "pgpool" not in cluster.others and draft.system == "streaming":
             is_shown = any(link and not link.is_guess for link in links.values())
@@ -124,9 +133,13 @@ def _note_manager(cluster: ContainerCluster, draft: Draft, *, shows_replication:
                 draft.unknown(Fact.MANAGER, f"an unknown program uses {store.name}", value.at)
                 return
         if container.build and container.stage is None and not shows_replication:
-            draft.unknown(Fact.MANAGER, "it may be in a Dockerfile that is missing", container.place("build"))
+            draft.unknown(
+                Fact.MANAGER,
+                "it may be installed by a Dockerfile that was not found",
+                container.place("build"),
+            )
             return
-    draft.assume(Fact.MANAGER, "no container shows a failover manager", cluster.primary.at)
+    draft.assume(Fact.MANAGER, "no container appears to run a cluster manager", cluster.primary.at)
 
 
 def _link(container: Container, project: Sequence[Container]) -> _Link | None:

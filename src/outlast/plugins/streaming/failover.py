@@ -46,7 +46,7 @@ async def failover(
         if seen is not None and record != seen:
             return record.primary
         if target == record.primary:
-            raise ClusterError(f"{target} is the primary already")
+            raise ClusterError(f"{target} is already the primary")
         standbys = await _held(cluster, [name for name in _names(cluster) if name != record.primary])
         candidates = settings.candidates(cluster.spec, record.primary)
         caught_up = standbys if target else dict.fromkeys(standbys, Held(0, 0))
@@ -74,22 +74,28 @@ async def switchover(cluster: ReplicationCluster, target: str | None) -> str:
         record = cluster.leadership.read()
         old = record.primary
         if target == old:
-            raise ClusterError(f"{target} is the primary already")
+            raise ClusterError(f"{target} is already the primary")
         shown, standbys = await cluster.look_inside(old)
         if shown is None or shown.in_recovery:
-            raise ClusterError(f"{old} does not lead, so it cannot hand over", hint="outlast failover")
+            raise ClusterError(
+                f"cannot switch over: {old} is not running as the primary",
+                hint="promote a standby with `outlast failover`",
+            )
         streaming = {standby.name: standby for standby in standbys if standby.state == "streaming"}
         there = [name for name in settings.candidates(cluster.spec, old) if name in streaming]
         if target is None:
             order = sorted(there, key=lambda name: streaming[name].sync not in ("sync", "quorum"))
             target = next(iter(order), None)
         if target is None or target not in streaming:
-            raise ClusterError(f"{target or 'no standby'} streams from {old}", hint="outlast status")
+            raise ClusterError(
+                f"cannot switch over: {f'{target} is not' if target else 'no standby is'} streaming from {old}",
+                hint="check the cluster with `outlast status`",
+            )
         server = cluster.server_config(old).server
         await server.ask(
             "127.0.0.1", "CHECKPOINT", standby_server.REWIND_TIMEOUT_S
         )  # so that the stop is short
-        cluster.say(f"switchover: {old} is stopped in order")
+        cluster.say(f"switchover: shutting down {old} cleanly")
         with accepted():
             await server.stop(standby_server.STOP_TIMEOUT_S)
             try:
@@ -97,7 +103,9 @@ async def switchover(cluster: ReplicationCluster, target: str | None) -> str:
                     cluster, target, parse_lsn((await server.control_data())["Latest checkpoint location"])
                 )
             except ClusterError:
-                cluster.say(f"switchover given up: {target} does not hold all of it; {old} leads again")
+                cluster.say(
+                    f"switchover aborted: {target} did not receive all WAL; restarting {old} as the primary"
+                )
                 await cluster.resume(old)
                 raise
             await _promote(cluster, record, target)
@@ -112,16 +120,16 @@ async def fence(cluster: ReplicationCluster, node: str) -> None:
     """
     host = cluster.lab.hosts[node]
     if not host.is_on:
-        cluster.say(f"{node} is fenced: its host is off")
+        cluster.say(f"{node} is fenced: its host is powered off")
         return
     try:
         async with asyncio.timeout(scaled(FENCE_TIMEOUT_S)):
             while pids := await cluster.server_pids(node):
                 await host.signal(signal.SIGKILL, pids=pids, tree=True)
                 await asyncio.sleep(0.01)
-        cluster.say(f"{node} is fenced: its server is killed")
+        cluster.say(f"{node} is fenced: PostgreSQL was killed")
     except (HostError, OSError, TimeoutError) as error:
-        cluster.say(f"{node} does not obey ({error}): its power is cut")
+        cluster.say(f"cannot stop {node} ({error}); powering off its host")
         await host.power_off()
 
 
@@ -137,7 +145,7 @@ async def _promote(cluster: ReplicationCluster, record: Record, new: str) -> Non
     """Record, then promote, then have the others follow. The old primary has been fenced."""
     waits_for = settings.eligible(cluster.spec, new) if cluster.spec.sync != "off" else ()
     cluster.leadership.write(Record(new, record.term + 1, waits_for))
-    cluster.say(f"{new} leads from now on (term {record.term + 1})")
+    cluster.say(f"{new} is the new primary (term {record.term + 1})")
     config = cluster.server_config(new)
     # Its commits wait for a standby from the first one on: the setting is there before the promotion.
     await standby_server.configure(config, cluster.address(record.primary))
@@ -146,17 +154,17 @@ async def _promote(cluster: ReplicationCluster, record: Record, new: str) -> Non
     others = [name for name in _names(cluster) if name not in (new, record.primary)]
     troubles = await asyncio.gather(*(_repoint(cluster, name, new) for name in others))
     for name, trouble in zip(others, troubles, strict=True):
-        cluster.say(f"{name} follows {new}" if not trouble else f"{name} does not follow {new}: {trouble}")
+        cluster.say(f"{name} now follows {new}" if not trouble else f"{name} cannot follow {new}: {trouble}")
 
 
 async def _repoint(cluster: ReplicationCluster, name: str, new: str) -> str:
     """Have a running standby follow new; return what kept it from that."""
     if not cluster.lab.hosts[name].is_on:
-        return "its host is off"
+        return "its host is powered off"
     try:
         config = cluster.server_config(name)
         if not await config.server.pids():
-            return "its server does not run"
+            return "PostgreSQL is not running"
         await standby_server.repoint(config, cluster.address(new))
     except (ClusterError, HostError, TimeoutError) as error:
         return str(error)
@@ -183,9 +191,11 @@ async def _received(cluster: ReplicationCluster, name: str) -> Held | None:
 async def _has_all(cluster: ReplicationCluster, target: str, lsn: int) -> None:
     async def unmet() -> str:
         held = await _received(cluster, target)
-        return "" if held is not None and held.lsn > lsn else f"it holds {held} of {lsn}"
+        return (
+            "" if held is not None and held.lsn > lsn else f"it has received {held} and must pass LSN {lsn}"
+        )
 
-    await wait_for(unmet, CATCH_UP_TIMEOUT_S, f"{target} to receive all that was written")
+    await wait_for(unmet, CATCH_UP_TIMEOUT_S, f"{target} to receive all WAL")
 
 
 def _names(cluster: ReplicationCluster) -> list[str]:

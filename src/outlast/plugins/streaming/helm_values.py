@@ -45,7 +45,8 @@ def _take(walk: Walk, name: str) -> None:
     _claim_other_managers(walk)
     if draft.system == "streaming":
         draft.warn(
-            None, "the chart never promotes a replica; in the lab, Outlast acts as the operator who does"
+            None,
+            "the chart has no automatic failover; in the lab, Outlast acts as the operator and promotes a standby",
         )
     _take_sync(walk, is_replicated=_take_nodes(walk, name))
     bitnami.take_identity(
@@ -99,8 +100,8 @@ def _take_nodes(walk: Walk, name: str) -> bool:
     ):
         walk.draft.warn(
             walk.at("replication", "enabled"),
-            "the chart ignores it since version 11, so without architecture: replication "
-            "your cluster may be a single server; the lab has the replicas",
+            "the chart has ignored this value since version 11, so your cluster may be a single server unless "
+            "architecture is set to replication; the lab includes the replicas",
         )
     replicas = whole_number(walk, *path) if is_replicated else 0
     if replicas is None:
@@ -118,7 +119,7 @@ def _take_sync(walk: Walk, *, is_replicated: bool) -> None:
     commit = shown(switch(walk.get("replication", "synchronousCommit")) or "off")
     if count and (commit == "off" or not is_replicated):
         needs = "replication.synchronousCommit" if is_replicated else "architecture: replication"
-        walk.draft.warn(at, f"the chart ignores it without {needs}, so the cluster is asynchronous")
+        walk.draft.warn(at, f"the chart ignores this value without {needs}, so replication is asynchronous")
         count = 0
     bitnami.take_replicas(walk, "primary", at, count or 0, commit="" if commit == "off" else commit)
 

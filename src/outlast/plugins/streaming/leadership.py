@@ -74,7 +74,7 @@ class Leadership:
     @contextlib.asynccontextmanager
     async def held(self) -> AsyncIterator[None]:
         """Be the only one who moves or starts servers for the length of a with block. Raises ClusterError."""
-        taken = f"another operator has been at work for {LOCK_TIMEOUT_S:g} s"
+        taken = f"another operation has held the cluster lock for {LOCK_TIMEOUT_S:g} s"
         async with contextlib.AsyncExitStack() as locks:
             for path in self._paths:
                 await locks.enter_async_context(
@@ -87,4 +87,4 @@ def _read(path: Path) -> Record:
     try:
         return Record.of(json.loads(path.read_text()))
     except (OSError, ValueError, KeyError) as error:
-        raise HostError(f"who leads cannot be read from {path}: {error}") from error
+        raise HostError(f"cannot read the current primary from {path}: {error}") from error

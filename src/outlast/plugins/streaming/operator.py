@@ -45,8 +45,8 @@ class Operator:
             try:
                 await self._look()
             except (OutlastError, OSError, TimeoutError) as error:
-                self._say(f"the operator: {error}")
-                self._cluster.say(f"not done: {error}")
+                self._say(f"simulated operator: {error}")
+                self._cluster.say(f"operation failed: {error}")
 
     async def _look(self) -> None:
         cluster = self._cluster
@@ -54,19 +54,19 @@ class Operator:
         sign = trouble(view, record.primary)
         self._bad = self._bad + 1 if sign else 0
         if self._bad >= self._pace.bad_looks and operator_log.allows(cluster.lab.folder, "failover"):
-            self._say(f"the operator sees that {sign} and has a standby promoted")
-            cluster.say(f"seen in {self._bad} looks: {sign}")
+            self._say(f"simulated operator: {sign}; starting a failover")
+            cluster.say(f"failure detected by {self._bad} consecutive probes: {sign}")
             await self._act(self._fail_over(record, sign))
             self._bad = 0
             self._silent.clear()
-            self._say(f"the operator has promoted {cluster.leadership.read().primary}")
+            self._say(f"simulated operator: promoted {cluster.leadership.read().primary}")
         elif not sign:
             await self._keep_list(view, record)
             await self._bring_back(view, record)
 
     async def _fail_over(self, record: Record, sign: str) -> None:
         cluster, at_ns = self._cluster, now_ns()
-        node, outcome = record.primary, "tried to fail over, which did not finish"
+        node, outcome = record.primary, "started a failover that did not complete"
         try:
             node = await failover.failover(cluster, None, comes_back=False, seen=record)
             outcome = f"fenced {record.primary}, promoted {node} and pointed the standbys at it"
@@ -108,11 +108,11 @@ class Operator:
         async with cluster.leadership.held():
             if cluster.leadership.read() != record:
                 return
-            names = ", ".join(wanted) or "nobody"
+            names = ", ".join(wanted) or "none"
             with operator_log.recording(cluster.lab.folder, "sync_standbys", record.primary) as steps:
-                steps.append(f"made commits wait for {names}")
+                steps.append(f"set the synchronous standbys to {names}")
                 await cluster.set_waits_for(wanted)
-        self._say(f"the operator: commits on {record.primary} wait for {names}")
+        self._say(f"simulated operator: set the synchronous standbys of {record.primary} to {names}")
 
     async def _bring_back(self, view: ClusterView, record: Record) -> None:
         """Start, as a standby, what does not run though its host is on and reaches the primary."""
@@ -145,8 +145,8 @@ def trouble(view: ClusterView, primary: str) -> str:
     """Say by what sign the primary is lost; "" while there is none."""
     standbys = [node for node in view.nodes if node.role is not Role.PRIMARY]
     if view.primary != primary:
-        return f"{primary} takes no writes"
+        return f"{primary} is not accepting writes"
     up = [node for node in standbys if node.lsn is not None]
     if up and not any(node.state == "streaming" for node in up):
-        return f"no standby streams from {primary}"
+        return f"no standby is streaming from {primary}"
     return ""

@@ -38,20 +38,24 @@ def choose(
     unheard = [name for name in waits_for if name not in held]
     if unheard:
         raise ClusterError(
-            f"{', '.join(unheard)} may hold acknowledged writes that no other standby has, and does not answer",
-            hint="bring it back first: outlast status",
+            f"cannot reach {', '.join(unheard)}, which may have committed writes that no other standby has",
+            hint="restore the unreachable standby first; check the cluster with `outlast status`",
         )
     if target is None:
         there = [name for name in candidates if name in held]
         if not there:
-            raise ClusterError("there is no standby to promote", hint="outlast status")
+            raise ClusterError(
+                "there is no standby to promote", hint="check the cluster with `outlast status`"
+            )
         target = max(there, key=lambda name: (held[name], -candidates.index(name)))
     elif target not in held:
-        raise ClusterError(f"{target} does not answer as a standby", hint="outlast status")
+        raise ClusterError(
+            f"{target} is unreachable or is not a standby", hint="check the cluster with `outlast status`"
+        )
     best = max((held[name] for name in waits_for), default=held[target])
     if held[target] < best:
         raise ClusterError(
-            f"{target} lacks writes that were acknowledged: {best.lsn - held[target].lsn} bytes"
+            f"{target} is missing committed writes: it is {best.lsn - held[target].lsn:,} bytes of WAL behind"
         )
     return target
 

@@ -90,11 +90,11 @@ class ReplicationCluster(OperableServers):
             if node.role is Role.PRIMARY:
                 continue
             if not self.lab.hosts[node.name].is_on:
-                reasons[node.name] = "its host is off"
+                reasons[node.name] = "its host is powered off"
             elif node.lsn is None:
-                reasons[node.name] = "its PostgreSQL does not answer"
+                reasons[node.name] = "PostgreSQL is not responding"
             elif node.role is Role.READ_ONLY:
-                reasons[node.name] = "it only serves reads, unless it is named"
+                reasons[node.name] = "it is a read-only replica and is promoted only on explicit request"
         return reasons
 
     # processes
@@ -141,7 +141,7 @@ class ReplicationCluster(OperableServers):
                 # A stopped standby that streams as soon as it is started needed no help.
                 if runs or message != standby_server.streams_from(node, self.address(primary)):
                     if not steps:
-                        steps.append(f"made it follow {primary} again")
+                        steps.append(f"reconfigured it to follow {primary}")
                     steps.append(message)
 
             await self.resume(node, report)
@@ -161,7 +161,7 @@ class ReplicationCluster(OperableServers):
         runs = bool(await config.server.pids())
         if node == record.primary:
             if not runs:
-                self.say(f"{node} is started; it leads (term {record.term})")
+                self.say(f"started {node} as the primary (term {record.term})")
                 await standby_server.configure(self.server_config(node, record.waits_for), None)
                 await config.server.start(START_TIMEOUT_S)
             if config.server.is_standby:  # whoever named it did not live to promote it
@@ -170,13 +170,11 @@ class ReplicationCluster(OperableServers):
         if runs and config.server.is_standby and await self._streams(node, record.primary):
             return
         if (await self.look_inside(record.primary))[0] is not None:
-            self.say(f"{node} is started as a standby of {record.primary}")
+            self.say(f"started {node} as a standby of {record.primary}")
             await standby_server.rejoin(config, self.address(record.primary), say or self.say)
         elif not runs:
             # Nobody to follow yet. As a standby it cannot take writes, whatever it was before.
-            self.say(
-                f"{node} is started as a standby; {record.primary}, which it is to follow, does not answer"
-            )
+            self.say(f"started {node} as a standby, but its primary {record.primary} is unreachable")
             await standby_server.configure(config, self.address(record.primary))
             await config.server.start(START_TIMEOUT_S)
 
@@ -208,11 +206,11 @@ class ReplicationCluster(OperableServers):
                     row = await (await connection.execute("SHOW synchronous_standby_names")).fetchone()
             except (psycopg.Error, OSError, TimeoutError) as error:
                 return str(error)
-            return "" if row is not None and row[0] == setting else f"it says {row}"
+            return "" if row is not None and row[0] == setting else f"the current value is {row}"
 
-        await wait_for(unmet, SHOW_TIMEOUT_S, f"{record.primary} to take its list of standbys")
+        await wait_for(unmet, SHOW_TIMEOUT_S, f"{record.primary} to apply synchronous_standby_names")
         self.leadership.write(Record(record.primary, record.term, tuple(wanted)))
-        self.say(f"commits on {record.primary} wait for {setting or 'nobody'}")
+        self.say(f"commits on {record.primary} wait for {setting or 'no standby'}")
 
     async def set_parameters(self, parameters: Mapping[str, str]) -> None:
         """Write every running server's files anew with these parameters and have it read them."""
@@ -259,8 +257,9 @@ class ReplicationCluster(OperableServers):
                 left = [name for name in record.waits_for if name != node]
                 if record.waits_for and not left and spec.sync != "on":
                     raise ClusterError(
-                        f"{node} is the last standby, and sync={spec.sync} refuses writes without one",
-                        hint="outlast add-node first",
+                        f"cannot remove {node}: it is the last standby, and sync={spec.sync} blocks writes without a "
+                        "standby",
+                        hint="add another standby first with `outlast add-node`",
                     )
                 await self.set_waits_for(left)
             await self.stop_node(node)
@@ -281,10 +280,10 @@ class ReplicationCluster(OperableServers):
 
         async def unmet() -> str:
             shown = await self.look_inside(self.leadership.read().primary)
-            state = next((standby.state for standby in shown[1] if standby.name == node), "not known")
-            return "" if state == "streaming" else f"it is {state}"
+            state = next((standby.state for standby in shown[1] if standby.name == node), "unknown")
+            return "" if state == "streaming" else f"its state is {state}"
 
-        await wait_for(unmet, STREAM_TIMEOUT_S, f"{node} to stream")
+        await wait_for(unmet, STREAM_TIMEOUT_S, f"{node} to start streaming")
 
     # parts
 

@@ -49,8 +49,8 @@ def outage_model(spec: ClusterSpec) -> OutageModel:
     seen_s = pace.look_s * (pace.bad_looks + 1) + _silence_s(spec)
     return OutageModel(
         seen_s + MARGIN_S,
-        f"no manager: an operator who looks every {pace.look_s:g} s and acts after {pace.bad_looks} bad looks: "
-        f"{seen_s:g} s + {MARGIN_S:g} s",
+        f"{seen_s:g} s for the simulated operator to detect the failure ({pace.bad_looks} failed probes, "
+        f"{pace.look_s:g} s apart) + {MARGIN_S:g} s",
     )
 
 

@@ -95,7 +95,7 @@ async def start_servers(
     servers. Raises ClusterError.
     """
     lab, spec = cluster.lab, cluster.spec
-    progress(f"starting {len(spec.nodes)} servers")
+    progress("starting PostgreSQL")
     primary = spec.primary()
     waits_for = settings.eligible(spec, primary.name) if spec.sync != "off" else ()
     cluster.leadership.write(Record(primary.name, 1, waits_for))
@@ -117,7 +117,9 @@ async def start_servers(
             await connection.execute("SELECT pg_create_physical_replication_slot(%s, true)", (slot,))
             await standby_server.configure(configs[name], primary.address)
         await asyncio.gather(*(servers[name].start(REPLICA_TIMEOUT_S) for name in others))
-        await wait_for(lambda: not_streaming(connection, others), REPLICA_TIMEOUT_S, "the standbys to stream")
+        await wait_for(
+            lambda: not_streaming(connection, others), REPLICA_TIMEOUT_S, "the standbys to start streaming"
+        )
 
 
 async def _switch_on(cluster: ReplicationCluster, preload: Sequence[str], ports: Mapping[str, int]) -> None:

@@ -103,7 +103,11 @@ def test_configuration_inside_an_image_is_unknown_and_replicas_count(tmp_path: P
     found = project(tmp_path, services)
     assert (len(found.spec.nodes), len(found.spec.dcs), found.spec.name) == (5, 3, "imported")
     assert {found.fact(name).evidence.basis for name in ("sync", "timing", "version")} == {"unknown"}
-    for words in ("MY_SCOPE", "inside the image", "Patroni does not read PATRONI_"):
+    for words in (
+        "MY_SCOPE",
+        "inside the image",
+        "PATRONI_SYNCHRONOUS_MODE is ignored because Patroni does not read it",
+    ):
         assert words in warnings(found)
 
 

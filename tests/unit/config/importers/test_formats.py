@@ -50,11 +50,11 @@ def test_patroni_s_lines_say_why() -> None:
     assert "backup=on" in said(found, "archive_command")[0][1]
     assert said(found, "callbacks")[0] == (
         LEFT_OUT,
-        "a program on your machines, which the lab does not have",
+        "this program is not available in the lab",
     )
     assert said(found, "post_bootstrap")[0][0] is LEFT_OUT
-    assert "initdb's locale" in said(found, "initdb.1")[0][1]
-    assert said(found, "replication.username")[0] == (CHANGED, "the lab's role for this is replicator")
+    assert "initdb option locale" in said(found, "initdb.1")[0][1]
+    assert said(found, "replication.username")[0] == (CHANGED, "the lab uses the role replicator instead")
     assert "host replication replicator 10.20.0.0/24 md5" in said(found, "pg_hba.1")[0][1]
     assert said(found, "pg_hba.3")[0][0] is LEFT_OUT  # reject would come before the lab's own rules
     assert "outlast install postgresql 17" in said(found, "bin_dir")[0][1]
@@ -143,7 +143,7 @@ def test_a_cluster_file_needs_no_import(tmp_path: Path) -> None:
 
 def test_another_store_than_etcd_is_told_of(tmp_path: Path) -> None:
     (file,) = files(tmp_path, p_yml="scope: a\nname: n\nconsul: {host: localhost:8500, token: t}\n")
-    assert "etcd replaces consul" in said(imported(file), "consul")[0][1]
+    assert "etcd instead of consul" in said(imported(file), "consul")[0][1]
 
 
 def test_haproxy_s_own_times_stand_where_a_file_says_nothing(tmp_path: Path) -> None:
@@ -163,7 +163,7 @@ def test_pgpool_s_own_failover_commands_are_replaced_and_its_checks_taken() -> N
     spec = found.spec
     assert spec.system == "pgpool" and [node.name for node in spec.nodes] == ["server0", "server1", "server2"]
     assert spec.pgpool["health_check_period"] == "1" and "failover_command" not in spec.pgpool
-    assert "Outlast's own command replaces it" in said(found, "failover_command")[0][1]
+    assert "the lab uses Outlast's failover command" in said(found, "failover_command")[0][1]
     assert said(found, "use_watchdog")[0][0] is LEFT_OUT
     assert spec.subnet == "10.30.0.0/24"
 
@@ -287,7 +287,7 @@ def test_a_compose_file_is_read_with_what_it_refers_to(tmp_path: Path) -> None:
     assert said(found, "services.rehearsal")[0][0] is LEFT_OUT
     assert spec.pgbouncer["pool_mode"] == "transaction"
     assert {service.kind for service in spec.services} == {"haproxy", "pgbouncer"}
-    assert said(found, "services.etcd") == [(TAKEN, "a member of etcd")]
+    assert said(found, "services.etcd") == [(TAKEN, "an etcd member")]
     assert "words-of-mine" not in repr(found)
 
 

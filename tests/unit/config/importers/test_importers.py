@@ -174,7 +174,12 @@ def test_a_damaged_file_is_taken_or_refused_in_one_error(
     ("text", "kind", "line", "words"),
     [
         ("scope: a\nbootstrap: [1]\n", "patroni", 2, "bootstrap.dcs|must be a mapping"),
-        ("scope: a\nbootstrap:\n  dcs: {ttl: soon}\n", "patroni", 3, "ttl: must be whole seconds"),
+        (
+            "scope: a\nbootstrap:\n  dcs: {ttl: soon}\n",
+            "patroni",
+            3,
+            "ttl: must be an integer number of seconds",
+        ),
         ("scope: a\nscope: b\n", "patroni", 2, "appears twice"),
         ("defaults\n  mode tcp\n", "haproxy", None, "names no servers"),
         ("listen a\n  server x\n", "haproxy", 2, "names no address"),

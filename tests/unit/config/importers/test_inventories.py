@@ -71,7 +71,7 @@ def test_variables_beside_the_inventory_follow_ansible_s_precedence(tmp_path: Pa
     found = imported(tmp_path / "inventory", tmp_path / "group_vars/all.yml")
     assert (found.spec.sync, found.spec.sync_standbys, found.spec.services) == ("on", 2, ())
     assert found.spec.nodes[1].tags == {"nosync": True}
-    assert "patroni_ttl differs between the hosts" in warnings(found)
+    assert "patroni_ttl differs between hosts" in warnings(found)
     assert "is encrypted" in warnings(found)
 
 
@@ -82,7 +82,7 @@ def test_a_synchronous_mode_that_only_ansible_can_evaluate_is_a_warning(tmp_path
 
 def test_a_synchronous_setting_of_another_role_is_a_warning(tmp_path: Path) -> None:
     found = read(tmp_path, INVENTORY + "patroni_bootstrap_dcs_synchronous_mode=true\n")
-    assert "patroni_bootstrap_dcs_synchronous_mode is not read" in warnings(found)
+    assert "patroni_bootstrap_dcs_synchronous_mode was not imported" in warnings(found)
 
 
 def test_groups_with_common_names_do_not_prove_autobase(tmp_path: Path) -> None:

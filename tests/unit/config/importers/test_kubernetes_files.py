@@ -130,12 +130,12 @@ def test_the_version_is_read_from_the_tag_alone(text: str, version: str | None) 
         (CNPG, "CloudNativePG does not use Patroni"),
         (CNPG + "  replica: {primary: other}", "replica of another cluster"),
         ("auth: {postgresPassword: x}", "has one server"),
-        (CNPG + "  failoverDelay: 60", "no failoverDelay"),
+        (CNPG + "  failoverDelay: 60", "does not support failoverDelay"),
         (ZALANDO + "  standby: {standby_host: other}", "replica of another cluster"),
-        (ZALANDO + "  env: [{name: SPILO_CONFIGURATION, value: x}]", "SPILO_CONFIGURATION was not read"),
+        (ZALANDO + "  env: [{name: SPILO_CONFIGURATION, value: x}]", "SPILO_CONFIGURATION was not imported"),
         (CRUNCHY + "  standby: {enabled: true}", "replica of another cluster"),
         (HA + "  configurationCM: mine", "were not read"),
-        (REPLICATED + "replication: {numSynchronousReplicas: 1}", "ignores it without"),
+        (REPLICATED + "replication: {numSynchronousReplicas: 1}", "ignores this value without"),
     ],
 )
 def test_what_the_lab_does_differently_is_a_warning(text: str, words: str) -> None:
@@ -154,7 +154,7 @@ def test_crunchy_s_own_keys_override_the_dynamic_configuration() -> None:
     )
     assert timing(found.spec) == PatroniTiming(30, 5, 10)
     assert found.spec.postgresql.parameters["work_mem"] == "8MB"
-    assert "replaces this setting with leaderLeaseDurationSeconds" in warnings(found)
+    assert "overrides this setting with leaderLeaseDurationSeconds" in warnings(found)
 
 
 def test_zalando_s_operator_takes_zero_as_unset() -> None:
@@ -219,7 +219,7 @@ def test_values_are_found_inside_a_parent_chart_and_a_release(text: str) -> None
         ),
         ("replica:\n  replicaCount: 2\ningress:\n  hosts: [shop]", "not a kind of file"),
         (CNPG + "  postgresql: {synchronous: {method: all, number: 1}}", "must be any or first"),
-        (CNPG + "  postgresql: {synchronous: {method: any}}", "has no number"),
+        (CNPG + "  postgresql: {synchronous: {method: any}}", "is missing the number field"),
         (CNPG.replace("3", "0"), "from 1 to 32"),
         (CNPG.replace("3", "{{ .Values.instances }}"), "template"),
         (HA + "  syncReplication: maybe", "must be true or false"),
@@ -252,7 +252,7 @@ def test_a_section_of_crunchys_values_has_the_name_that_it_states() -> None:
     found = imported("db: {name: shop, instanceSize: 5Gi, config: {parameters: {work_mem: 8MB}}}")
     assert found.spec.name == "shop"
     assert "has one server" in warnings(found)
-    assert "does not pass these on" in warnings(found)
+    assert "the chart does not use them" in warnings(found)
 
 
 def test_values_of_an_unknown_chart_are_refused_as_such() -> None:

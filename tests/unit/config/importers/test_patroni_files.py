@@ -84,16 +84,20 @@ def test_an_ordinary_file_gets_patroni_s_defaults_without_a_warning(tmp_path: Pa
 @pytest.mark.parametrize(
     ("text", "sync", "warning"),
     [
-        (node(more="synchronous_mode: true"), "off", "Patroni ignores synchronous_mode here"),
-        (node("postgresql: {synchronous_mode: true}"), "off", "Patroni ignores synchronous_mode here"),
+        (node(more="synchronous_mode: true"), "off", "Patroni ignores synchronous_mode in this section"),
+        (
+            node("postgresql: {synchronous_mode: true}"),
+            "off",
+            "Patroni ignores synchronous_mode in this section",
+        ),
         (node("synchronous_mode: remote_apply"), "off", "treats it as off"),
         (node("synchronous_mode: '${SYNC}'"), "off", "--set sync="),
-        (node(local=names("*")), "strict", "may promote a standby that lacks"),
+        (node(local=names("*")), "strict", "may promote a standby that is missing"),
         (node("standby_cluster: {host: far}"), "off", "standby cluster"),
         (node("pause: true"), "off", "paused"),
         (node(more="citus: {group: 0, database: a}"), "quorum", "Citus"),
-        (node(more="consul: {host: 'c:8500'}"), "off", "etcd replaces consul"),
-        (node(more="tags: {noloadbalance: 'false'}"), "off", "quoted text"),
+        (node(more="consul: {host: 'c:8500'}"), "off", "etcd instead of consul"),
+        (node(more="tags: {noloadbalance: 'false'}"), "off", "quoted string"),
     ],
 )
 def test_what_may_surprise_is_a_warning(text: str, sync: str, warning: str, tmp_path: Path) -> None:
@@ -118,7 +122,7 @@ def test_the_live_configuration_replaces_all_of_bootstrap_dcs(step: int, tmp_pat
 
 
 def test_a_node_s_file_is_not_read_as_a_live_configuration() -> None:
-    with pytest.raises(ConfigError, match="is a node's file"):
+    with pytest.raises(ConfigError, match="is a node's configuration file"):
         import_files([str(SAMPLES / "patroni-1.yml")], Machine(), format_="patronictl")
 
 

@@ -128,7 +128,7 @@ def test_a_flag_that_pgpool_does_not_know_is_refused() -> None:
 def test_pgpool_without_health_checks_gets_none_and_a_warning(tmp_path: Path) -> None:
     file = write(tmp_path, "pgpool.conf", *BACKENDS)
     assert imported(file).spec.pgpool["health_check_period"] == "0"
-    assert "health_check_period is 0" in warnings(file) and "promotes no standby" in warnings(file)
+    assert "health_check_period is 0" in warnings(file) and "never promotes a standby" in warnings(file)
 
 
 @pytest.mark.parametrize("line", ["backend_clustering_mode = 'snapshot_isolation'", "replication_mode = on"])
@@ -152,7 +152,7 @@ def test_pgpool_before_repmgr_gives_the_nodes_of_a_repmgr_cluster(tmp_path: Path
     pool = write(tmp_path, "pgpool.conf", *BACKENDS)
     spec = imported(conf, pool).spec
     assert (spec.system, [dict(node.tags) for node in spec.nodes]) == ("repmgr", [{}, {}])
-    assert "has no Pgpool-II" in warnings(conf, pool)
+    assert "does not run Pgpool-II" in warnings(conf, pool)
 
 
 def test_pgbouncer_follows_includes_and_the_database_overrides_the_general_setting(tmp_path: Path) -> None:

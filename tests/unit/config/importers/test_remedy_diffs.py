@@ -248,7 +248,7 @@ async def test_a_diff_shows_no_secret_and_still_applies(secret: str) -> None:
             {"sync": "on"},
             "ALTER SYSTEM SET synchronous_standby_names",
         ),
-        ("pg.yaml", ZALANDO, {"sync": "quorum"}, "Your operator may not offer this"),
+        ("pg.yaml", ZALANDO, {"sync": "quorum"}, "Your operator may not support it"),
         ("own.toml", 'sync = "off"\n', {"sync": "strict"}, "--set sync=strict"),
     ],
     ids=lambda value: value if isinstance(value, str) and "\n" not in value else "",

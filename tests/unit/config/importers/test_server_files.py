@@ -110,4 +110,7 @@ def test_repmgr_fails_over_by_hand_unless_its_file_says_otherwise(tmp_path: Path
     assert "'failover': 'manual'" in str(imported(manual).spec.sections["repmgr"])
     for files in ([manual, automatic], [automatic, manual]):
         assert {node.name: node.priority for node in imported(*files).spec.nodes} == {"db1": 100, "db2": 0}
-        assert warnings(*files) == "db2 has failover=manual and others do not, so it gets priority 0"
+        assert (
+            warnings(*files)
+            == "db2 has failover=manual but other nodes do not, so the lab sets its priority to 0"
+        )

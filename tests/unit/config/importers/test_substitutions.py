@@ -28,7 +28,7 @@ def read(folder: Path, *texts: str, options: ImportOptions | None = None) -> Imp
 
 def test_timing_that_patroni_adjusts_gets_a_warning(tmp_path: Path) -> None:
     found = read(tmp_path, "scope: a\nbootstrap:\n  dcs: {ttl: 30, loop_wait: 10, retry_timeout: 30}\n")
-    assert "Patroni changes loop_wait 10 to 1 and retry_timeout 30 to 14" in warnings(found)
+    assert "Patroni changes loop_wait from 10 to 1 and retry_timeout from 30 to 14" in warnings(found)
     assert warnings(read(tmp_path, PATRONI_YML)) == ""
 
 
@@ -55,7 +55,7 @@ def test_an_unfilled_version_gets_a_warning_until_an_option_states_it(
     [
         ("watchdog:\n  mode: __MODE__\n", "__MODE__"),
         ("watchdog:\n  mode: ${MODE}\n", "${MODE}"),
-        ("watchdog:\n  mode: requried\n", "turns the watchdog off"),
+        ("watchdog:\n  mode: requried\n", "disables the watchdog"),
         ("postgresql:\n  bin_dir: /usr/lib/postgresql/${MAJOR}/bin\n", "the version is an unfilled template"),
     ],
 )

@@ -27,8 +27,10 @@ class KvWorkload(RoutedWorkload):
     name: ClassVar[str] = "kv"
     route: ClassVar[str] = "kv-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("keys", 3, "how many keys are in use at a time", minimum=1),
-        small_int("key_ms", 1000, "how often a new key replaces an old one, in milliseconds", minimum=1),
+        small_int("keys", 3, "number of keys in use at any time", minimum=1),
+        small_int(
+            "key_ms", 1000, "interval at which a new key replaces an old one, in milliseconds", minimum=1
+        ),
     )
     checkers: ClassVar[tuple[str, ...]] = ("cas_register",)
     read_function: ClassVar[str] = "read"

@@ -28,8 +28,8 @@ class LogWorkload(RoutedWorkload):
     name: ClassVar[str] = "log"
     route: ClassVar[str] = "log-primary"
     parameters: ClassVar[tuple[Parameter, ...]] = (
-        small_int("partitions", 1, "how many partitions are written to", minimum=1),
-        small_int("bytes", 64, "the least size of a message"),
+        small_int("partitions", 1, "number of partitions to write to", minimum=1),
+        small_int("bytes", 64, "minimum message size, in bytes"),
     )
     checkers: ClassVar[tuple[str, ...]] = ("lost_writes", "log_order", "outage")
 

@@ -54,7 +54,7 @@ class AutobaseEditor(ConfigEditor):
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Run the playbook."""
-        return ["Apply it to the running cluster with Autobase's playbook config_pgcluster.yml."]
+        return ["Apply the change to the running cluster with Autobase's config_pgcluster.yml playbook."]
 
 
 def _parameters(listed: JsonValue, change: SettingsChange) -> dict[Path, JsonValue]:
@@ -92,6 +92,6 @@ class PigstyEditor(ConfigEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Pigsty renders its variables when it creates a cluster."""
         return [
-            "Pigsty uses these variables for new nodes. On the running cluster:",
+            "Pigsty applies these variables only to new nodes. To change the running cluster:",
             *PatroniEditor().steps(change),
         ]

@@ -29,14 +29,14 @@ from outlast.plugins.postgres.editing.yaml_text import with_values
 
 BOOTSTRAP_DCS: Final[Path] = ("bootstrap", "dcs")
 WATCHDOG_DEVICE: Final = (
-    "On every node, give Patroni a watchdog device, also after a reboot: modprobe softdog; chown postgres "
-    "/dev/watchdog. With mode required, a node without one never becomes the primary."
+    "On every node, set up a watchdog device that persists across reboots: modprobe softdog; chown postgres "
+    "/dev/watchdog. With watchdog.mode set to required, a node without the device cannot become the primary."
 )
 _SYNC_DEFAULTS: Final[Mapping[Path, JsonValue]] = {
     ("synchronous_mode_strict",): False,
     ("synchronous_node_count",): 1,
 }
-RELOAD: Final = "reload Patroni there: systemctl reload patroni"
+RELOAD: Final = "reload Patroni: systemctl reload patroni"
 
 
 def dynamic_settings(change: SettingsChange) -> dict[Path, JsonValue]:
@@ -145,7 +145,8 @@ class PatroniEditor(ConfigEditor):
         own = {path for source in sources for path in _overridden(source.yaml().data, dynamic)}
         commands = edit_config(change, {path: value for path, value in dynamic.items() if path not in own})
         steps = [
-            f"Patroni reads bootstrap.dcs only once. On a running cluster: {line}" for line in commands[:1]
+            f"Patroni reads bootstrap.dcs only when it creates the cluster. To change a running cluster, run: {line}"
+            for line in commands[:1]
         ]
         steps += [*commands[1:], *_device(change)]
         if own or node_settings(change):

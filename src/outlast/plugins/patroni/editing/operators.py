@@ -51,13 +51,18 @@ class OperatorEditor(ConfigEditor):
 
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """The operator does the rest."""
-        return ["Apply it with kubectl apply or helm upgrade. The operator then changes the running cluster."]
+        return [
+            "Apply the change with kubectl apply or helm upgrade. The operator then updates the running cluster."
+        ]
 
     def steps(self, change: SettingsChange) -> Sequence[str]:
         """An operator undoes what patronictl changes, so there is no command."""
         settings = dynamic_settings(change) | node_settings(change)
         listed = ", ".join(f"{dotted(path)}: {option_value(value)}" for path, value in settings.items())
-        text = f"No edit of your manifest was found for Patroni's {listed}. Your operator may not offer this."
+        text = (
+            f"Outlast found no field in your manifest for the Patroni setting {listed}. Your operator may not "
+            "support it."
+        )
         return [text] if settings else []
 
 

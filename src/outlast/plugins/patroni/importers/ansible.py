@@ -164,7 +164,7 @@ class Inventory:
                 try:
                     host, *words = shlex.split(line, comments=True)
                 except ValueError:
-                    raise at.error("is not a host: a quote is not closed") from None
+                    raise at.error("invalid host line: unterminated quote") from None
                 pairs = (word.split("=", 1) for word in words if "=" in word)
                 self._add_host(
                     name, host, at, {k: Variable(_literal(v), replace(at, key=k)) for k, v in pairs}
@@ -212,7 +212,7 @@ class Settings:
         variable = self.get(name)
         if variable is not None and is_jinja(variable.value):
             self.draft.warn(
-                variable.at, f"{name} is a template that only Ansible can fill in; it is left out"
+                variable.at, f"{name} is ignored because it is a template that only Ansible can evaluate"
             )
             return None
         return variable
@@ -234,16 +234,16 @@ class Settings:
         """Note every variable that was not used."""
         for name, variable in self.variables.items():
             if name == VAULT:
-                self.draft.warn(variable.at, "this file is encrypted, so its variables are not read")
+                self.draft.warn(variable.at, "this file is encrypted, so its variables were not imported")
             elif name not in self._used and _DECISIVE.search(name):
                 self.draft.leave_out(variable.at, why)
                 self.draft.warn(
                     variable.at,
-                    f"{name} is not read, because it belongs to another role; if it sets "
-                    "synchronous mode or timing, add the output of patronictl show-config",
+                    f"{name} was not imported because it belongs to another Ansible role; if it affects synchronous "
+                    "mode or timeouts, also import the output of patronictl show-config",
                 )
             elif name not in self._used:
-                secret = "a password or key: the lab generates its own"
+                secret = "the lab generates its own passwords and keys"
                 self.draft.leave_out(variable.at, secret if is_secret(name) else why)
 
 
@@ -273,7 +273,7 @@ def warn_if_hosts_differ(draft: Draft, hosts: Iterable[Variables], names: Iterab
     for name in names:
         for variable in (other[name] for other in others if name in other):
             if name not in first or first[name].value != variable.value:
-                draft.warn(variable.at, f"{name} differs between the hosts; the lab uses the primary's")
+                draft.warn(variable.at, f"{name} differs between hosts; the lab uses the primary's value")
 
 
 def take_application(settings: Settings, databases: tuple[str, str], users: tuple[str, str]) -> None:
@@ -287,7 +287,9 @@ def take_application(settings: Settings, databases: tuple[str, str], users: tupl
             if is_usable and name != "postgres" and (key,) not in draft.settings:
                 draft.take(entry.at, (key,), name)
             else:
-                draft.leave_out(entry.at, f"a lab has one {key} for the application, and it is not this one")
+                draft.leave_out(
+                    entry.at, f"a lab supports only one application {key}, and another one was imported"
+                )
 
 
 def _literal(text: str) -> JsonValue:
@@ -305,7 +307,7 @@ def _expanded(pattern: str, at: At) -> list[str]:
             for name in _first_range(host, at):
                 expanded.append(name)
                 if len(expanded) > HOSTS_MAX:
-                    raise at.error(f"{shown(pattern)} stands for more than {HOSTS_MAX} hosts")
+                    raise at.error(f"{shown(pattern)} expands to more than {HOSTS_MAX} hosts")
         hosts = expanded
     return hosts
 

@@ -51,7 +51,7 @@ def take_cluster(walk: Walk, name: str) -> None:
         if major := walk.text("spec", "imageCatalogRef", "major"):
             take_tag(draft, walk.at("spec", "imageCatalogRef", "major"), major)
         else:
-            draft.unknown(Fact.VERSION, "it depends on the operator's version")
+            draft.unknown(Fact.VERSION, "the default depends on the operator version")
     _take_postgresql(walk, "spec")
     if walk.mapping("spec", "postgresql", "synchronous"):
         _take_synchronous(walk, "spec", "postgresql", "synchronous")
@@ -59,13 +59,15 @@ def take_cluster(walk: Walk, name: str) -> None:
         # Never strict: the operator goes below minSyncReplicas when fewer standbys are ready.
         take_sync(draft, walk.at("spec", "maxSyncReplicas"), "quorum" if most else "off", count=most)
         walk.leave_out(
-            "the operator waits for fewer standbys when it must, as Patroni does", "spec", "minSyncReplicas"
+            "the operator waits for fewer standbys when some are unavailable, as Patroni does",
+            "spec",
+            "minSyncReplicas",
         )
     _take_initdb(walk, "spec", "bootstrap", "initdb")
     if whole_number(walk, "spec", "failoverDelay"):
         draft.warn(
             walk.at("spec", "failoverDelay"),
-            "the lab has no failoverDelay; --set patroni.ttl=N comes closest",
+            "the lab does not support failoverDelay; the closest equivalent is --set patroni.ttl=N",
         )
     if _is_replica(walk, name):
         warn_of_replica(draft, walk.at("spec", "replica"))
@@ -87,12 +89,12 @@ def take_pooler(walk: Walk, *path: str | int) -> None:
 
 def _stand_in(draft: Draft, at: At) -> None:
     draft.claim("patroni", 9, at)
-    draft.assume(Fact.MANAGER, "it stands in for CloudNativePG", at)
-    draft.unknown(Fact.TIMING, "CloudNativePG has no such settings, so these are Patroni's defaults")
+    draft.assume(Fact.MANAGER, "Patroni is used in place of CloudNativePG", at)
+    draft.unknown(Fact.TIMING, "CloudNativePG has no equivalent settings, so the lab uses Patroni's defaults")
     draft.warn(
         at,
-        "CloudNativePG does not use Patroni. The lab has your nodes and PostgreSQL settings, but Patroni's failover "
-        "and fencing, so it does not test the operator",
+        "CloudNativePG does not use Patroni. The lab uses your nodes and PostgreSQL settings with Patroni's "
+        "failover and fencing, so it does not test the operator",
     )
     draft.default(("sync",), "off", _DEFAULT)
     draft.default(("patroni", "maximum_lag_on_failover"), _ANY_LAG_BYTES, _DEFAULT)
@@ -135,14 +137,16 @@ def _take_synchronous(walk: Walk, *path: str) -> None:
     durability = _choice(walk, ("required", "preferred", ""), *path, "dataDurability")
     number = whole_number(walk, *path, "number", least=1)
     if number is None:
-        raise walk.at(*path).error("has no number", hint="CloudNativePG needs both method and number")
+        raise walk.at(*path).error(
+            "is missing the number field", hint="set both method and number, as CloudNativePG requires"
+        )
     mode = "quorum" if method == "any" else "on"
     take_sync(walk.draft, walk.at(*path, "method"), mode, count=number, strict=durability != "preferred")
     for key in ("standbyNamesPre", "standbyNamesPost", "maxStandbyNamesFromCluster"):
         if walk.get(*path, key) not in (None, []):
             walk.draft.warn(
                 walk.at(*path, key),
-                f"{key} is left out: in the lab any node can be synchronous, and no outside server can",
+                f"{key} is ignored: in the lab, every node can be a synchronous standby and external servers cannot",
             )
 
 
@@ -192,7 +196,7 @@ def _take_values(walk: Walk, name: str) -> None:
         if version := walk.text("version", "postgresql"):
             take_tag(draft, walk.at("version", "postgresql"), version)
         else:
-            draft.unknown(Fact.VERSION, "it depends on the chart's version")
+            draft.unknown(Fact.VERSION, "the default depends on the chart version")
     _take_postgresql(walk, "cluster")
     if walk.mapping("cluster", "postgresql", "synchronous"):
         _take_synchronous(walk, "cluster", "postgresql", "synchronous")

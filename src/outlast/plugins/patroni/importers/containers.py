@@ -96,12 +96,10 @@ class PatroniContainers:
             return ContainerRole(
                 MANAGED,
                 at,
-                excluded="a worker of Citus is a cluster of its own; the lab is the coordinator's",
+                excluded="a Citus worker is a separate cluster; only the coordinator's cluster is imported",
             )
         if _is_outside_raft(container, project):
-            return ContainerRole(
-                MANAGED, at, excluded="it has no Raft partners, so it is a cluster of its own"
-            )
+            return ContainerRole(MANAGED, at, excluded="it has no Raft partners, so it is a separate cluster")
         name = str(container.variable("PATRONI_NAME") or "")
         if not name and (stated := _value(source, "name")):
             is_shared = sum(_value(_configuration(other), "name") == stated for other in project) > 1
@@ -134,7 +132,7 @@ class PatroniContainers:
             ):
                 draft.warn(
                     found.at,
-                    "a script changes Patroni's configuration; import the output of patronictl show-config too",
+                    "a script changes Patroni's configuration; also import the output of patronictl show-config",
                 )
 
 
@@ -214,7 +212,8 @@ def _drop_unfilled(draft: Draft, lines: list[str], at: At, unfilled: re.Match[st
     elif _DECISIVE.search(before):
         draft.warn(
             at,
-            f"{unfilled[0][:40]} is filled in at run time, so {at.key[:40]} is left out; state it with --set",
+            f"{at.key[:40]} is ignored because {unfilled[0][:40]} is substituted at run time; specify the value with "
+            "--set",
         )
         if "synchronous" in line or not before.strip():
             draft.unknown(Fact.SYNC, "filled in at run time", at)
@@ -235,12 +234,13 @@ def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None
             draft.leave_out(value.at, "Patroni does not read this variable")
             draft.warn(
                 value.at,
-                f"Patroni does not read {key}, so it is not applied; if your image does, state it with --set",
+                f"{key} is ignored because Patroni does not read it; if your image uses it, specify the setting with "
+                "--set",
             )
         elif (tag := re.sub("^PATRONI_TAGS?_", "", key).lower()) in _TAGS and value and tag not in node.tags:
             draft.warn(
                 value.at,
-                f"the tag {tag} of {node.name} is not applied: no file shows that the image reads this variable",
+                f"the {tag} tag of {node.name} is ignored: none of the files shows that the image reads this variable",
             )
 
 
@@ -252,7 +252,7 @@ def _report_unseen(draft: Draft, container: Container) -> None:
         draft.unknown(fact, f"set {where}", at)
     draft.warn(
         at,
-        f"Patroni's configuration is {where}; import your patroni.yml or the output of patronictl show-config too",
+        f"Patroni's configuration is {where}; also import your patroni.yml or the output of patronictl show-config",
     )
 
 
@@ -265,13 +265,13 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
     ]
     for store, value in stated:
         if not store.startswith("etcd"):
-            draft.warn(value.at, f"etcd replaces {store}, so {store} itself is not tested")
+            draft.warn(value.at, f"the lab uses etcd instead of {store}, so {store} is not tested")
         hosts = [host_and_port(host, 2379) for host in words_of(value.strip("[]"))]
         if store == "raft" and (own := cluster.primary.variable("PATRONI_RAFT_SELF_ADDR")):
             hosts.append(host_and_port(own))
         # An unset variable leaves a host empty, but it is still a member.
         draft.dcs = {f"{host or f'unset{n}'}:{port}": value.at for n, (host, port) in enumerate(hosts)}
-        draft.accept(value.at, f"dcs: {len(draft.dcs)} members of etcd")
+        draft.accept(value.at, f"dcs: {len(draft.dcs)} (etcd members)")
     kind = next((kind for kind in ("etcd", "consul", "zookeeper") if kind in cluster.others), None)
     members = cluster.others.get(kind or "", [])
     named = [member for member in members if member.is_named_in(" ".join(draft.dcs))]
@@ -288,11 +288,11 @@ def _take_store(draft: Draft, cluster: ContainerCluster) -> None:
             draft.dcs |= {
                 f"{host}{f'-{copy}' if copy else ''}:2379": member.at for copy in range(member.copies)
             }
-            draft.accept(member.at, "a member of etcd")
+            draft.accept(member.at, "an etcd member")
     if not members and len(draft.dcs) <= 1:
         _take_colocated_store(draft, cluster)
     if kind not in (None, "etcd") and not stated:
-        draft.warn(members[0].at, f"etcd replaces {kind}, so {kind} itself is not tested")
+        draft.warn(members[0].at, f"the lab uses etcd instead of {kind}, so {kind} is not tested")
 
 
 def _take_colocated_store(draft: Draft, cluster: ContainerCluster) -> None:
@@ -307,6 +307,6 @@ def _take_colocated_store(draft: Draft, cluster: ContainerCluster) -> None:
         draft.dcs = started
         draft.warn(
             next(iter(started.values())),
-            "the database containers also run etcd; in the lab its members are separate, "
-            "so they outlive a failed node",
+            "your database containers also run etcd; the lab runs etcd on separate hosts, so its members survive a "
+            "node failure",
         )

@@ -53,7 +53,7 @@ def dynamic(walk: Walk, *path: str, local: Mapped | None = None) -> None:
     """Take the settings that Patroni keeps in the DCS. local: the ``postgresql`` section of the same node's file."""
     draft, live = walk.draft, live_config(walk.draft)
     if live is not None and live.file != walk.at().file:
-        walk.rest(f"it only seeds the DCS; {live.file} has the live configuration", *path)
+        walk.rest(f"used only to initialize the DCS; the live configuration comes from {live.file}", *path)
         return
     settings = walk.mapping(*path)
     timing(walk, settings, *path)
@@ -90,10 +90,15 @@ def _setting(draft: Draft, at: At, key: str, value: JsonValue) -> None:
         draft.take(at, ("patroni", key), value or [])
     elif (number := parse_int(value, "s" if key == "member_slots_ttl" else None)) is None:
         draft.warn(
-            at, f"Patroni takes only a plain number here; it ignores {shown(value)} and uses its default"
+            at, f"Patroni accepts only a plain number here, so it ignores {shown(value)} and uses its default"
         )
     else:
-        draft.take(at, ("patroni", name), number, why="" if name == key else f"the name of {key} today")
+        draft.take(
+            at,
+            ("patroni", name),
+            number,
+            why="" if name == key else f"{key} is the former name of this setting",
+        )
 
 
 def _sync(walk: Walk, *path: str) -> None:
@@ -103,21 +108,25 @@ def _sync(walk: Walk, *path: str) -> None:
         at = walk.at(*path, key)
         if is_template(value):
             draft.unknown(Fact.SYNC, f"{key} is an unfilled template", at)
-            draft.warn(at, f"{shown(value)} is an unfilled template; fill it in, or add --set sync=MODE")
+            draft.warn(
+                at,
+                f"{shown(value)} is an unfilled template; replace it with a value, or add --set sync=MODE",
+            )
         elif key != "synchronous_node_count" and parse_bool(value) is None and not _is_quorum(key, value):
-            draft.warn(at, f"Patroni does not know the value {shown(value)} and treats it as off")
+            draft.warn(at, f"Patroni does not recognize the value {shown(value)} and treats it as off")
     mode = stated.get("synchronous_mode")
     is_quorum = _is_quorum("synchronous_mode", mode)
     is_on = is_quorum or bool(parse_bool(mode))
     at = walk.at(*path, "synchronous_mode")
     if is_on:
         if hand_set_sync(draft):
-            retract_sync(draft, "Patroni replaces it while synchronous_mode is on")
+            retract_sync(draft, "Patroni overrides this parameter when synchronous_mode is on")
         count = parse_int(stated.get("synchronous_node_count"))
         strict = bool(parse_bool(stated.get("synchronous_mode_strict")))
         if count is not None and count < 1 and not strict:
             draft.warn(
-                at, "with synchronous_node_count 0 no commit waits for a standby, so the lab has sync off"
+                at,
+                "synchronous_node_count is 0, so commits do not wait for a standby and the lab uses sync=off",
             )
             take_sync(draft, at, "off")
         else:
@@ -126,9 +135,9 @@ def _sync(walk: Walk, *path: str) -> None:
         take_sync(draft, at, "off")
     for key in _SYNC[1:]:
         if key in stated and is_on:
-            draft.accept(walk.at(*path, key), "part of sync")
+            draft.accept(walk.at(*path, key), "included in the sync setting")
         elif key in stated:
-            draft.leave_out(walk.at(*path, key), "it has no effect without synchronous_mode")
+            draft.leave_out(walk.at(*path, key), "has no effect without synchronous_mode")
 
 
 def _is_quorum(key: str, value: JsonValue) -> bool:
@@ -146,7 +155,7 @@ def timing(walk: Walk, settings: Mapped, *path: str) -> None:
         elif isinstance(value, float) or str(value).isdecimal():
             asked[key], stated[key] = int(value if isinstance(value, float) else str(value)), at
         elif value is not None:
-            raise at.error(f"must be whole seconds, got {shown(value)}")
+            raise at.error(f"must be an integer number of seconds, got {shown(value)}")
     if not stated:
         return
     runs, first = effective_timing(asked), next(iter(stated.values()))
@@ -156,13 +165,13 @@ def timing(walk: Walk, settings: Mapped, *path: str) -> None:
     )
     if runs != asked:
         changes = " and ".join(
-            f"{key} {asked[key]} to {runs[key]}" for key in asked if runs[key] != asked[key]
+            f"{key} from {asked[key]} to {runs[key]}" for key in asked if runs[key] != asked[key]
         )
-        draft.warn(first, f"Patroni changes {changes}: {rule.replace('Patroni', 'it')}")
+        draft.warn(first, f"Patroni changes {changes}, because {rule.replace('Patroni', 'it')}")
     for key in DEFAULT_TIMING:
         at, why = (
             stated.get(key, first),
-            "" if runs[key] == asked[key] else f"instead of {asked[key]}: {rule}",
+            "" if runs[key] == asked[key] else f"adjusted from {asked[key]} because {rule}",
         )
         if runs == DEFAULT_TIMING and not conflicts:
             if key in stated:
@@ -189,7 +198,7 @@ def _slots(walk: Walk, *path: str) -> None:
         at = walk.at(*path, name)
         walk.get(*path, name)
         if isinstance(slot, dict) and (slot.get("type") == "logical" or slot.get("plugin")):
-            walk.draft.leave_out(at, "a logical slot belongs to a database that the lab does not have")
+            walk.draft.leave_out(at, "this logical slot belongs to a database that does not exist in the lab")
         else:
             walk.draft.take(at, ("patroni", "slots", name), {"type": "physical"})
 
@@ -198,14 +207,14 @@ def _standby_cluster(draft: Draft, at: At, value: JsonValue) -> None:
     if isinstance(value, dict) and any(value.get(key) for key in ("host", "port", "restore_command")):
         warn_standby_cluster(draft, at)
     else:
-        draft.leave_out(at, "it names no cluster to follow")
+        draft.leave_out(at, "no upstream cluster is specified")
 
 
 def warn_standby_cluster(draft: Draft, at: At) -> None:
     """Warn that the files describe a cluster that follows another."""
-    draft.leave_out(at, "it follows another cluster, which is not in the lab")
+    draft.leave_out(at, "the upstream cluster is not part of the lab")
     draft.warn(
         at,
-        "this is a standby cluster; the lab runs it as it would be after a promotion. "
-        "The preset site-with-standby-cluster has both sites",
+        "this is a standby cluster, but the lab runs it as if it had been promoted. To test both sites, use the "
+        "site-with-standby-cluster preset",
     )

@@ -135,7 +135,7 @@ class InventoryImporter:
         _haproxy(settings)
         _pgbouncer(settings, At(source.file, None, ""))
         take_application(settings, ("postgresql_databases", "db"), ("postgresql_users", "name"))
-        settings.leave_out_rest("for Autobase or Ansible only")
+        settings.leave_out_rest("used only by Autobase or Ansible")
         for key, value in _DEFAULTS.items() if "patroni" in draft.claims else ():
             draft.default(key, value, _DEFAULT)
 
@@ -150,8 +150,8 @@ def _read_inventory(source: Source, draft: Draft) -> Variables:
     hosts = inventory.hosts(*_PRIMARY) | inventory.hosts("replica", "postgres_cluster")
     if not hosts:
         raise at.error(
-            "has no host in the groups master, replica or postgres_cluster",
-            hint="name the inventory that lists your servers, or their patroni.yml files",
+            "has no hosts in the master, replica or postgres_cluster groups",
+            hint="specify the inventory that lists your servers, or their patroni.yml files",
         )
     lowest = read_variables([beside / "roles/common/defaults/main.yml"])
     highest = read_variables([beside / "vars/main.yml"])  # the playbooks of releases before 2.2 load it
@@ -161,7 +161,7 @@ def _read_inventory(source: Source, draft: Draft) -> Variables:
         draft.claim("patroni", 8, at)
     elif "postgres_cluster" in inventory.groups:
         draft.claim("patroni", 6, at)
-        draft.assume(Fact.MANAGER, "the groups have Autobase's names", at)
+        draft.assume(Fact.MANAGER, "the inventory uses Autobase's group names", at)
     for host, place in hosts.items():
         _node(Settings(own[host], draft), host, place, is_primary=host in inventory.hosts(*_PRIMARY))
     warn_if_hosts_differ(draft, own.values(), (*RENDERED, *_PARAMETERS, "patroni_cluster_name"))
@@ -169,13 +169,16 @@ def _read_inventory(source: Source, draft: Draft) -> Variables:
     for place in inventory.hosts("balancers").values():
         if not _is_stated(draft, "with_haproxy_load_balancing"):
             draft.service("haproxy", "haproxy", place)
-        draft.accept(place, "a balancer; a lab has one HAProxy, on its own host")
+        draft.accept(place, "a load balancer; the lab runs one HAProxy on a separate host")
     members = hosts | inventory.hosts("etcd_cluster", "consul_instances", "balancers")
     for host, place in inventory.hosts(*inventory.groups).items():
         if host not in members:
             is_archive = host in inventory.hosts("pgbackrest")
             draft.leave_out(
-                place, "backup=on adds an archive" if is_archive else "not in a group of the cluster"
+                place,
+                "set backup=on to add a WAL archive to the lab"
+                if is_archive
+                else "this host is not in any of the cluster's groups",
             )
     return {name: variable for name, variable in variables.items() if name not in _HOST_VARIABLES}
 
@@ -196,7 +199,8 @@ def _node(settings: Settings, host: str, at: At, *, is_primary: bool) -> None:
     if is_primary:
         if any(other.role == "primary" and other is not node for other in draft.nodes):
             raise at.error(
-                "is a second primary", hint="keep one host in the group master, or one cluster in a file"
+                "defines a second primary",
+                hint="keep only one host in the master group, or only one cluster per file",
             )
         node.role = "primary"
     draft.accept(at, f"the node {node.name}")
@@ -215,12 +219,12 @@ def _store(inventory: Inventory, settings: Settings) -> None:
     for host, at in inventory.hosts("consul_instances" if is_consul else "etcd_cluster").items():
         role = inventory.variables(host).get("consul_node_role")
         if is_consul and role is not None and role.value == "client":
-            draft.leave_out(at, "a Consul client has no vote")
+            draft.leave_out(at, "Consul clients do not vote")
             continue
         if is_consul and kind is None and not draft.dcs:
             warn_replaced_store(draft, at, "consul")
         draft.dcs.setdefault(f"{host}:2379", at)
-        draft.accept(at, "a member of etcd")
+        draft.accept(at, "an etcd member")
 
 
 def _cluster(settings: Settings) -> None:
@@ -241,7 +245,7 @@ def _cluster(settings: Settings) -> None:
         draft.dcs.clear()
         for member in members.items():
             draft.dcs[f"{member.below('host').value}:{member.below('port').value or 2379}"] = member.at
-            draft.accept(member.at, "a member of etcd")
+            draft.accept(member.at, "an etcd member")
     upstream = settings.get("patroni_standby_cluster")
     host = upstream.below("host").value if upstream else None
     if upstream and host and ("source_cluster_host" not in str(host) or settings.get("source_cluster_host")):
@@ -275,7 +279,9 @@ def _patroni(settings: Settings, file: str) -> None:
     if (*_DCS, "synchronous_mode") not in values:
         for key, default in (("synchronous_mode_strict", "off"), ("synchronous_node_count", "1")):
             if (stated := values.get((*_DCS, key))) and shown(switch(stated.value)) != default:
-                draft.warn(stated.at, f"{key} is left out, because synchronous_mode is not set beside it")
+                draft.warn(
+                    stated.at, f"{key} is ignored because synchronous_mode is not set in the same place"
+                )
     walk = RenderedWalk(values, draft, file)
     dynamic(walk, *_DCS, local=walk.mapping("postgresql"))
     local_section(walk)
@@ -313,7 +319,7 @@ def _haproxy(settings: Settings) -> None:
         elif key == "on_marked_down":
             draft.take(check.at, ("haproxy", "shutdown_sessions"), check.value == "shutdown-sessions")
         else:
-            draft.leave_out(check.at, "not a setting of the lab's HAProxy")
+            draft.leave_out(check.at, "the lab's HAProxy does not support this setting")
     if (limits := settings.known("haproxy_maxconn")) and (limit := limits.below("global")).value is not None:
         draft.take(limit.at, ("haproxy", "maxconn"), _number(limit.value))
 
@@ -327,7 +333,7 @@ def _pgbouncer(settings: Settings, file: At) -> None:
     if (balancing := settings.get("with_haproxy_load_balancing")) and parse_bool(balancing.value) is False:
         draft.warn(
             balancing.at,
-            "your cluster has no HAProxy, but the lab's PgBouncer reaches the primary through one",
+            "your cluster has no HAProxy, but the lab adds one so that PgBouncer can reach the primary",
         )
     for name, (key, default) in _POOL.items():
         if stated := settings.known(name):

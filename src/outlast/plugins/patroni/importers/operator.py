@@ -69,7 +69,10 @@ class OperatorImporter:
             _take_cluster(chosen, draft)
         for resource in found:
             if resource is not chosen and not _took_pooler(resource, chosen, draft):
-                draft.leave_out(resource.at, "another cluster" if _is_cluster(resource) else KUBERNETES_ONLY)
+                draft.leave_out(
+                    resource.at,
+                    "belongs to a different cluster" if _is_cluster(resource) else KUBERNETES_ONLY,
+                )
 
 
 def _is_cluster(resource: Resource) -> bool:
@@ -86,7 +89,9 @@ def _chosen(clusters: list[Resource], draft: Draft) -> Resource | None:
         name = cluster.text("metadata", "name")
         name = name if uses[name] == 1 else f"{cluster.text('metadata', 'namespace') or 'default'}/{name}"
         if named.setdefault(name, cluster) is not cluster:
-            raise cluster.at.error(f"defines the cluster {shown(name)} again", hint="keep one definition")
+            raise cluster.at.error(
+                f"is a duplicate definition of cluster {shown(name)}", hint="remove one of the definitions"
+            )
     if not named or (len(named) == 1 and draft.options.cluster not in (None, *named)):
         return None  # another file may have it
     return named[draft.select({name: cluster.at for name, cluster in named.items()})]
@@ -125,7 +130,9 @@ def _take_cluster(resource: Resource, draft: Draft) -> None:
 def take_operator(draft: Draft, at: At) -> None:
     """Take Patroni as the manager, with the defaults that all its operators share."""
     draft.claim("patroni", 9, at)
-    draft.change(at, "etcd replaces Kubernetes as Patroni's store; the operator is not tested")
+    draft.change(
+        at, "the lab uses etcd instead of Kubernetes as Patroni's DCS, and does not test the operator"
+    )
     draft.default(("sync",), "off", "the operator's default")
     draft.default(("checksums",), True, "the operator's default")
     draft.default(("patroni", "postgresql", "use_pg_rewind"), True, "the operator's default")
@@ -145,9 +152,9 @@ def _as_zalando_runs_it(resource: Resource, draft: Draft) -> Document:
     walk, path, dropped = Walk(resource.document, draft, resource.file), ("spec", "patroni"), []
     for key, value in walk.mapping(*path).items():
         if key not in _ZALANDO_KEYS:
-            draft.warn(walk.at(*path, key), "the operator has no such setting, so it is not applied")
+            draft.warn(walk.at(*path, key), "the operator does not support this setting, so it is ignored")
         if key not in _ZALANDO_KEYS or (value == 0 and value is not False):
-            draft.leave_out(walk.at(*path, key), "the operator does not pass it to Patroni")
+            draft.leave_out(walk.at(*path, key), "the operator does not pass this setting to Patroni")
             dropped.append(key)
     return _without(resource.document, path, dropped)
 
@@ -155,7 +162,9 @@ def _as_zalando_runs_it(resource: Resource, draft: Draft) -> Document:
 def _zalando(walk: Walk, name: str) -> None:
     draft, count = walk.draft, whole_number(walk, "spec", "numberOfInstances")
     if count is None and not draft.nodes and draft.options.nodes is None:
-        raise walk.at("spec").error("has no numberOfInstances", hint="--nodes sets the number")
+        raise walk.at("spec").error(
+            "is missing numberOfInstances", hint="set the number of nodes with --nodes"
+        )
     if count is not None:
         take_pods(draft, walk.at("spec", "numberOfInstances"), name, count)
     _take_major(walk, "spec", "postgresql", "version")
@@ -169,7 +178,7 @@ def _zalando(walk: Walk, name: str) -> None:
         walk.get("spec", "databases", database)
         draft.take(walk.at("spec", "databases", database), ("database",), database)
         take_owner(draft, walk.at("spec", "databases", database), str(owner))
-    walk.rest("a lab has one database for the application", "spec", "databases")
+    walk.rest("a lab has only one application database", "spec", "databases")
     for user in walk.mapping("spec", "users"):
         walk.get("spec", "users", user)
         take_owner(draft, walk.at("spec", "users", user), user)
@@ -182,7 +191,9 @@ def _zalando(walk: Walk, name: str) -> None:
         warn_of_replica(draft, walk.at("spec", "standby"))
     for variable, path in environment(walk, "spec", "env").items():
         if variable.startswith("PATRONI_") or variable == "SPILO_CONFIGURATION":
-            draft.warn(walk.at(*path), f"{shown(variable)} was not read, and may change Patroni's settings")
+            draft.warn(
+                walk.at(*path), f"{shown(variable)} was not imported, but it may change Patroni's settings"
+            )
 
 
 def as_crunchy_runs_it(resource: Resource, draft: Draft, root: tuple[str, ...] = ("spec",)) -> Document:
@@ -194,7 +205,7 @@ def as_crunchy_runs_it(resource: Resource, draft: Draft, root: tuple[str, ...] =
         if given is not None and given != (own or default):
             draft.warn(
                 walk.at(*section, key),
-                f"the operator replaces this setting with {own_key}, which is {own or default}",
+                f"the operator overrides this setting with {own_key} ({own or default})",
             )
         if own or given is not None:
             place = document.place((*root, "patroni", own_key) if own else (*section, key))
@@ -216,7 +227,7 @@ def take_instances(walk: Walk, name: str, *root: str) -> None:
     draft, sets = walk.draft, range(len(walk.items(*root, "instances")))
     counts = [whole_number(walk, *root, "instances", index, "replicas") for index in sets]
     if not counts and not draft.nodes and draft.options.nodes is None:
-        raise walk.at(*root).error("has no instances", hint="--nodes sets the number")
+        raise walk.at(*root).error("defines no instances", hint="set the number of nodes with --nodes")
     if counts:
         take_pods(draft, walk.at(*root, "instances"), name, sum(1 if n is None else n for n in counts))
 
@@ -255,7 +266,7 @@ def _take_major(walk: Walk, *path: str) -> None:
     if version := walk.text(*path):
         take_tag(walk.draft, walk.at(*path), version)
     else:
-        walk.draft.unknown(Fact.VERSION, "the manifest names none")
+        walk.draft.unknown(Fact.VERSION, "the manifest does not specify a version")
 
 
 def take_pooler(walk: Walk, at: At, default_mode: str, *mode_path: str) -> None:
@@ -263,7 +274,7 @@ def take_pooler(walk: Walk, at: At, default_mode: str, *mode_path: str) -> None:
     draft = walk.draft
     draft.service("haproxy", "haproxy", at)
     draft.service("pgbouncer", "pgbouncer", at)
-    draft.change(at, "a PgBouncer in front of an HAProxy, which does what a Service does in Kubernetes")
+    draft.change(at, "the lab runs PgBouncer in front of HAProxy, which replaces the Kubernetes Service")
     if mode := walk.text(*mode_path):
         draft.take(walk.at(*mode_path), ("pgbouncer", "pool_mode"), mode)
     draft.default(("pgbouncer", "pool_mode"), default_mode, "the operator's default")

@@ -81,24 +81,28 @@ def read_patroni(document: Document, file: str, draft: Draft, node: DraftNode | 
     _bootstrap(walk)
     for name in walk.mapping("tags"):
         take_tag(draft, node, walk.at("tags", name), name, walk.get("tags", name))
-    walk.leave_out("outlast logs shows what it writes", "log")
+    walk.leave_out("the lab configures logging itself; view the logs with outlast logs", "log")
     for section in ("ctl", "restapi"):
-        walk.leave_out("the lab's Patroni listens on port 8008 and has its own password", section)
+        walk.leave_out("in the lab, Patroni listens on port 8008 and uses a generated password", section)
     watchdog(walk)
-    walk.rest("not a setting of the lab's Patroni")
+    walk.rest("this Patroni setting is not used in the lab")
     _defaults(walk)
 
 
 def _defaults(walk: Walk) -> None:
     draft = walk.draft
-    in_dcs = "kept in the DCS; add the output of patronictl show-config"
+    in_dcs = "stored in the DCS; also import the output of patronictl show-config"
     if walk.get_unseen("bootstrap"):  # nodes without this section wait for one that has it
         draft.supply(in_dcs)
     elif live_config(draft) is None:
         for fact in (Fact.SYNC, Fact.TIMING):
             draft.unknown(fact, in_dcs, walk.at())
     defaults(draft)
-    draft.default(("watchdog",), False, "Patroni's default, automatic, needs a device that was set up for it")
+    draft.default(
+        ("watchdog",),
+        False,
+        "Patroni's default mode (automatic) has no effect unless a watchdog device is set up",
+    )
 
 
 def _cluster_of(walk: Walk) -> str:
@@ -118,7 +122,7 @@ def _is_selected(walk: Walk) -> bool:
         is_wanted = draft.options.cluster in (name, cluster_name(name))
         draft.selected |= is_wanted
         if not is_wanted:
-            draft.leave_out(at, f"the whole file: it belongs to the cluster {shown(name)}")
+            draft.leave_out(at, f"this file belongs to a different cluster, {shown(name)}")
         return is_wanted
     earlier, first = draft.settings.get(("name",), (None, at))
     if first.key == "scope" and earlier not in (None, cluster_name(name)):
@@ -131,16 +135,17 @@ def scope(walk: Walk) -> None:
     name = _cluster_of(walk)
     if clean := cluster_name(name):
         walk.draft.take(
-            walk.at("scope"), ("name",), clean, why="" if clean == name else "letters, digits, - and _"
+            walk.at("scope"),
+            ("name",),
+            clean,
+            why="" if clean == name else "a lab name can contain only letters, digits, - and _",
         )
     else:
         why = (
-            "a lab's name needs letters or digits of ASCII"
-            if name
-            else "a template that another program fills in"
+            "a lab name must contain ASCII letters or digits" if name else "the value is an unfilled template"
         )
         walk.leave_out(why, "scope")
-    walk.leave_out("a lab's etcd holds one cluster", "namespace")
+    walk.leave_out("not needed, because the lab's etcd serves only one cluster", "namespace")
 
 
 def _node(walk: Walk) -> DraftNode:
@@ -160,8 +165,11 @@ def _node(walk: Walk) -> DraftNode:
     if walk.get("postgresql", "connect_address") is not None:
         say = walk.draft.accept if node.address and port == 5432 else walk.draft.change
         at = "" if node.address else "; the lab assigns its address"
-        say(walk.at("postgresql", "connect_address"), f"{node.name} listens on port 5432 of its own host{at}")
-    walk.leave_out("the lab's servers listen on port 5432, each on its own host", "postgresql", "listen")
+        say(
+            walk.at("postgresql", "connect_address"),
+            f"{node.name} listens on port 5432 on a separate host{at}",
+        )
+    walk.leave_out("in the lab, each server listens on port 5432 on a separate host", "postgresql", "listen")
     return node
 
 
@@ -169,8 +177,8 @@ def _citus(walk: Walk) -> None:
     if walk.get("citus") is None:
         return
     draft, at = walk.draft, walk.at("citus")
-    draft.leave_out(at, "the lab runs no Citus")
-    draft.warn(at, "the lab runs one group of this Citus cluster, as plain PostgreSQL")
+    draft.leave_out(at, "the lab does not run Citus")
+    draft.warn(at, "the lab runs only one group of this Citus cluster, as plain PostgreSQL")
     settings = walk.mapping("bootstrap", "dcs")
     if "synchronous_mode" not in settings and live_config(draft) is None:
         count = parse_int(settings.get("synchronous_node_count")) or 1
@@ -196,12 +204,13 @@ def _misplaced(walk: Walk) -> None:
         section = walk.get_unseen(*path)
         ignored = [key for key in section if key in KEYS] if isinstance(section, dict) else []
         for key in ignored:
-            walk.leave_out("Patroni reads it only directly under bootstrap.dcs", *path, key)
+            walk.leave_out("Patroni reads this setting only directly under bootstrap.dcs", *path, key)
         if ignored:
             names = ", ".join(ignored)
             walk.draft.warn(
                 walk.at(*path, ignored[0]),
-                f"Patroni ignores {names} here, and so does the lab; the place for it is bootstrap.dcs",
+                f"Patroni ignores {names} in this section, and so does the lab; move the configuration to "
+                "bootstrap.dcs",
             )
     for path in (
         ("bootstrap", "postgresql"),
@@ -209,7 +218,7 @@ def _misplaced(walk: Walk) -> None:
         ("bootstrap", "dcs", "parameters"),
     ):
         if walk.get(*path):
-            walk.draft.leave_out(walk.at(*path), "Patroni does not read it here")
+            walk.draft.leave_out(walk.at(*path), "Patroni does not read this setting here")
             walk.draft.warn(walk.at(*path), "Patroni ignores this section here, and so does the lab")
 
 
@@ -226,17 +235,23 @@ def _bootstrap(walk: Walk) -> None:
         if reason := why_no_user(walk.draft, name):
             walk.draft.leave_out(at, reason)
         else:
-            walk.draft.take(at, ("user",), name, why="with a generated password and an application's rights")
+            walk.draft.take(
+                at, ("user",), name, why="created with a generated password and application privileges"
+            )
     for key in ("post_bootstrap", "post_init"):
         walk.leave_out(
-            f"{YOUR_PROGRAM}; outlast psql -- -f FILE or --set dataset=… fills the database",
+            f"{YOUR_PROGRAM}; load data with outlast psql -- -f FILE or --set dataset=NAME",
             "bootstrap",
             key,
         )
     if (method := walk.get("bootstrap", "method")) and method != "initdb":
-        walk.leave_out(f"the lab's first node starts empty, not with {shown(method)}", "bootstrap", "method")
+        walk.leave_out(
+            f"the lab creates an empty first node instead of using the {shown(method)} bootstrap method",
+            "bootstrap",
+            "method",
+        )
         if isinstance(method, str):
-            walk.leave_out("see method", "bootstrap", method)
+            walk.leave_out("belongs to a bootstrap method that the lab does not use", "bootstrap", method)
 
 
 def initdb(walk: Walk, *path: str) -> None:
@@ -255,9 +270,12 @@ def initdb(walk: Walk, *path: str) -> None:
         elif key == "no-data-checksums":
             walk.draft.take(at, ("checksums",), value=False)
         elif key in ("encoding", "E") and str(value).upper().replace("-", "") == "UTF8":
-            walk.draft.accept(at, "the lab's databases are UTF8")
+            walk.draft.accept(at, "the lab's databases use UTF8")
         else:
-            walk.draft.leave_out(at, f"initdb's {shown(key)}: the lab creates its databases itself")
+            walk.draft.leave_out(
+                at,
+                f"the initdb option {shown(key)} is ignored because the lab runs initdb with its own options",
+            )
 
 
 def _server(walk: Walk) -> None:
@@ -266,9 +284,9 @@ def _server(walk: Walk) -> None:
         path = ("postgresql", "authentication", role)
         name = walk.text(*path, "username")
         if name and name != ours:
-            walk.draft.change(walk.at(*path, "username"), f"the lab's role for this is {ours}")
+            walk.draft.change(walk.at(*path, "username"), f"the lab uses the role {ours} instead")
         elif name:
-            walk.draft.accept(walk.at(*path, "username"), "the lab's role has that name")
+            walk.draft.accept(walk.at(*path, "username"), "the lab uses the same role name")
     local_section(walk)
 
 
@@ -279,15 +297,15 @@ def _version_from_paths(walk: Walk) -> None:
             version(walk, walk.text(*path), *path)
             return
         note_unfilled_version(walk.draft, str(walk.get_unseen(*path)), walk.at(*path))
-    walk.leave_out("it names no version", "postgresql", "bin_dir")
+    walk.leave_out("the path does not contain a version number", "postgresql", "bin_dir")
     for key in ("data_dir", "config_dir"):
         if match := _PATH_VERSION.search(str(walk.get_unseen("postgresql", key))):
             number = match[1] or match[2]
-            reason = f"the name of {key} suggests {number}"
+            reason = f"the {key} path suggests version {number}"
             major = int(number.partition(".")[0])
             runs = nearest_major(walk.draft, major)
             walk.draft.default(
-                ("version",), runs, reason if runs == major else f"{reason}, which no lab runs"
+                ("version",), runs, reason if runs == major else f"{reason}, which labs do not support"
             )
             return
 
@@ -302,19 +320,19 @@ def version(walk: Walk, text: str, *path: str) -> None:
 def take_tag(draft: Draft, node: DraftNode, at: At, name: str, value: JsonValue) -> None:
     """Give a node a tag, with the meaning that Patroni gives its value."""
     if isinstance(value, dict | list) or value is None or value == "":
-        draft.leave_out(at, "a tag has one value")
+        draft.leave_out(at, "a tag must have a single value")
         return
     if is_template(value):
-        draft.leave_out(at, "a template that another program fills in")
+        draft.leave_out(at, "the value is an unfilled template")
         if name in (*SWITCH_TAGS, *PRIORITY_TAGS, "replicatefrom"):
-            draft.warn(at, f"the tag {name} is an unfilled template, so no node of the lab has it")
+            draft.warn(at, f"the {name} tag is an unfilled template, so it is not set on any node in the lab")
         return
     if name == "nostream" and parse_bool(value):
-        draft.leave_out(at, "it would follow from an archive alone: set it with backup=on")
-        draft.warn(at, f"{node.name} streams in the lab, although it is tagged nostream")
+        draft.leave_out(at, "a nostream node needs a WAL archive; set this tag together with backup=on")
+        draft.warn(at, f"{node.name} uses streaming replication in the lab, although it is tagged nostream")
         return
     if name in SWITCH_TAGS and name != "nostream" and str(value).lower() == "false" and value is not False:
-        draft.warn(at, f"Patroni takes the quoted text {value!r} for true, and so does the lab")
+        draft.warn(at, f"Patroni treats the quoted string {value!r} as true, and so does the lab")
         value = True
     elif name in SWITCH_TAGS:
         value = name != "nostream" and bool(switch(value))
@@ -334,22 +352,27 @@ def watchdog(walk: Walk) -> None:
         if str(mode).lower().startswith("auto"):
             walk.draft.warn(
                 at,
-                "the lab has a watchdog; if Patroni cannot open the device on your hosts, add --set watchdog=off",
+                "the lab enables the watchdog; if Patroni cannot open the watchdog device on your hosts, add --set "
+                "watchdog=off",
             )
         path = ("watchdog", "safety_margin")
         if _guards(mode) and (margin := parse_int(walk.get(*path))) not in (None, WATCHDOG_MARGIN_S):
             walk.draft.take(walk.at(*path), ("patroni", *path), margin)
-    walk.rest("the lab has its own watchdog", "watchdog")
+    walk.rest("the lab provides its own watchdog device", "watchdog")
 
 
 def take_watchdog(draft: Draft, at: At, mode: JsonValue) -> None:
     """Take a value of ``watchdog.mode``."""
-    why = "the lab has its own device, and mode is required" if str(mode).lower().startswith("auto") else ""
+    why = (
+        "the lab provides a watchdog device and sets mode to required"
+        if str(mode).lower().startswith("auto")
+        else ""
+    )
     if is_template(mode) or ANY_PLACEHOLDER.search(str(mode)):
-        draft.warn(at, f"{shown(mode)} is an unfilled template; add --set watchdog=on or off")
+        draft.warn(at, f"{shown(mode)} is an unfilled template; add --set watchdog=on or --set watchdog=off")
     else:
         if not _guards(mode) and switch(mode) is not False:
-            draft.warn(at, f"Patroni does not know the mode {shown(mode)} and turns the watchdog off")
+            draft.warn(at, f"Patroni does not recognize the mode {shown(mode)} and disables the watchdog")
         draft.take(at, ("watchdog",), _guards(mode), why=why)
 
 

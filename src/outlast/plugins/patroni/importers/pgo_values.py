@@ -44,7 +44,9 @@ def _prepare(resource: Resource, draft: Draft) -> Document:
     if lookup(document.data, "config", "parameters"):
         at = Walk(document, draft, resource.file).at("config", "parameters")
         draft.warn(
-            at, "the chart does not pass these on, so they are not applied; if yours does, import its output"
+            at,
+            "these values are ignored because the chart does not use them; if your chart does, import its "
+            "rendered output",
         )
         document = document.with_value(
             ("config", "parameters"), None, document.place(("config", "parameters"))

@@ -78,14 +78,14 @@ class PigstyImporter:
         warn_if_hosts_differ(draft, (own.variables for _, own in hosts.values()), names)
         for host, at in inventory.hosts("etcd").items():
             draft.dcs.setdefault(f"{host}:2379", at)
-            draft.accept(at, "a member of etcd")
+            draft.accept(at, "an etcd member")
         release = _release(settings)
         _cluster(settings, release)
         plan = _plan(settings, release)
         _patroni(settings, source.file, release, plan)
         _services(settings, plan)
         take_application(settings, ("pg_databases", "name"), ("pg_users", "name"))
-        settings.leave_out_rest("for Pigsty only")
+        settings.leave_out_rest("used only by Pigsty")
         for key, value in _SHARED.items():
             if live_config(draft) is None:
                 draft.default(key, value, _DEFAULT)
@@ -100,7 +100,7 @@ def _selected_hosts(inventory: Inventory, draft: Draft, file: str) -> dict[str, 
             hosts, entry = clusters.get(str(cluster.value), {}), {host: (role.at, settings)}
             clusters[str(cluster.value)] = entry | hosts if role.value == "primary" else hosts | entry
     if not clusters:
-        raise At(file, None, "").error("has no host with a pg_cluster and a pg_role")
+        raise At(file, None, "").error("has no host with both pg_cluster and pg_role set")
     places = {
         name: next(iter(hosts.values()))[1].variables["pg_cluster"].at for name, hosts in clusters.items()
     }
@@ -110,7 +110,7 @@ def _selected_hosts(inventory: Inventory, draft: Draft, file: str) -> dict[str, 
             draft.claim("patroni", 8, at)
             draft.take(at, ("name",), cluster_name(name))
         else:
-            draft.leave_out(at, f"another cluster; --cluster {shown(name)} imports it")
+            draft.leave_out(at, f"belongs to a different cluster; import it with --cluster {shown(name)}")
     return clusters[chosen]
 
 
@@ -121,7 +121,9 @@ def _node(settings: Settings, host: str, at: At) -> None:
     node = draft.node(name, host, 5432, at)
     if variables["pg_role"].value == "primary":
         if any(other.role == "primary" and other is not node for other in draft.nodes):
-            raise at.error("is a second primary", hint="a Pigsty cluster has one host with pg_role: primary")
+            raise at.error(
+                "defines a second primary", hint="set pg_role: primary on only one host in each cluster"
+            )
         node.role = "primary"
     draft.accept(at, f"the node {node.name}")
     if (upstream := settings.known("pg_upstream")) and node.role == "primary":
@@ -135,7 +137,7 @@ def _release(settings: Settings) -> int:
     """Return Pigsty's major release. An inventory that names none is older if its pg_rto is in seconds."""
     version, rto = settings.get("version"), settings.get("pg_rto")
     if version and (match := re.match(r"v?(\d{1,3})\.", str(version.value))):
-        settings.draft.accept(version.at, f"the defaults of Pigsty {match[1]}")
+        settings.draft.accept(version.at, f"selects the defaults of Pigsty {match[1]}")
         return int(match[1])
     return _PLANS_SINCE - 1 if rto and str(rto.value).isdecimal() else _PLANS_SINCE
 
@@ -145,16 +147,20 @@ def _cluster(settings: Settings, release: int) -> None:
     if version := settings.known("pg_version"):
         take_version(draft, parse_int(version.value), version.at)
     else:
-        draft.unknown(Fact.VERSION, "pg_version is not set, and its default depends on Pigsty's release")
+        draft.unknown(Fact.VERSION, "pg_version is not set, and its default depends on the Pigsty release")
     if (mode := settings.known("pg_mode")) and mode.value != "pgsql":
         draft.warn(mode.at, f"the lab runs this cluster as plain PostgreSQL, not as {shown(mode.value)}")
     for name, usual in (("patroni_enabled", "on"), ("patroni_mode", "default")):
         if (stated := settings.known(name)) and shown(stated.value) not in (usual, "yes", "true"):
             draft.warn(
-                stated.at, f"with {name} {shown(stated.value)} your cluster does not fail over; the lab does"
+                stated.at,
+                f"with {name} set to {shown(stated.value)}, your cluster does not fail over, but the lab does",
             )
     if (kind := settings.known("dcs_type")) and kind.value != "etcd":
-        draft.warn(kind.at, f"etcd replaces {shown(kind.value)}; --set dcs=N sets its size")
+        draft.warn(
+            kind.at,
+            f"the lab uses etcd instead of {shown(kind.value)}; set the number of members with --set dcs=N",
+        )
     conf, watchdog = settings.get("pg_conf"), settings.known("patroni_watchdog_mode")
     is_critical = conf is not None and conf.value == "crit.yml"
     if conf and is_critical and release >= _PLANS_SINCE:
@@ -172,14 +178,18 @@ def _plan(settings: Settings, release: int) -> list[JsonValue]:
         seconds = parse_int(rto.value) if rto else 30
         if seconds is None:
             assert rto is not None
-            raise rto.at.error(f"must be whole seconds in Pigsty {release}, got {shown(rto.value)}")
+            raise rto.at.error(
+                f"must be an integer number of seconds in Pigsty {release}, got {shown(rto.value)}"
+            )
         third = math.ceil(seconds / 3)
         return [seconds, third, third, third, 5, "3s", "1s", "5s", 3, 3]
     plans = own_plans.mapping() if own_plans else {}
     name = str(rto.value) if rto else "norm"
     if rto and name not in (plans or _PLANS):
         settings.draft.warn(
-            rto.at, f"Pigsty {release} has no plan {shown(name)} and uses norm, as the lab does"
+            rto.at,
+            f"Pigsty {release} has no RTO plan named {shown(name)} and falls back to the norm plan, as does the "
+            "lab",
         )
         name = "norm"
     if name not in plans:
@@ -213,7 +223,7 @@ def _patroni(settings: Settings, file: str, release: int, plan: list[JsonValue])
         for fact in (Fact.SYNC, Fact.TIMING):
             draft.unknown(fact, f"set in the template {shown(conf.value)}", conf.at)
         draft.warn(
-            conf.at, "this template is read as if it were oltp.yml; add the output of patronictl show-config"
+            conf.at, "this template is treated as oltp.yml; also import the output of patronictl show-config"
         )
     parameters = settings.known("pg_parameters")
     own = parameters.mapping() if parameters else {}

@@ -27,30 +27,30 @@ LIVE_CLAIM: Final = 99
 
 STANDBY_NAMES: Final = "synchronous_standby_names"
 _DURABILITY: Final = ("synchronous_commit", "fsync", "full_page_writes")
-_OWN_PLACE: Final = "the lab decides where its files are"
-YOUR_PROGRAM: Final = "a program on your machines, which the lab does not have"
+_OWN_PLACE: Final = "the lab uses its own file locations"
+YOUR_PROGRAM: Final = "this program is not available in the lab"
 _POSTGRESQL: Final[Mapping[str, str]] = {
     **dict.fromkeys(("callbacks", "pre_promote", "before_stop"), YOUR_PROGRAM),
     **dict.fromkeys(
-        ("create_replica_methods", "create_replica_method"), "the lab copies standbys with pg_basebackup"
+        ("create_replica_methods", "create_replica_method"), "the lab creates standbys with pg_basebackup"
     ),
-    "basebackup": "the lab decides how standbys are copied",
-    "recovery_conf": "Patroni sets up recovery; backup=on adds an archive to restore from",
+    "basebackup": "the lab uses its own options to create standbys",
+    "recovery_conf": "Patroni configures recovery itself; set backup=on to add a WAL archive",
     **dict.fromkeys(
         ("data_dir", "config_dir", "pgpass", "custom_conf", "krbsrvname", "bin_name", "proxy_address"),
         _OWN_PLACE,
     ),
     **dict.fromkeys(
-        ("use_unix_socket", "use_unix_socket_repl"), "the lab's Patroni connects through the socket"
+        ("use_unix_socket", "use_unix_socket_repl"), "in the lab, Patroni connects through the Unix socket"
     ),
-    "pg_ident": "roles in the lab log in by name",
+    "pg_ident": "the lab does not use user name maps",
 }
 _SWITCHES: Final = (
     *("use_pg_rewind", "use_slots", "remove_data_directory_on_rewind_failure"),
     "remove_data_directory_on_diverged_timelines",
 )
 _Rule = tuple[object, Callable[[JsonValue], bool], int]
-_OVERRIDDEN: Final = "the node's own value overrides it"
+_OVERRIDDEN: Final = "overridden by the node's local configuration"
 
 
 def is_template(value: JsonValue) -> bool:
@@ -114,13 +114,16 @@ def _options(walk: Walk, path: Path, precedence: int) -> None:
         if key in _POSTGRESQL:
             walk.leave_out(_POSTGRESQL[key], *path, key)
             if key in ("pre_promote", "before_stop") and value:
-                draft.warn(at, f"the lab does not run your {key} script, so it cannot fence a node")
+                draft.warn(
+                    at,
+                    f"the lab does not run your {key} script, so any fencing that it performs is not tested",
+                )
             elif key == "recovery_conf" and isinstance(value, dict) and value.get("recovery_min_apply_delay"):
-                draft.warn(at, "recovery_min_apply_delay is left out: no standby of the lab is delayed")
+                draft.warn(at, "recovery_min_apply_delay is ignored because the lab has no delayed standbys")
         elif key not in (*_SWITCHES, "pg_ctl_timeout") or walk.get(*path, key) is None:
             continue
         elif key == "use_slots" and precedence == Precedence.OVERRIDE:
-            draft.leave_out(at, "Patroni reads it only from the DCS")
+            draft.leave_out(at, "Patroni reads this setting only from the DCS")
         elif is_template(value):
             draft.warn(
                 at, f"{shown(value)} is an unfilled template; add --set patroni.postgresql.{key}=VALUE"
@@ -140,11 +143,14 @@ def _parameters(walk: Walk, path: Path, precedence: int, overridden: Collection[
         elif name.lower() == STANDBY_NAMES:
             _standby_names(draft, at, value, is_local=precedence == Precedence.OVERRIDE)
         elif name in _DURABILITY and is_template(value):
-            draft.warn(at, f"{shown(value)} is an unfilled template; the lab runs with {name} on")
+            draft.warn(at, f"{shown(value)} is an unfilled template; the lab runs with {name} enabled")
         elif (rule := _dcs_only_rule(name)) is None or name in ("listen_addresses", "port", "cluster_name"):
             kept[name] = value
         elif precedence == Precedence.OVERRIDE:
-            draft.leave_out(at, "Patroni ignores it in a node's own file and reads it only from the DCS")
+            draft.leave_out(
+                at,
+                "Patroni ignores this parameter in a node's local configuration and reads it only from the DCS",
+            )
         elif is_template(value) or rule[1](value):
             kept[name] = value
         else:
@@ -172,7 +178,7 @@ def _standby_names(draft: Draft, at: At, value: JsonValue, *, is_local: bool) ->
     mode, _ = draft.settings.get(("sync",), ("off", None))
     earlier, names = hand_set_sync(draft), str(value or "").strip()
     if mode != "off" and earlier is None:
-        draft.leave_out(at, "Patroni replaces it while synchronous_mode is on")
+        draft.leave_out(at, "Patroni overrides this parameter when synchronous_mode is on")
         return
     if is_template(value):
         draft.unknown(Fact.SYNC, f"{STANDBY_NAMES} is an unfilled template", at)
@@ -181,13 +187,13 @@ def _standby_names(draft: Draft, at: At, value: JsonValue, *, is_local: bool) ->
     if earlier is not None and is_local and _is_from_dcs(draft, earlier):
         retract_sync(draft, _OVERRIDDEN)
     elif mode == "off" and names:
-        retract_sync(draft, f"{STANDBY_NAMES} makes the cluster synchronous all the same")
+        retract_sync(draft, f"{STANDBY_NAMES} enables synchronous replication regardless of this setting")
     take_standby_names(draft, at, names)
     if names:
         draft.warn(
             at,
-            f"{STANDBY_NAMES} is set by hand, so your Patroni may promote a standby that lacks acknowledged "
-            "commits. The lab uses synchronous_mode instead, which does not",
+            f"{STANDBY_NAMES} is set manually, so Patroni may promote a standby that is missing committed writes. "
+            "The lab uses synchronous_mode instead, which does not have this risk",
         )
 
 
@@ -204,7 +210,7 @@ def _warn_if_nodes_differ(walk: Walk) -> None:
             at = walk.at("postgresql", "parameters", name)
         elif name in own or not set_by_others:
             continue
-        draft.warn(at, f"only some nodes set {name}; in the lab it holds for all of them")
+        draft.warn(at, f"only some nodes set {name}; the lab applies it to all nodes")
 
 
 def hba(walk: Walk, *path: str) -> None:

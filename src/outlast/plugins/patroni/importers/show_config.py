@@ -47,16 +47,19 @@ def read_live_config(document: Document, file: str, draft: Draft) -> None:
     """Take a live configuration. Raises ConfigError if another was read, since a cluster has only one."""
     walk = Walk(document, draft, file)
     if (earlier := live_config(draft)) is not None:
-        raise walk.at().error(f"is a second live configuration, after {earlier.file}", hint="name only one")
+        raise walk.at().error(
+            f"a live configuration was already read from {earlier.file}",
+            hint="specify only one file with the output of patronictl show-config",
+        )
     if any(key in document.data for key in ("scope", "bootstrap", "restapi")):
         raise walk.at().error(
-            "is a node's file, not the output of patronictl show-config", hint="leave out --format"
+            "is a node's configuration file, not the output of patronictl show-config", hint="omit --format"
         )
     if draft.nodes:
         raise walk.at().error(
-            "is the output of patronictl show-config, not a node's file", hint="leave out --format"
+            "is the output of patronictl show-config, not a node's configuration file", hint="omit --format"
         )
     draft.claim("patroni", LIVE_CLAIM, walk.at())
     dynamic(walk)
-    walk.rest("not a dynamic setting of Patroni")
+    walk.rest("not a Patroni dynamic configuration setting")
     defaults(draft)

@@ -26,7 +26,7 @@ def store(walk: Walk, node: DraftNode | None = None) -> None:
     draft = walk.draft
     kinds = [kind for kind in _MEMBER_KEYS if walk.get_unseen(kind) is not None]
     for other in kinds[1:]:
-        walk.leave_out(f"Patroni uses one DCS, here {kinds[0]}", other)
+        walk.leave_out(f"Patroni uses only one DCS, in this case {kinds[0]}", other)
     if not kinds:
         return
     kind = kinds[0]
@@ -35,28 +35,30 @@ def store(walk: Walk, node: DraftNode | None = None) -> None:
     for key in keys if kind == "raft" else keys[:1]:
         _members(walk, kind, key, node)
     if kind == "etcd":
-        draft.change(walk.at(kind), "the lab's Patroni uses version 3 of etcd's API: etcd3")
+        draft.change(walk.at(kind), "in the lab, Patroni uses the etcd v3 API (etcd3)")
     elif kind != "etcd3":
         warn_replaced_store(draft, walk.at(kind), kind)
     if kind.startswith("etcd") and ("proxy" in keys or settings.get("srv")):
         draft.warn(
-            walk.at(kind), "the file does not list the members of etcd; state their number with --set dcs=N"
+            walk.at(kind), "the file does not list the etcd members; set their number with --set dcs=N"
         )
-    walk.rest("the lab's etcd does not need it", kind)
+    walk.rest("not needed for the lab's etcd", kind)
 
 
 def warn_replaced_store(draft: Draft, at: At, kind: str) -> None:
     """Warn that the lab runs etcd instead of another DCS."""
-    draft.change(at, f"etcd replaces {kind}, so {kind} itself is not tested")
+    draft.change(at, f"the lab uses etcd instead of {kind}, so {kind} is not tested")
     draft.warn(
-        at, f"etcd replaces {kind}, so failures of the DCS may go differently; --set dcs=N sets its size"
+        at,
+        f"the lab uses etcd instead of {kind}, so DCS failures may behave differently; set the number of members "
+        "with --set dcs=N",
     )
 
 
 def _members(walk: Walk, kind: str, key: str, node: DraftNode | None) -> None:
     draft, at, words = walk.draft, walk.at(kind, key), list(words_of(walk.get(kind, key)))
     if len(words) == 1 and is_template(words[0]) and key == "hosts":
-        draft.warn(at, "the list of members is an unfilled template; state their number with --set dcs=N")
+        draft.warn(at, "the member list is an unfilled template; set the number of members with --set dcs=N")
         return
     has_own_host = node is not None and not any(host.startswith("localhost:") for host in node.hosts)
     for word in words:
@@ -64,4 +66,4 @@ def _members(walk: Walk, kind: str, key: str, node: DraftNode | None) -> None:
         if host in LOOPBACK and node is not None and has_own_host and len(words) == 1:
             host = node.address or node.name  # each node talks to the member on its own host
         draft.dcs.setdefault(f"{'localhost' if host in LOOPBACK else host}:{port}", at)
-    draft.accept(at, f"dcs: {len(draft.dcs)} members of etcd, so far")
+    draft.accept(at, f"dcs: {len(draft.dcs)} (etcd members found so far)")

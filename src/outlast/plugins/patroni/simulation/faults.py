@@ -57,7 +57,7 @@ class AimedFault:
         """Pull the cable and pause every process."""
         cluster, unplugged = self.cluster, self.cluster.world.network.unplugged
         if off := sorted(cluster.powered_off.intersection(self.targets)):
-            raise HostError(f"{off[0]} is off, so it cannot be frozen")
+            raise HostError(f"cannot freeze {off[0]}: the host is powered off")
         paused = [one for host in self.targets for one in cluster.processes(host).values() if one.is_running]
         unplugged.update(self.targets)
         for process in paused:
@@ -106,7 +106,7 @@ class AimedFault:
 
         def wait_for_end() -> None:
             if not world.changes.until(lambda: not any(one.is_alive for one in processes), END_TIMEOUT_S):
-                raise HostError(f"it could not be healed: the process did not end in {END_TIMEOUT_S:g} s")
+                raise HostError(f"cannot heal the fault: the process did not exit within {END_TIMEOUT_S:g} s")
 
         return wait_for_end
 
@@ -124,7 +124,9 @@ class AimedFault:
         """Ask the leader's REST API to hand over."""
         cluster, leader = self.cluster, self._leader()
         if leader is None or leader == self.params["to"]:
-            raise HostError("there is no leader" if leader is None else f"{leader} is the primary already")
+            raise HostError(
+                "the cluster has no primary" if leader is None else f"{leader} is already the primary"
+            )
         deadline = cluster.context.clock.now + SYNC_TIMEOUT_S
         while (
             cluster.spec.sync != "off"
@@ -158,16 +160,16 @@ class AimedFault:
             names = NODE_PROCESSES if host in self.cluster.daemons else DCS_PROCESSES
             found.append(self.cluster.processes(host)[names[name]])
             if not found[-1].is_alive:
-                raise HostError(f"{name} did not run on {host}")
+                raise HostError(f"{name} is not running on {host}")
         return found
 
     def _leader(self) -> str | None:
         world = self.cluster.world
         primary = world.primary()
         if primary and primary.name not in self.targets and self.params["to"] not in self.targets:
-            raise HostError(f"{', '.join(self.targets)} is not the primary: {primary.name} is")
+            raise HostError(f"the primary is {primary.name}, not {', '.join(self.targets)}")
         if not world.etcd.serving:
-            raise HostError("etcd does not answer")
+            raise HostError("etcd is unreachable")
         return world.key("leader")
 
     def _ask(self, node: str, action: str, body: Mapping[str, JSON]) -> None:
@@ -176,6 +178,6 @@ class AimedFault:
         except (ConnectionError, TimeoutError) as error:
             raise HostError(str(error)) from error
         text = reply.data.decode()
-        self.cluster.world.note(node, f"answered the {action}: {text}")
+        self.cluster.world.note(node, f"responded to the {action} request: {text}")
         if reply.status != 200 and not is_unfinished(reply.status, text):
-            raise HostError(f"Patroni refused: {text}")
+            raise HostError(f"Patroni rejected the request: {text}")

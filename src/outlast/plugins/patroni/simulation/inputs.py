@@ -31,15 +31,15 @@ def patroni_source(spec: ClusterSpec) -> tuple[Path, str]:
     package = package_folder(program)
     if package is None:
         raise UnavailableError(
-            f"the simulation runs Patroni's source, and found none for {program}",
-            hint="give --bin patroni= a virtual environment that Patroni is installed in",
+            f"cannot find the Patroni source code for {program}, which the simulation requires",
+            hint="set --bin patroni=PATH to a virtual environment in which Patroni is installed",
         )
     stated = re.search(
         r"__version__ = ['\"](\d+)(.*?)['\"]", (package / "version.py").read_text(encoding="utf-8")
     )
-    release = "".join(stated.groups()) if stated else "of an unknown version"
+    release = "".join(stated.groups()) if stated else "(unknown version)"
     if stated is None or int(stated[1]) != 4:
-        raise UnavailableError(f"the simulation runs Patroni 4, and this is Patroni {release}")
+        raise UnavailableError(f"the simulation requires Patroni 4, but found Patroni {release}")
     return package, release
 
 
@@ -101,5 +101,5 @@ def _seconds(setting: str) -> float:
     """Return a PostgreSQL duration whose unit is milliseconds. 0 turns a timeout off."""
     written = re.fullmatch(r"\s*([\d.]+)\s*(us|ms|s|min|h|d|)\s*", setting)
     if written is None:
-        raise UnavailableError(f"the simulation cannot read the duration {setting!r}")
+        raise UnavailableError(f"the simulation cannot parse the duration {setting!r}")
     return float(written[1]) * _UNITS_S[written[2]] or _UNITS_S["d"] * 365

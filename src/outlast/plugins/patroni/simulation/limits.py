@@ -21,18 +21,18 @@ from outlast.run.plan import PlannedInjection, make_plan
 from outlast.workloads.config import CLIENT_HOST, WorkerConfig
 
 NOT_MODELLED: Final = (
-    "replication slots and the removal of WAL",
+    "replication slots and WAL removal",
     "the WAL archive and backups",
-    "replication lag: a standby that streams is never behind",
-    "disks: slow or full ones, and the loss of unsynced data",
-    "network latency, packet loss and name resolution; a one-way partition stops TCP in both directions",
-    "proxies, poolers and their health checks: clients connect with libpq",
+    "replication lag (a streaming standby is always up to date)",
+    "slow disks, full disks and the loss of unsynced data",
+    "network latency, packet loss and name resolution (a one-way partition blocks TCP in both directions)",
+    "proxies, poolers and their health checks (clients connect directly with libpq)",
     "callbacks and other scripts that Patroni runs",
-    "pause mode, standby clusters, Citus, and changes of the configuration during a run",
-    "etcd's storage and quota; Raft is reduced to its majority and its election timeout",
-    "load: recovery, rewind and checkpoints take the time of a small, idle database",
-    "clocks that differ between hosts",
-    "a watchdog that stands still while its host is frozen: the simulated one resets the host when it wakes up",
+    "pause mode, standby clusters, Citus, and configuration changes during a run",
+    "etcd storage and quotas (Raft is modelled only as a quorum and an election timeout)",
+    "database load (recovery, rewind and checkpoints are as fast as on a small, idle database)",
+    "clock skew between hosts",
+    "a watchdog that freezes with its host (the simulated watchdog resets the host when it resumes)",
 )
 
 _FAULTS: Final = (
@@ -51,7 +51,7 @@ _FAULTS: Final = (
 _CLOSED_LOOP_PER_S: Final = 300.0
 """The writes of one client without a rate."""
 
-_SCRIPTS: Final = "scripts are not run, and count as instant and successful"
+_SCRIPTS: Final = "scripts are not run and are assumed to succeed immediately"
 _SLOTS: Final = "replication slots are not modelled, and WAL is never removed"
 _ARCHIVE: Final = "the WAL archive is not modelled"
 _LAG: Final = "replication lag is not modelled"
@@ -63,9 +63,9 @@ _PATRONI_LIMITS: Final = {
     "postgresql.callbacks": _SCRIPTS,
     "postgresql.pre_promote": _SCRIPTS,
     "postgresql.before_stop": _SCRIPTS,
-    "postgresql.create_replica_methods": "a standby is always copied with a quick base backup",
-    "postgresql.recovery_conf": "its archive and its delay are not modelled",
-    "maximum_lag_on_syncnode": "only a standby that is cut off or paused falls behind",
+    "postgresql.create_replica_methods": "standbys are always created with a fast base backup",
+    "postgresql.recovery_conf": "archive recovery and delayed replay are not modelled",
+    "maximum_lag_on_syncnode": "a standby lags only when it is partitioned or paused",
 }
 _PARAMETER_LIMITS: Final = {
     "archive_command": _ARCHIVE,
@@ -80,7 +80,7 @@ _PARAMETER_LIMITS: Final = {
 def obstacle(spec: ClusterSpec) -> str | None:
     """Return why the model cannot stand for a cluster at all."""
     if spec.standby_cluster or PATRONI.of(spec).get("standby_cluster"):
-        return "a standby cluster is not simulated"
+        return "standby clusters are not simulated"
     if PATRONI.of(spec).get("citus"):
         return "Citus is not simulated"
     if nodes := [node.name for node in spec.nodes if node.tags.get("nostream")]:
@@ -109,9 +109,9 @@ def _unmodelled(spec: ClusterSpec) -> Iterator[tuple[str, str]]:
     for setting, is_used, why in (
         ("backup", spec.backup, _ARCHIVE),
         ("disks", spec.disks or spec.wal_disks, "disks are not modelled"),
-        ("links", spec.links, "latency and loss between zones are not modelled"),
+        ("links", spec.links, "latency and packet loss between zones are not modelled"),
         ("hostnames", spec.hostnames == "dns", "name resolution is not modelled"),
-        ("version", spec.version == 12, "a standby changes its primary without a restart"),
+        ("version", spec.version == 12, "a standby follows a new primary without a restart"),
         (
             "etcd.quota-backend-bytes",
             "quota-backend-bytes" in ETCD.of(spec),
@@ -153,14 +153,21 @@ def checked_plan(drill: DrillSpec, spec: ClusterSpec) -> tuple[PlannedInjection,
     """Return a drill's steps. Raises ConfigError for what is not modelled, or what a real drill would refuse."""
     check_targets(drill, spec)
     if drill.fast_forward:
-        raise _refusal(drill, "fast_forward", "fast_forward is not simulated", "virtual time needs none")
+        raise _refusal(
+            drill,
+            "fast_forward",
+            "fast_forward is not simulated",
+            "remove fast_forward; the simulation already uses virtual time",
+        )
     if drill.route not in (None, "libpq"):
-        raise _refusal(drill, "route", f"the route {drill.route} is not simulated", "use route: libpq")
+        raise _refusal(
+            drill, "route", f"the {drill.route} route is not simulated", "set the drill's route to libpq"
+        )
     for place, entry in enumerate(drill.timeline):
         name = entry.fault or entry.action
         if name not in _FAULTS:
             raise _refusal(
-                drill, f"timeline.{place}", f"{name} is not simulated", f"use: {', '.join(_FAULTS)}"
+                drill, f"timeline.{place}", f"{name} is not simulated", f"use one of: {', '.join(_FAULTS)}"
             )
         for target in split_targets(entry.on or "primary"):
             if problem := _misfit(entry, _kinds_of(target, spec), spec):
@@ -191,13 +198,13 @@ def _misfit(entry: TimelineEntry, kinds: set[str], spec: ClusterSpec) -> str | N
     elif name == "net_partition":
         allowed.add("client")
     if not kinds <= allowed:
-        return "it is not simulated on this kind of host"
+        return "the fault is not simulated on this type of host"
     if name.startswith("process_"):
         process = entry.params.get("process", "postgres")
         if any(process not in list(NODE_PROCESSES if kind == "node" else DCS_PROCESSES) for kind in kinds):
-            return f"there is no process {process}"
+            return f"the target has no process named {process}"
         if (name, process) == ("process_stop", "postmaster"):
-            return "SIGTERM to the postmaster alone would not stop it"
+            return "SIGTERM to the postmaster alone would not stop PostgreSQL"
     if entry.params.get("to") not in (None, *(node.name for node in spec.nodes if node.role != "read-only")):
         return f"{entry.params['to']!r} is not a node that can be promoted"
     return None
@@ -206,14 +213,18 @@ def _misfit(entry: TimelineEntry, kinds: set[str], spec: ClusterSpec) -> str | N
 def workers(drill: DrillSpec, spec: ClusterSpec) -> list[WorkerSpec]:
     """Return a drill's clients. Raises ConfigError for a workload that is not modelled."""
     if list(drill.workload) != ["append"]:
-        raise _refusal(drill, "workload", "only the workload append is simulated", "use workload: append")
+        raise _refusal(
+            drill, "workload", "only the append workload is simulated", "set the drill's workload to append"
+        )
     load = drill.workload["append"]
     keepalives = [name for name, value in load.timeouts.items() if name.startswith("keepalives") and value]
     for name in (*load.params, *keepalives):
-        raise _refusal(drill, "workload.append", f"{name} is not simulated", "leave it out")
+        raise _refusal(drill, "workload.append", f"{name} is not simulated", "remove this parameter")
     follow = load.clients.follow
     if not follow:
-        raise _refusal(drill, "workload.append.clients", "the outage needs clients that follow the primary")
+        raise _refusal(
+            drill, "workload.append.clients", "measuring downtime requires clients that follow the primary"
+        )
     each_per_s = load.rate_per_s / follow if load.rate_per_s else _CLOSED_LOOP_PER_S
     pinned = [_worker(load, node.name, 1, each_per_s) for node in spec.nodes if load.clients.pinned]
     return [_worker(load, None, follow, each_per_s * follow), *pinned]

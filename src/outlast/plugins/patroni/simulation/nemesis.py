@@ -137,13 +137,13 @@ class VirtualNemesis:
         try:
             while not (targets := self._cluster.targets(step.on, rng)):
                 if self._clock.now > deadline:
-                    raise HostError(f"there is no {step.on} now")
+                    raise HostError(f"no node currently matches the target {step.on}")
                 self._cluster.context.spend(_POLL_S / 2)
         finally:
             self._aiming.remove(step)
             self._progress.notify()
         if self._clock.now > self._end:
-            raise HostError(f"there was no {step.on} until the load ended")
+            raise HostError(f"no node matched the target {step.on} before the workload ended")
         return targets
 
     def _wait_for_failover(self, old: tuple[str, ...]) -> None:

@@ -138,7 +138,7 @@ class PatroniSimulator:
             ):
                 happened = "; ".join(f"{node}: {text}" for _, node, text in world.events[-5:])
                 raise SimulationError(
-                    f"the simulated cluster does not become healthy without faults ({happened})"
+                    f"the simulated cluster did not become healthy, even without faults ({happened})"
                 )
             self._model = replace(
                 self._model,

@@ -61,7 +61,8 @@ async def _is_registered(script: PatroniScript, primary: str, *standbys: str, kn
     """Wait until pg_dist_node on a node lists just these for their group."""
     group, address = GROUP[primary], script.cluster.address
     await script.answers(
-        f"{known_to} lists group {group} as {primary} with {', '.join(standbys) or 'no standby'}",
+        f"pg_dist_node on {known_to} lists {primary} as the primary of group {group}, with "
+        f"{', '.join(standbys) or 'no standby'}",
         known_to,
         f"SELECT noderole || ' ' || nodename FROM pg_dist_node WHERE groupid = {group} ORDER BY 1",
         f"primary {address(primary)}",
@@ -113,12 +114,12 @@ async def _inserting(script: PatroniScript) -> AsyncIterator[None]:
     except psycopg.Error as error:
         raise ClusterError(f"a client of the coordinator failed: {str(error).strip()}") from error
     await script.answers(
-        f"all {rows} rows are there", A, f"SELECT id FROM {TABLE} ORDER BY 1", *range(1, rows + 1)
+        f"all {rows} rows are present", A, f"SELECT id FROM {TABLE} ORDER BY 1", *range(1, rows + 1)
     )
 
 
 async def _citus_coordinator(script: PatroniScript) -> None:
-    """Workers are registered with the coordinator, and are told when its primary moves."""
+    """Citus workers register with the coordinator, and learn its new address after a switchover."""
     await _form_groups(script)
     await script.post(A, "/failover", {"candidate": B}, 200)
     await _group_is(script, B, A, known_to=C)
@@ -127,7 +128,7 @@ async def _citus_coordinator(script: PatroniScript) -> None:
 
 
 async def _citus_worker(script: PatroniScript) -> None:
-    """A client of the coordinator sees no error while a worker switches over, back, and restarts."""
+    """Clients of the Citus coordinator see no errors while a worker switches over, switches back and restarts."""
     await _form_groups(script)
     async with _inserting(script):
         for old, new in ((C, D), (D, C)):
@@ -138,7 +139,7 @@ async def _citus_worker(script: PatroniScript) -> None:
 
 
 async def _citus_lost_worker(script: PatroniScript) -> None:
-    """The coordinator holds queries back for a worker that was shut down until ttl is over, then serves the next."""
+    """The Citus coordinator blocks queries for a stopped worker only until ttl expires."""
     await _form_groups(script)
     await _is_registered(script, E, known_to=C)
     stopped_ns = now_ns()
@@ -151,7 +152,7 @@ async def _citus_lost_worker(script: PatroniScript) -> None:
     await _is_registered(script, E, known_to=A)
     ttl = timing(script.cluster.spec).ttl
     script.findings.append(
-        toolkit.within_limit("held_s", took_s, ttl, f"until {C} could restart", at_least=True, unit=" s")
+        toolkit.within_limit("held_s", took_s, ttl, f"until {C} could be restarted", at_least=True, unit=" s")
     )
 
 

@@ -27,7 +27,7 @@ _FOLLOWERS: Final = "SELECT application_name FROM pg_stat_replication ORDER BY 1
 
 
 async def _cascade(script: PatroniScript) -> None:
-    """A node is cloned from a standby, and streams from it."""
+    """A cascading standby is cloned from another standby and streams from it."""
     await script.cluster.stop_node(C)
     shutil.rmtree(script.cluster.lab.hosts[C].folder / "data")
     await script.cluster.start_node(C)
@@ -37,9 +37,9 @@ async def _cascade(script: PatroniScript) -> None:
 
 
 async def _nostream(script: PatroniScript) -> None:
-    """A nostream node follows through the archive alone, and gets no logical slots."""
+    """A node tagged nostream replicates only from the WAL archive and has no logical slots."""
     await has_slots(script, B, "changes", "wal")
-    await script.answers(f"only {B} streams", A, _FOLLOWERS, B)
+    await script.answers(f"only {B} is streaming", A, _FOLLOWERS, B)
     await script.replicates(A, B)
     await archive_all(script.cluster, script.stage.say)
     await script.have_all_rows(C)
@@ -49,7 +49,7 @@ async def _nostream(script: PatroniScript) -> None:
 
 
 async def _standby_from_backup(script: PatroniScript) -> None:
-    """A standby is rebuilt from the backup and the archive."""
+    """A standby is rebuilt from a backup and the WAL archive."""
     await script.replicates(A)
     await back_up(script.cluster, "full", script.stage.say)
     await script.replicates(A)
@@ -61,7 +61,7 @@ async def _standby_from_backup(script: PatroniScript) -> None:
 
 
 async def _cluster_from_backup(script: PatroniScript) -> None:
-    """After every node has lost its data, the cluster is restored in place with all that was archived."""
+    """After every node has lost its data, the cluster is restored from a backup and the WAL archive."""
     cluster = script.cluster
     await script.replicates(A)
     await back_up(cluster, "full", script.stage.say)
@@ -80,7 +80,7 @@ async def _cluster_from_backup(script: PatroniScript) -> None:
 
 
 async def _clone_cluster(script: PatroniScript) -> None:
-    """A custom bootstrap makes a new cluster from a running one, and each then goes its own way."""
+    """A custom bootstrap method clones a running cluster into a new, independent cluster."""
     cluster = script.cluster
     server = PostgresServer(cluster.lab.hosts[B], postgres_of(cluster.spec))
     source = conninfo(cluster.address(A), server.port, REPLICATOR, passfile=str(server.passfile))
@@ -95,17 +95,17 @@ async def _clone_cluster(script: PatroniScript) -> None:
     await script.have_all_rows(B)
     await script.write(B, f"DELETE FROM {TABLE}")
     await script.replicates(A)
-    await script.answers(f"{B} has none of them now", B, f"SELECT id FROM {TABLE}")
-    await script.sees(f"{A} still leads its own cluster", cluster.leader_record, A)
+    await script.answers(f"{B} does not receive rows written after the clone", B, f"SELECT id FROM {TABLE}")
+    await script.sees(f"{A} is still the primary of its own cluster", cluster.leader_record, A)
 
 
 async def _standby_cluster(script: PatroniScript) -> None:
-    """Within a standby cluster a switchover and a failover move its leader, and make no second primary."""
+    """A switchover or failover in a standby cluster changes the standby leader without creating a second primary."""
 
     async def follows_through(leader: str, *others: str) -> None:
         await script.answers(f"only {leader} streams from {A}", A, _FOLLOWERS, leader)
         await script.answers(
-            f"from {leader} stream: {', '.join(others) or 'none'}", leader, _FOLLOWERS, *others
+            f"standbys streaming from {leader}: {', '.join(others) or 'none'}", leader, _FOLLOWERS, *others
         )
         await script.replicates(A, leader, *others)
         await script.keeps_leading(A)

@@ -25,7 +25,7 @@ TIMELINE: Final = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 
 
 async def _crash_restart(script: PatroniScript) -> None:
-    """A crashed primary is restarted on its timeline, and gives way only if it cannot start."""
+    """A crashed primary is restarted on the same timeline, and is replaced only if it cannot start."""
     await script.replicates(A, B, C)
     await script.kill(A, "postgres")
     await script.answers(f"{A} is back on timeline 1", A, TIMELINE, "00000001")
@@ -40,7 +40,7 @@ async def _crash_restart(script: PatroniScript) -> None:
 
 
 async def _crash_failover(script: PatroniScript) -> None:
-    """With primary_start_timeout 0 a crash is a failover."""
+    """With primary_start_timeout=0, a PostgreSQL crash triggers a failover."""
     await script.waits_for(A, B)
     await script.replicates(A, B, C)
     await script.kill(A, "postgres")
@@ -49,7 +49,7 @@ async def _crash_failover(script: PatroniScript) -> None:
 
 
 async def _rewind(script: PatroniScript) -> None:
-    """A former primary that went on writing is rewound."""
+    """A former primary that has diverged is rewound with pg_rewind."""
     await script.replicates(A, B, C)
     await script.kill(A, "patroni")
     await script.answers(f"{B} is promoted", B, IS_STANDBY, False)
@@ -70,7 +70,7 @@ async def _failover_priority(script: PatroniScript) -> None:
 
 
 async def _failsafe(script: PatroniScript) -> None:
-    """Without etcd a primary stays for as long as it reaches every member."""
+    """With failsafe_mode, the primary survives an etcd outage as long as it can reach every member."""
     cluster = script.cluster
 
     async def members() -> object:
@@ -91,7 +91,7 @@ async def _failsafe(script: PatroniScript) -> None:
 
 
 async def _failsafe_alone(script: PatroniScript) -> None:
-    """A lone primary outlives etcd, and a node that it did not know of is not promoted after it."""
+    """With failsafe_mode, a single primary survives an etcd outage, and an unknown node is not promoted."""
     cluster = script.cluster
 
     async def is_member() -> bool:
@@ -99,18 +99,18 @@ async def _failsafe_alone(script: PatroniScript) -> None:
 
     await script.sees(f"{B} is a failsafe member", is_member, True)
     await cluster.stop_node(B)
-    await script.sees(f"{B} is forgotten", is_member, False)
+    await script.sees(f"{B} is removed from the failsafe member list", is_member, False)
     async with toolkit.injected(script.stage, "dcs_kill", [member.name for member in cluster.spec.dcs]):
         await script.logs(A, "failsafe mode is enabled")
         await script.keeps_leading(A)
-    await script.sees("etcd is back", cluster.leader_record, A)
+    await script.sees("etcd is available again", cluster.leader_record, A)
     await cluster.stop_node(A)
     await cluster.start_node(B)
     await script.is_not_promoted(B)
 
 
 async def _pause(script: PatroniScript) -> None:
-    """A paused Patroni restarts nothing by itself, and still obeys an operator."""
+    """In pause mode, Patroni does not restart PostgreSQL automatically but still accepts manual commands."""
     await script.cluster.set_paused(True)
     await script.kill(C, "postgres")
     await script.keeps_leading(A)
@@ -123,7 +123,7 @@ async def _pause(script: PatroniScript) -> None:
 
 
 async def _schedule(script: PatroniScript) -> None:
-    """A scheduled restart applies a pending setting, and a scheduled switchover moves the primary."""
+    """A scheduled restart applies a pending setting, and a scheduled switchover changes the primary."""
 
     def soon() -> str:
         return (datetime.now(UTC) + timedelta(seconds=scaled(3))).isoformat()
@@ -137,13 +137,13 @@ async def _schedule(script: PatroniScript) -> None:
 
 
 async def _duplicate_name(script: PatroniScript) -> None:
-    """A second node with the primary's name refuses to start."""
+    """A second node with the same name as the primary refuses to start."""
     cluster = script.cluster
     await cluster.stop_node(B)
     await script.edit_file(B, {"name": A})
     await cluster.start_node(B)
     await script.logs(B, f"there is already a node named '{A}'")
-    await script.sees(f"Patroni on {B} has ended", lambda: cluster.process_ids(B, "patroni"), [])
+    await script.sees(f"Patroni on {B} has exited", lambda: cluster.process_ids(B, "patroni"), [])
     await script.keeps_leading(A)
     await script.edit_file(B, {"name": B})
     await cluster.start_node(B)
@@ -151,7 +151,7 @@ async def _duplicate_name(script: PatroniScript) -> None:
 
 
 async def _callbacks(script: PatroniScript) -> None:
-    """Callbacks tell both nodes of a switchover, so that an address can move with the primary."""
+    """A switchover runs the callbacks on both the old and the new primary."""
     await script.cluster.switchover(B)
     await script.logs(B, "callback on_role_change primary")
     await script.logs(A, "callback on_role_change replica")

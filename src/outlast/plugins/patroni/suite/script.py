@@ -61,14 +61,14 @@ class PatroniScript:
 
     async def leads(self, node: str | None, *, for_s: float = 0.0) -> None:
         """Wait until only this node takes writes, or none does; then it must stay so for some time."""
-        claim, wanted = f"{node or 'no node'} takes writes", [node] if node else []
+        claim, wanted = f"{node or 'no node'} accepts writes", [node] if node else []
         await self.sees(claim, lambda: queries.writable_nodes(self.stage), wanted)
         deadline = scaled_deadline_ns(for_s)
         while now_ns() < deadline:
             await asyncio.sleep(LOOK_EVERY_S)
             if (seen := await queries.writable_nodes(self.stage)) != wanted:
                 raise ClusterError(
-                    f"expected that {claim} for {for_s:g} s; writable: {', '.join(seen) or 'none'}"
+                    f"expected that {claim} for {for_s:g} s, but the writable nodes were: {', '.join(seen) or 'none'}"
                 )
 
     async def keeps_leading(self, node: str | None) -> None:
@@ -77,7 +77,7 @@ class PatroniScript:
 
     async def is_not_promoted(self, node: str) -> None:
         """Wait until a standby runs and the lease is free; it must leave the lease alone."""
-        await self.sees("the lease is free", self.cluster.leader_record, None)
+        await self.sees("no node holds the leader key", self.cluster.leader_record, None)
         await self.answers(f"{node} is a standby", node, IS_STANDBY, True)
         await self.keeps_leading(None)
 
@@ -120,7 +120,9 @@ class PatroniScript:
         """Send one request to a node's Patroni, which must answer with a status."""
         answer = await self.cluster.rest(node, "POST", path, body, timeout_s=toolkit.WHOLE_TIMEOUT_S)
         if answer.status != status:
-            raise ClusterError(f"{node} answers {path} with {answer.status}, not {status}: {answer.body}")
+            raise ClusterError(
+                f"POST {path} on {node}: expected HTTP {status}, got {answer.status}: {answer.body}"
+            )
 
     async def edit_file(self, node: str, change: Mapping[str, object]) -> None:
         """Merge settings into a node's own file, for the next start of its Patroni."""
@@ -155,7 +157,7 @@ def check(
 
     async def run(stage: Stage) -> Sequence[Finding]:
         if not isinstance(stage.cluster, PatroniCluster):
-            raise UnavailableError("it needs Patroni")
+            raise UnavailableError("this check requires a Patroni cluster")
         await asyncio.to_thread(require, stage.cluster.spec, *needs)
         script = PatroniScript(stage, stage.cluster)
         await steps(script)

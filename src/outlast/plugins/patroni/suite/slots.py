@@ -26,7 +26,9 @@ _POSITION: Final = "coalesce(confirmed_flush_lsn, restart_lsn)"
 async def has_slots(script: PatroniScript, node: str, *names: str) -> None:
     """Wait until a node has just these slots, apart from those of the members."""
     query = "SELECT slot_name FROM pg_replication_slots WHERE slot_name !~ '^pg_node' AND NOT temporary ORDER BY 1"
-    await script.answers(f"slots of {node}: {', '.join(names) or 'none'}", node, query, *sorted(names))
+    await script.answers(
+        f"replication slots on {node}: {', '.join(names) or 'none'}", node, query, *sorted(names)
+    )
 
 
 async def _consume(script: PatroniScript, primary: str, slot: str) -> object:
@@ -42,7 +44,7 @@ async def _follows(script: PatroniScript, node: str, slot: str, lsn: object) -> 
 
 
 async def _permanent_slots(script: PatroniScript) -> None:
-    """Permanent slots are copied to standbys and advanced there, also without etcd and after a switchover."""
+    """Permanent slots are copied to the standbys and keep advancing during an etcd outage and after a switchover."""
 
     async def in_step(primary: str, *standbys: str) -> None:
         for node in (primary, *standbys):
@@ -64,7 +66,7 @@ async def _permanent_slots(script: PatroniScript) -> None:
 
 
 async def _ignored_slots(script: PatroniScript) -> None:
-    """Patroni drops a slot that it does not know, unless ignore_slots names it."""
+    """Patroni drops unknown replication slots unless they are listed in ignore_slots."""
     for name in ("kept", "stray"):
         await script.sql(A, f"SELECT pg_create_logical_replication_slot('{name}', 'pgoutput')")
     for primary in (B, A):  # it reads the list of slots anew only when its role changes
@@ -83,13 +85,13 @@ async def _is_synchronised(script: PatroniScript, primary: str, standby: str) ->
             standby, "SELECT slot_name FROM pg_replication_slots WHERE synced AND NOT temporary"
         )
 
-    await script.sees(f"{standby} has a synchronised copy", copies, ["own"])
+    await script.sees(f"{standby} has a synchronized copy of the slot", copies, ["own"])
 
 
 async def _failover_slots(script: PatroniScript) -> None:
-    """A slot that PostgreSQL synchronises itself survives a restart and a switchover."""
+    """A PostgreSQL failover slot survives a restart and a switchover."""
     if postgres_of(script.cluster.spec).major < 17:
-        raise UnavailableError("failover slots need PostgreSQL 17")
+        raise UnavailableError("failover slots require PostgreSQL 17 or later")
     await script.sql(A, "SELECT pg_create_logical_replication_slot('own', 'pgoutput', failover => true)")
     await script.cluster.restart(A)
     await script.cluster.set_parameters({"hot_standby_feedback": "on", "sync_replication_slots": "on"})
@@ -100,7 +102,7 @@ async def _failover_slots(script: PatroniScript) -> None:
 
 
 async def _failover_slots_back(script: PatroniScript) -> None:
-    """After a switchover a failover slot is synchronised back to the former primary."""
+    """After a switchover, a failover slot is synchronized back to the former primary."""
     await _failover_slots(script)
     await _is_synchronised(script, B, A)
     await script.replicates(B, A)

@@ -20,7 +20,7 @@ from outlast.plugins.patroni.suite.script import (
 
 
 async def _sync_standby_replaced(script: PatroniScript) -> None:
-    """Commits wait for as many standbys as configured, by their priority, as standbys come and go."""
+    """Patroni maintains the configured number of synchronous standbys, by priority, as standbys stop and start."""
     await script.waits_for(A, B)
     await script.cluster.stop_node(B)
     await script.waits_for(A, C)
@@ -33,7 +33,7 @@ async def _sync_standby_replaced(script: PatroniScript) -> None:
 
 
 async def _sync_standby_stuck(script: PatroniScript) -> None:
-    """A synchronous standby that falls behind by maximum_lag_on_syncnode is replaced."""
+    """A synchronous standby that lags by more than maximum_lag_on_syncnode is replaced."""
     await script.waits_for(A, B)
     async with toolkit.injected(script.stage, "walreceiver_block", (B,)):
         await script.sql(A, "SELECT pg_logical_emit_message(true, 'outlast', repeat('x', 4000000))")
@@ -43,7 +43,7 @@ async def _sync_standby_stuck(script: PatroniScript) -> None:
 
 
 async def _nosync(script: PatroniScript) -> None:
-    """A standby with sync_priority 0 is never waited for, and so never promoted."""
+    """A standby with sync_priority 0 never becomes synchronous, so it is never promoted."""
     await script.cluster.stop_node(B)
     await script.keeps_leading(A)
     await script.waits_for(A)
@@ -61,7 +61,7 @@ async def _commit_waits_for_a(script: PatroniScript, kind: str = "sync") -> None
     )
     try:
         waiting = "SELECT max(now() - query_start) > '1 s' FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
-        await script.answers("a commit waits", B, waiting, True)
+        await script.answers("a commit is waiting for a synchronous standby", B, waiting, True)
         await script.cluster.start_node(A)
         await script.waits_for(B, A, kind=kind)
     finally:
@@ -70,7 +70,7 @@ async def _commit_waits_for_a(script: PatroniScript, kind: str = "sync") -> None
 
 
 async def _strict_after_failover(script: PatroniScript) -> None:
-    """In strict mode a new primary acknowledges nothing until it has a synchronous standby again."""
+    """In strict mode, a new primary acknowledges no commits until it has a synchronous standby."""
     await script.replicates(A, B)
     await script.cluster.stop_node(A)
     await script.leads(B)
@@ -85,29 +85,29 @@ async def _keeps_names(script: PatroniScript, kind: str, names: str) -> None:
     follower = (
         "SELECT application_name || ' ' || sync_state FROM pg_stat_replication WHERE state = 'streaming'"
     )
-    await script.answers(f"{C} streams, and confirms nothing", B, follower, f"{C} async")
+    await script.answers(f"{C} is streaming asynchronously", B, follower, f"{C} async")
     await _commit_waits_for_a(script, kind)
 
 
 async def _strict_keeps_names(script: PatroniScript) -> None:
-    """In strict mode a new primary waits for the former one by name, so a nosync standby cannot confirm commits."""
+    """In strict mode, a new primary waits for the old one by name, so a nosync standby cannot confirm commits."""
     await _keeps_names(script, "sync", f'"{A}"')
 
 
 async def _strict_quorum_keeps_names(script: PatroniScript) -> None:
-    """With quorum commit in strict mode, a new primary waits for the last known voter by name."""
+    """With quorum commit in strict mode, a new primary waits for the last known quorum standby by name."""
     await _keeps_names(script, "quorum", f'ANY 1 ("{A}")')
 
 
 async def _quorum(script: PatroniScript) -> None:
-    """Quorum commit follows its settings, and once the primary is the only voter, no other node is promoted."""
+    """Quorum commit applies configuration changes, and no standby is promoted once all have left the quorum."""
     cluster, needed = script.cluster, "SELECT left(current_setting('synchronous_standby_names'), 5)"
     await script.waits_for(A, B, C, kind="quorum")
-    await script.answers("one of them must confirm", A, needed, "ANY 1")
+    await script.answers("one standby must confirm each commit", A, needed, "ANY 1")
     await cluster.configure({"synchronous_mode": True})
     await script.waits_for(A, B)
     await cluster.configure({"synchronous_mode": "quorum", "synchronous_node_count": 2})
-    await script.answers("both must confirm", A, needed, "ANY 2")
+    await script.answers("both standbys must confirm each commit", A, needed, "ANY 2")
     await cluster.stop_node(B)
     await cluster.stop_node(C)
     await script.waits_for(A, kind="quorum")
@@ -121,12 +121,15 @@ async def _quorum(script: PatroniScript) -> None:
 
 
 async def _strict_quorum(script: PatroniScript) -> None:
-    """A nosync standby has no vote, and in strict mode the loss of the last voter does not turn waiting off."""
+    """A nosync standby is not in the quorum, and strict mode blocks commits when the last quorum standby fails."""
     await script.waits_for(A, B, kind="quorum")
     await script.cluster.stop_node(B)
     await script.keeps_leading(A)
     await script.answers(
-        "commits still wait", A, "SELECT current_setting('synchronous_standby_names') <> ''", True
+        "commits still wait for a synchronous standby",
+        A,
+        "SELECT current_setting('synchronous_standby_names') <> ''",
+        True,
     )
 
 

@@ -15,13 +15,13 @@ BACKOFF_S: Final = 12
 
 
 async def _watchdog(script: PatroniScript) -> None:
-    """The watchdog resets a primary whose Patroni hangs, but not during a pause."""
+    """The watchdog resets the primary when Patroni hangs, except in pause mode."""
     await script.waits_for(A, B)
     await script.cluster.set_paused(True)
     await script.keeps_leading(A)
     async with toolkit.injected(script.stage, "process_pause", (A,), process="manager"):
         await script.leads(A, for_s=timing(script.cluster.spec).ttl)
-    await script.sees(f"{A} holds the lease", script.cluster.leader_record, A)
+    await script.sees(f"{A} holds the leader key", script.cluster.leader_record, A)
     await script.cluster.set_paused(False)
     await script.keeps_leading(A)
     await script.waits_for(A, B)
@@ -30,7 +30,7 @@ async def _watchdog(script: PatroniScript) -> None:
 
 
 async def _watchdog_ttl(script: PatroniScript) -> None:
-    """The watchdog's time-out follows a change of ttl."""
+    """The watchdog timeout is updated when ttl changes."""
     ttl = timing(script.cluster.spec).ttl + 2
     await script.cluster.configure({"ttl": ttl})
     await script.logs(A, f"updated with {ttl - WATCHDOG_MARGIN_S} second timeout")
@@ -40,7 +40,7 @@ async def _watchdog_ttl(script: PatroniScript) -> None:
 
 
 async def _watchdog_shutdown(script: PatroniScript) -> None:
-    """A Patroni that is shut down disarms the watchdog, so its host is not reset."""
+    """A clean Patroni shutdown disarms the watchdog, so the host is not reset."""
     cluster = script.cluster
 
     async def resets() -> str:
@@ -54,7 +54,7 @@ async def _watchdog_shutdown(script: PatroniScript) -> None:
 
 
 async def _race_backoff(script: PatroniScript) -> None:
-    """With primary_race_backoff a standby that still gets WAL leaves a free lease alone for that long."""
+    """With primary_race_backoff, a standby that is still receiving WAL delays its attempt to acquire the leader key."""
 
     async def is_promoted() -> object:
         await script.sql(A, "SELECT pg_logical_emit_message(true, 'outlast', '')")
@@ -63,7 +63,7 @@ async def _race_backoff(script: PatroniScript) -> None:
     await script.replicates(A, B)
     frozen_ns = now_ns()
     await script.kill(A, "patroni", number=signal.SIGSTOP)
-    await script.sees(f"{B} is promoted while {A} writes", is_promoted, [True])
+    await script.sees(f"{B} is promoted while {A} is still writing", is_promoted, [True])
     took_s = round(seconds_between(frozen_ns, now_ns()), 1)
     least_s = timing(script.cluster.spec).ttl + BACKOFF_S / 2  # the lease was renewed up to a loop earlier
     script.findings.append(

@@ -124,6 +124,6 @@ def refuse_newer_features(file: PgafFile) -> None:
             needs.append(f"{match[0]} (line {command.line})")
     if needs:
         raise UnavailableError(
-            f"{file.path} uses {needs[0]}, which needs a pg_autoctl with the command `node run`",
-            hint="build its main branch, and name it with --bin pg_autoctl=PATH --bin postgres=PATH",
+            f"{file.path} uses {needs[0]}, which requires a pg_autoctl that supports `node run`",
+            hint="build pg_auto_failover's main branch, then pass --bin pg_autoctl=PATH --bin postgres=PATH",
         )

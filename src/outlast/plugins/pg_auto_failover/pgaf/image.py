@@ -126,8 +126,9 @@ class PgafImage:
         previous = Path(self.postgres.program(keeper.PROCESS))
         if not previous.exists() or previous.samefile(self.program):
             raise UnavailableError(
-                f"{self._file.path} upgrades pg_auto_failover, which takes two builds of it",
-                hint="install each into a PostgreSQL of its own: --bin postgres=PREVIOUS --bin pg_autoctl=NEXT",
+                f"{self._file.path} upgrades pg_auto_failover, which requires two builds",
+                hint="install each build into a separate PostgreSQL installation, then pass --bin postgres=PREVIOUS "
+                "--bin pg_autoctl=NEXT",
             )
         return previous
 
@@ -135,14 +136,14 @@ class PgafImage:
         path, members, major = self._file.path, self._file.members, self.postgres.major
         if any(member.citus_role for member in members) and not self.postgres.has_library("citus"):
             raise UnavailableError(
-                f"{path} needs Citus, which the PostgreSQL in {self.postgres.bin_dir} does not have",
-                hint="install Citus into it, or name one that has it with --bin postgres=PATH",
+                f"{path} requires Citus, which is not installed for the PostgreSQL in {self.postgres.bin_dir}",
+                hint="install Citus, or select a PostgreSQL installation that has it with --bin postgres=PATH",
             )
         is_debian = any("debian-cluster" in member.options for member in members)
         if is_debian and not Path(f"/usr/lib/postgresql/{major}/bin/initdb").exists():
             raise UnavailableError(
-                f"{path} needs pg_createcluster, and Debian's own PostgreSQL {major} for it",
-                hint=f"apt-get install postgresql-{major}",
+                f"{path} requires pg_createcluster and Debian's PostgreSQL {major} package",
+                hint=f"run `apt-get install postgresql-{major}`",
             )
 
 
@@ -153,5 +154,5 @@ def _extension_folders(postgres: PostgresInstall) -> tuple[str, str]:
         for option in ("--pkglibdir", "--sharedir")
     )
     if not (Path(libraries).is_absolute() and Path(shared).is_absolute()):
-        raise UnavailableError(f"an upgrade needs a working pg_config in {postgres.bin_dir}")
+        raise UnavailableError(f"an upgrade requires a working pg_config in {postgres.bin_dir}")
     return libraries, f"{shared}/extension"

@@ -174,7 +174,7 @@ class Interpreter:
         await self.run(commands)
         await self._assert_state(StateGoal(node, True, state), None)
         others = {event.assigned for event in self._events[since:] if event.is_node(node)} - {state}
-        _require(not others, f"it was assigned {', '.join(sorted(others))}")
+        _require(not others, f"the node was assigned a different state: {', '.join(sorted(others))}")
 
     async def _promote(self, names: Sequence[str]) -> None:
         for name in names:
@@ -218,7 +218,10 @@ class Interpreter:
 
     async def _execute_fails(self, program: Sequence[str]) -> None:
         service = self._services[program[0]]
-        _require(not service.is_on or (await service.run(*program[1:])).code != 0, "it succeeded")
+        _require(
+            not service.is_on or (await service.run(*program[1:])).code != 0,
+            "expected the command to fail, but it succeeded",
+        )
 
     async def _run_once(self, program: Sequence[str]) -> None:
         if program[0] != MONITOR and MONITOR in self._services:
@@ -230,14 +233,14 @@ class Interpreter:
 
     async def _sql_fails(self, name: str, sql: str, sqlstate: str | None) -> None:
         done = await self._services[name].run(*self._services[name].psql(sql))
-        _require(done.code != 0, "it succeeded")
+        _require(done.code != 0, "expected the statement to fail, but it succeeded")
         _require(sqlstate is None or f" {sqlstate}:" in done.stderr, done.stderr.partition("\n")[0])
 
     async def _expect(self, text: str) -> None:
         wanted = (
             "\n".join(re.findall(r"\{\s*(.*?)\s*\}", text, re.DOTALL)) if re.match(r"\{\s", text) else text
         )
-        _require(wanted in self._output, f"got {self._output[-300:]!r}")
+        _require(wanted in self._output, f"unexpected output: {self._output[-300:]!r}")
 
     async def _wait_replay(self, name: str, source: str, timeout_s: float | None) -> None:
         position = literal(await self._query(_POSITION, source))
@@ -245,7 +248,10 @@ class Interpreter:
 
     async def _logs(self, name: str, negation: str | None, text: str) -> None:
         is_there = text in self._services[name].log.read_text(errors="replace")
-        _require(is_there != bool(negation), "it is there" if is_there else "it is not there")
+        _require(
+            is_there != bool(negation),
+            "the text appears in the log" if is_there else "the text does not appear in the log",
+        )
 
     async def _sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
@@ -276,7 +282,7 @@ class Interpreter:
 
     async def _wait_stopped(self, name: str, timeout_s: float | None) -> None:
         async def check() -> None:
-            _require(not self._services[name].is_on, "it is running")
+            _require(not self._services[name].is_on, "the service is still running")
 
         await _retry(check, timeout_s)
 
@@ -292,14 +298,14 @@ class Interpreter:
     async def _set_ini(self, name: str, key: str, value: str) -> None:
         service = self._services[name]
         service.read_ini()
-        _require(service.ini.has_option("settings", key), "there is no such setting")
+        _require(service.ini.has_option("settings", key), "the setting does not exist")
         service.ini.set("settings", key, value)
         service.write_ini()
 
     async def _check_ini(self, name: str, key: str, value: str) -> None:
         self._services[name].read_ini()
         actual = self._services[name].ini.get("settings", key, fallback="not set")
-        _require(actual == value, f"it is {actual}")
+        _require(actual == value, f"the actual value is {actual}")
 
     # Looking
 
@@ -338,7 +344,7 @@ class Interpreter:
 
     async def _wait_sql(self, sql: str, name: str | None = None, timeout_s: float | None = None) -> None:
         async def check() -> None:
-            _require(await self._query(sql, name) == "t", f"not true: {sql}")
+            _require(await self._query(sql, name) == "t", f"the query did not return true: {sql}")
 
         await _retry(check, timeout_s)
 

@@ -18,7 +18,7 @@ from outlast.errors import ConfigError
 MONITOR: Final = "monitor"
 SERVICES_MAX: Final = 32
 _IMAGE: Final = re.compile(r'(?<!\S)(image(?!\s+"pgaf:current")|image-target|bind-source)(?!\S)')
-_MANUAL: Final = "docs/peers.md lists what Outlast runs"
+_MANUAL: Final = "see docs/systems/pg_auto_failover.md for the supported syntax"
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,14 +102,16 @@ class _PgafReader:
             tree: Any = _parser().parse(self._text)
         except UnexpectedInput as error:
             rest = self._text[error.pos_in_stream :].partition("\n")[0][:60]
-            raise self._error(f"cannot be understood from {rest!r} on", error.line, _MANUAL) from None
+            raise self._error(f"syntax error at {rest!r}", error.line, _MANUAL) from None
         cluster, *blocks, sequence = tree.children
         members = tuple(self._members(cluster))
         self._services = [member.name for member in members]
         if not 0 < len(members) == len(set(self._services)) <= SERVICES_MAX:
-            raise self._error(f"needs 1 to {SERVICES_MAX} members with distinct names", cluster.meta.line)
+            raise self._error(
+                f"must define 1 to {SERVICES_MAX} members with distinct names", cluster.meta.line
+            )
         if any(member.options["auth"] == "cert" and not member.verifies for member in members):
-            raise self._error("auth cert needs ssl verify-ca or verify-full", cluster.meta.line)
+            raise self._error("auth cert requires ssl verify-ca or verify-full", cluster.meta.line)
         bodies: dict[str, Commands] = {}
         for name, body in (block.children for block in blocks):
             if name in bodies:
@@ -120,7 +122,7 @@ class _PgafReader:
             steps if sequence is None else [self._known(name, steps, "step") for name in sequence.children]
         )
         if not order:
-            raise self._error("has no step to run", None)
+            raise self._error("defines no steps to run", None)
         formations = {
             str(formation.children[0] or "default"): self._options(formation, "setting")
             for formation in cluster.find_data("formation")
@@ -133,7 +135,7 @@ class _PgafReader:
             if re.match(r"\s*(setup|teardown|step)\b", line):
                 return
             if _IMAGE.search(line.partition("#")[0]):
-                raise self._error("needs a container image, which labs do not offer", number, _MANUAL)
+                raise self._error("requires a container image, which labs do not support", number, _MANUAL)
 
     def _members(self, cluster: Any) -> Iterator[PgafMember]:
         shared = {"ssl": "self-signed", "auth": "trust", **self._options(cluster, "option")}
@@ -149,7 +151,9 @@ class _PgafReader:
                 ]
                 for path in paths:
                     if not re.fullmatch(r"(/\w[\w.-]*)+", self._value(path)):
-                        raise self._error(f"{path} is not a plain absolute path", path.line)
+                        raise self._error(
+                            f"{path} must be an absolute path without special characters", path.line
+                        )
                 options = {**shared, **self._options(node, "modifier")}
                 yield PgafMember(
                     str(node.children[0]), str(name or "default"), options, (*map(self._value, paths),)
@@ -186,14 +190,14 @@ class _PgafReader:
                 except ValueError as error:
                     raise self._error(str(error).lower(), part.meta.line) from None
                 if not argv:
-                    raise self._error("no program is named", part.meta.line)
+                    raise self._error("the command does not specify a program to run", part.meta.line)
                 return self._known(part.children[0], self._services, "service"), *argv
         text = " ".join(self._text[part.meta.start_pos : part.meta.end_pos].split())
         return PgafCommand(str(part.data), values, part.meta.line, text)
 
     def _known(self, name: Token, names: list[str], what: str) -> str:
         if name not in names:
-            raise self._error(f"there is no {what} {name}", name.line, did_you_mean(name, names))
+            raise self._error(f"unknown {what} {name}", name.line, did_you_mean(name, names))
         return str(name)
 
     def _error(self, reason: str, line: int | None, hint: str | None = None) -> ConfigError:

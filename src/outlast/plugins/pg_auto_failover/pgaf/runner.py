@@ -82,7 +82,7 @@ class PgafRun:
                 finding = error_finding(error)
                 if not findings:
                     finding = Finding(
-                        name, Verdict.INVALID, f"it did not come up; see its logs: {error.message}"
+                        name, Verdict.INVALID, f"the cluster did not start (see its logs): {error.message}"
                     )
                 # Specifications race their own sleeps and reads against the cluster, so lateness can fail any step.
                 if busy := too_busy(watch.lateness(), (), began, now_ns()):

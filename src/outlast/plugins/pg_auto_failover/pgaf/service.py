@@ -137,7 +137,7 @@ class PgafService:
         if done.code:
             lines = (done.stderr or done.stdout).splitlines()
             cause = [line for line in lines[:-4] if " ERROR " in line][:1]  # pg_autoctl says much after it
-            raise ClusterError(f"{argv[0]} exited with {done.code}: {' '.join(cause + lines[-4:])}")
+            raise ClusterError(f"{argv[0]} exited with status {done.code}: {' '.join(cause + lines[-4:])}")
         return (done.stderr + done.stdout).strip()
 
     async def check_health(self) -> None:

@@ -39,7 +39,7 @@ ALGORITHM: Final = "HS256"
 TOKEN_S: Final = 3600
 BODY_BYTES_MAX: Final = 65536
 NODES_MAX: Final = 128
-_BEARER: Final = HTTPBearer(auto_error=False, description="the token of auth/login")
+_BEARER: Final = HTTPBearer(auto_error=False, description="The token returned by POST auth/login.")
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +67,7 @@ _ERRORS: Final = (
 _RESPONSES: Final[dict[int | str, dict[str, Any]]] = {
     code: {"model": Error, "description": HTTPStatus(code).phrase} for code in _ERRORS
 }
-NodeId = Annotated[int, Path(ge=0, lt=NODES_MAX, description="number of a backend")]
+NodeId = Annotated[int, Path(ge=0, lt=NODES_MAX, description="The backend's node ID.")]
 
 
 def make_app(balancer: Balancer, login: Login) -> FastAPI:
@@ -75,7 +75,8 @@ def make_app(balancer: Balancer, login: Login) -> FastAPI:
     app = FastAPI(
         title=f"Balancer {balancer.name}",
         version="1",
-        description="Pgpool-II over REST: every act is done by the real one, and seen on the servers.",
+        description="A REST API for Pgpool-II. Each operation runs on the real instance and is verified on the "
+        "servers.",
         docs_url=None,  # their pages load scripts from elsewhere
         redoc_url=None,
         responses=_RESPONSES,
@@ -92,7 +93,10 @@ def make_app(balancer: Balancer, login: Login) -> FastAPI:
     async def bounded(request: Request, call_next: Any) -> Any:
         length = request.headers.get("content-length", "0")
         if "transfer-encoding" in request.headers or not length.isdecimal() or int(length) > BODY_BYTES_MAX:
-            return _error(413, f"a request's body has at most {BODY_BYTES_MAX} bytes, and says how many")
+            return _error(
+                413,
+                f"the request body must have a Content-Length header and be at most {BODY_BYTES_MAX} bytes",
+            )
         return await call_next(request)
 
     return app
@@ -104,7 +108,9 @@ def _signed_in(
     """Return the user of a good token. Raises ApiError 401."""
     if given is None:
         raise ApiError(
-            401, "no token", f"POST {PREFIX}/auth/login gives one; send it as Authorization: Bearer"
+            401,
+            "missing token",
+            f"get a token from POST {PREFIX}/auth/login and send it in the Authorization: Bearer header",
         )
     login: Login = request.app.state.login
     try:
@@ -112,9 +118,13 @@ def _signed_in(
             given.credentials, login.secret, algorithms=[ALGORITHM], options={"require": ["exp", "sub"]}
         )
     except jwt.ExpiredSignatureError:
-        raise ApiError(401, "the token has expired", f"POST {PREFIX}/auth/login") from None
+        raise ApiError(
+            401, "the token has expired", f"get a new token from POST {PREFIX}/auth/login"
+        ) from None
     except jwt.InvalidTokenError:
-        raise ApiError(401, "the token is not one of this balancer's", f"POST {PREFIX}/auth/login") from None
+        raise ApiError(
+            401, "the token is not valid for this balancer", f"get a new token from POST {PREFIX}/auth/login"
+        ) from None
     return str(claims["sub"])
 
 
@@ -130,19 +140,23 @@ Asked = Annotated[Balancer, Depends(_balancer)]
 
 
 async def sign_in(request: Request, given: LoginCredentials) -> Token:
-    """Return a token for the balancer's user and password (``outlast credentials``)."""
+    """Log in and return a token. ``outlast credentials`` prints the user name and password."""
     login: Login = request.app.state.login
     right_user = hmac.compare_digest(given.username.encode(), login.user.encode())
     right_password = hmac.compare_digest(given.password.encode(), login.password.encode())
     if not (right_user and right_password):
-        raise ApiError(401, "the user or the password is wrong", "outlast credentials")
+        raise ApiError(
+            401,
+            "invalid user name or password",
+            "run `outlast credentials` to see the user name and password",
+        )
     now = int(time.time())
     claims = {"sub": login.user, "iat": now, "exp": now + TOKEN_S}
     return Token(access_token=jwt.encode(claims, login.secret, algorithm=ALGORITHM), expires_in=TOKEN_S)
 
 
 async def status(_user: SignedIn, balancer: Asked) -> Status:
-    """Return the balancer and its nodes; running is false while Pgpool-II does not answer."""
+    """Return the status of the balancer and its nodes. ``running`` is false if Pgpool-II is not responding."""
     try:
         backends = await balancer.backends()
         settings, processes = await balancer.settings(), await balancer.processes()
@@ -169,7 +183,7 @@ async def status(_user: SignedIn, balancer: Asked) -> Status:
 
 
 async def health_stats(_user: SignedIn, balancer: Asked) -> HealthStats:
-    """Return the counts and times of the health checks."""
+    """Return health check statistics for each node."""
     return HealthStats(nodes=await balancer.health_stats())
 
 
@@ -184,56 +198,56 @@ async def node(_user: SignedIn, balancer: Asked, node_id: NodeId) -> BackendNode
 
 
 async def attach(_user: SignedIn, balancer: Asked, node_id: NodeId) -> Done:
-    """Have clients led to a node again; returns once that is so."""
+    """Attach a node, so that Pgpool-II routes clients to it again. Returns when the node is attached."""
     return await _done(balancer, "attach", node_id, await balancer.attach(node_id))
 
 
 async def detach(_user: SignedIn, balancer: Asked, node_id: NodeId) -> Done:
-    """Have no clients led to a node; of the primary, fail over: returns once exactly one other node takes writes."""
+    """Detach a node. Detaching the primary triggers a failover, and returns when there is a single new primary."""
     return await _done(balancer, "detach", node_id, await balancer.detach(node_id))
 
 
 async def recovery(_user: SignedIn, balancer: Asked, node_id: NodeId) -> Done:
-    """Detach a node and have it rebuilt from the primary by online recovery; returns once it is attached again."""
+    """Detach a node and rebuild it from the primary with online recovery. Returns when it is attached again."""
     await balancer.recover(node_id)
     return await _done(balancer, "recovery", node_id, True)
 
 
 async def promote(_user: SignedIn, balancer: Asked, node_id: NodeId) -> Done:
-    """Make a node the primary; returns once it alone takes writes."""
+    """Promote a node. Returns when it is the only node that accepts writes."""
     took_s = await balancer.promote(node_id)
     return await _done(balancer, "promote", node_id, True, took_s)
 
 
 async def stop(_user: SignedIn, balancer: Asked, how: Stop | None = None) -> Done:
-    """End Pgpool-II; this API stays."""
+    """Stop Pgpool-II. The REST API keeps running."""
     await balancer.stop((how or Stop()).mode)
     return Done(done="stop", changed=True)
 
 
 async def reload(_user: SignedIn, balancer: Asked) -> Done:
-    """Have the configuration read again."""
+    """Reload the Pgpool-II configuration."""
     await balancer.reload()
     return Done(done="reload", changed=True)
 
 
 async def rotate_log(_user: SignedIn, balancer: Asked) -> Done:
-    """Rename the log and have Pgpool-II begin a new one."""
+    """Rotate the Pgpool-II log file."""
     return Done(done="logrotate", changed=True, old_log=await balancer.rotate_log())
 
 
 async def processes(_user: SignedIn, balancer: Asked) -> Processes:
-    """Return what serves clients."""
+    """List the Pgpool-II child processes that serve clients."""
     return Processes(processes=list(await balancer.processes()))
 
 
 async def invalidate_cache(_user: SignedIn, balancer: Asked) -> Done:
-    """Empty the query cache, if there is one, by a restart that ends all sessions."""
+    """Clear the query cache, if it is enabled. This restarts Pgpool-II and terminates all sessions."""
     return Done(done="invalidate", changed=await balancer.invalidate_cache())
 
 
 async def watchdog_info(_user: SignedIn, balancer: Asked) -> WatchdogMembers:
-    """Return what the watchdog says of itself and of each member."""
+    """Return the state of the watchdog and of each of its members."""
     info = await balancer.watchdog()
     if info is None:
         return WatchdogMembers(enabled=False, info={}, members=[])
@@ -241,13 +255,13 @@ async def watchdog_info(_user: SignedIn, balancer: Asked) -> WatchdogMembers:
 
 
 async def watchdog_status(_user: SignedIn, balancer: Asked) -> Watchdog:
-    """Return whether the watchdog is on, and what it says of itself."""
+    """Return whether the watchdog is enabled, and its current state."""
     info = await balancer.watchdog()
     return Watchdog(enabled=info is not None, info=info.cluster if info else {})
 
 
 async def watchdog_start(_user: SignedIn, balancer: Asked) -> Done:
-    """Restart Pgpool-II with its watchdog on, which ends all sessions."""
+    """Restart Pgpool-II with the watchdog enabled. This terminates all sessions."""
     return Done(done="watchdog start", changed=await balancer.switch_watchdog(True))
 
 
@@ -349,5 +363,5 @@ async def _on_http_error(_request: Request, error: Exception) -> JSONResponse:
 
 async def _on_our_fault(_request: Request, error: Exception) -> JSONResponse:
     return _error(
-        500, f"the API itself failed: {type(error).__name__}", "log/rest.log on the balancer's host"
+        500, f"internal server error: {type(error).__name__}", "see log/rest.log on the balancer's host"
     )

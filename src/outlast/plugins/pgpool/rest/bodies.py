@@ -12,20 +12,20 @@ class _Strict(BaseModel):
 
 
 class LoginCredentials(_Strict):
-    """Of a login."""
+    """The user name and password for a login."""
 
     username: str = Field(max_length=128)
     password: str = Field(max_length=1024)
 
 
 class Stop(_Strict):
-    """How to end: smart waits for clients, fast ends their sessions, immediate does not clean up."""
+    """The shutdown mode: smart waits for clients, fast terminates their sessions, and immediate skips cleanup."""
 
     mode: Literal["smart", "fast", "immediate"] = "fast"
 
 
 class Token(BaseModel):
-    """A token and how long it is good for."""
+    """An access token and its lifetime."""
 
     access_token: str
     token_type: Literal["bearer"] = "bearer"
@@ -33,14 +33,14 @@ class Token(BaseModel):
 
 
 class Error(BaseModel):
-    """What was wrong, and what to do about it where there is something to do."""
+    """An error message, with an optional hint on how to fix the problem."""
 
     error: str
     hint: str | None = None
 
 
 class BackendNode(BaseModel):
-    """A node. status, role: Pgpool-II's word; running, writable, timeline, lsn: its server's own."""
+    """A backend node. Pgpool-II reports status and role. The server reports running, writable, timeline and lsn."""
 
     id: int
     name: str
@@ -58,7 +58,7 @@ class BackendNode(BaseModel):
 
 
 class Status(BaseModel):
-    """The balancer as a whole. primary: the one node that takes writes, null when there is none or several."""
+    """The status of the balancer. ``primary`` is null unless exactly one node accepts writes."""
 
     balancer: str
     running: bool
@@ -69,7 +69,7 @@ class Status(BaseModel):
 
 
 class Done(BaseModel):
-    """An act that was done and seen to be. changed: false when it was so already. old_log: of a rotation."""
+    """A completed operation. ``changed`` is false if there was nothing to do. A log rotation sets ``old_log``."""
 
     done: str
     changed: bool
@@ -86,25 +86,25 @@ class Nodes(BaseModel):
 
 
 class HealthStats(BaseModel):
-    """Figures of the health checks by node, named as Pgpool-II names them."""
+    """Health check statistics for each node, with Pgpool-II's field names."""
 
     nodes: dict[int, dict[str, str]]
 
 
 class Processes(BaseModel):
-    """What serves clients, field by field as Pgpool-II names them."""
+    """The child processes that serve clients, with Pgpool-II's field names."""
 
     processes: list[dict[str, str]]
 
 
 class Watchdog(BaseModel):
-    """The watchdog. info: what it says of its quorum and leader while it is on, as Pgpool-II names them."""
+    """The watchdog state. If it is enabled, ``info`` describes its quorum and leader, with Pgpool-II's field names."""
 
     enabled: bool
     info: dict[str, str]
 
 
 class WatchdogMembers(Watchdog):
-    """The same with each of its members, this one first."""
+    """The watchdog state and its members. The local instance is listed first."""
 
     members: list[dict[str, str]]

@@ -54,7 +54,7 @@ class WatchResponse:
                 world.changes.until(lambda: self._is_closed or not watch.member.is_alive or is_cut())
             elif not world.changes.until(lambda: self._is_closed or not is_cut(), self._timeout_s):
                 break
-        raise ConnectionResetError("the watch has ended")
+        raise ConnectionResetError("the etcd watch was closed")
 
     def close(self, *_how: object) -> None:
         """End the watch."""
@@ -146,7 +146,7 @@ class EtcdPool:
             raise TimeoutError(f"connection to {member} timed out")
         process = world.etcd.members[member]
         if not world.changes.until(answers, timeout.total):
-            raise TimeoutError(f"{member} did not answer")
+            raise TimeoutError(f"{member} did not respond")
         if not process.is_alive:
             raise ConnectionRefusedError(f"{member} refused the connection")
 

@@ -111,7 +111,7 @@ def _install_watchdog(sandbox: Sandbox, context: Context, error: type[Exception]
         keepalive = get_timeout = close
 
         def open(self) -> None:
-            raise error("a lab has no such watchdog device")
+            raise error("this watchdog device does not exist in a lab")
 
     class Device(MissingDevice):
         is_healthy, is_running = True, False

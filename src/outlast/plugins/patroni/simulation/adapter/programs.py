@@ -52,7 +52,7 @@ class Postmaster:
     def wait(self, timeout: float | None = None) -> None:
         """Wait for its end."""
         if not self._world.changes.until(lambda: not self._process.is_alive, timeout):
-            raise TimeoutError("the postmaster has not ended")
+            raise TimeoutError("the postmaster has not exited")
 
     def wait_for_user_backends_to_close(self, timeout: float | None) -> bool:
         """Wait until no session is left."""
@@ -92,7 +92,7 @@ class ServerPrograms:
                     return 1
                 server.recover_alone()
             case _:
-                raise NotImplementedError(f"the command {argv}")
+                raise NotImplementedError(f"the command {argv} is not simulated")
         return 0
 
     def output(self, argv: Sequence[str], **_options: object) -> bytes:
@@ -105,7 +105,7 @@ class ServerPrograms:
         ):
             return b"\n"
         if posixpath.basename(argv[0]) != "pg_controldata":
-            raise NotImplementedError(f"the command {argv}")
+            raise NotImplementedError(f"the command {argv} is not simulated")
         server = self._context.server
         recovers = server.control_state.endswith("recovery")
         return (
@@ -121,7 +121,7 @@ class ServerPrograms:
     def waldump(self, argv: Sequence[str], **_options: object) -> object:
         """Show the shutdown checkpoint, which is the only record that Patroni asks for."""
         if posixpath.basename(argv[0]) != "pg_waldump":
-            raise NotImplementedError(f"the command {argv}")
+            raise NotImplementedError(f"the command {argv} is not simulated")
         self._context.spend(_PROGRAM_S)
         lsn = self._context.server.checkpoint_lsn
         record = (
@@ -137,7 +137,7 @@ class ServerPrograms:
         source = self._copy_source(member.conn_kwargs()["host"]) if member and member.conn_url else None
         if source is not None:
             self._context.server.copy_from(source)
-            self._context.world.note(self._context.node, f"copied again from {source.name}")
+            self._context.world.note(self._context.node, f"reseeded from {source.name}")
         return source is not None
 
     def open(self, path: str, _mode: str = "r") -> io.StringIO:

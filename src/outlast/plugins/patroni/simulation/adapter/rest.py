@@ -39,7 +39,7 @@ def request(context: Context, node: str, route: str, body: object, timeout_s: fl
     if not world.changes.until(
         lambda: (replies or not process.is_alive) and connects(), deadline - clock.now
     ):
-        raise TimeoutError(f"{node} did not answer")
+        raise TimeoutError(f"{node} did not respond")
     if not replies:
         raise ConnectionResetError(f"{node} closed the connection")
     return replies[0]

@@ -162,7 +162,7 @@ def _answer_to(statement: str | bytes) -> Callable[[Context, VirtualServer], Row
     for beginning, answer in answers.items():
         if text.startswith(beginning):
             return answer
-    raise NotImplementedError(f"the statement {text}")
+    raise NotImplementedError(f"this SQL statement is not simulated: {text}")
 
 
 def install(sandbox: Sandbox, context: Context) -> None:

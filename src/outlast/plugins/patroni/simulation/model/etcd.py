@@ -107,7 +107,7 @@ class Etcd:
             self._leases[lease] = (request["TTL"], self._clock.now + request["TTL"])
             self._check_lease(lease)
         else:
-            raise NotImplementedError(f"etcd request {path} {request}")
+            raise NotImplementedError(f"this etcd request is not simulated: {path} {request}")
         reply["header"] = {"cluster_id": "1", "raft_term": self.term, "revision": self.revision}
         return reply
 
