@@ -19,34 +19,34 @@ BOARD: Final = Dashboard(
     "pg-auto-failover",
     "outlast-pg-auto-failover",
     "pg_auto_failover",
-    "Node health and state as reported by the monitor, and standby replication lag.",
+    "The monitor's view: health and state of each node, and how far standbys are behind.",
     "pg_auto_failover",
     (
         DashboardRow("Summary", SUMMARY),
         DashboardRow(
-            "Health (from the monitor)",
+            "Monitor's view",
             (
                 one(
                     "Health",
-                    "1 = healthy, 0 = unhealthy, -1 = unknown.",
+                    "1 good, 0 bad, -1 not known.",
                     "pg_auto_failover_node_state_health_code",
                     kind="state-timeline",
                 ),
                 one(
                     "Reported state",
-                    "State code: 0 = draining, 1 = wait_standby, 2 = secondary, 3 = primary, 4 = single, and so on.",
+                    "As a code: 0 draining, 1 wait_standby, 2 secondary, 3 primary, 4 single, …",
                     "pg_auto_failover_node_state_reported_state_code",
                     kind="state-timeline",
                 ),
                 one(
-                    "State name",
-                    "The state that each node last reported to the monitor.",
+                    "State, by name",
+                    "State that each node reported.",
                     "outlast_manager_state",
                     "{{node}} {{state}}",
                 ),
                 one(
                     "Keeper up",
-                    "1 if the node's keeper is reporting to the monitor.",
+                    "1 while a node's keeper reports.",
                     "outlast_manager_up",
                     kind="state-timeline",
                 ),

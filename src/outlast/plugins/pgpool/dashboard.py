@@ -10,7 +10,7 @@ BOARD: Final = Dashboard(
     "pgpool",
     "outlast-pgpool",
     "Pgpool-II",
-    "Backend status as reported by Pgpool-II, and the queries sent to each backend.",
+    "What Pgpool-II thinks of its backends, and what it sends to each.",
     "pgpool",
     (
         DashboardRow("Summary", SUMMARY),
@@ -19,18 +19,18 @@ BOARD: Final = Dashboard(
             (
                 one(
                     "Backend up",
-                    "1 if Pgpool-II routes queries to the backend.",
+                    "1 while Pgpool-II sends to it.",
                     "outlast_manager_up",
                     kind="state-timeline",
                 ),
                 one(
-                    "Backend status",
-                    "Status and role of each backend, as reported by Pgpool-II.",
+                    "Its word",
+                    "Status and role, as it says.",
                     "outlast_manager_state",
                     "{{node}} {{state}}",
                 ),
                 one("Queries sent", "A second.", "rate(outlast_balancer_selects_total[10s])", unit="ops"),
-                one("Role", "1 if the node accepts writes.", "outlast_node_writable", kind="state-timeline"),
+                one("Role", "1 while a node takes writes.", "outlast_node_writable", kind="state-timeline"),
             ),
         ),
         DashboardRow(

@@ -10,7 +10,7 @@ BOARD: Final = Dashboard(
     "raft",
     "outlast-raft",
     "Raft",
-    "Health, replication lag, elections, commits, snapshots and requests of a raftlog cluster.",
+    "A Raft-replicated log: health, lag, elections, commits, snapshots, requests.",
     "raftlog",
     (
         DashboardRow(
@@ -18,44 +18,30 @@ BOARD: Final = Dashboard(
             (
                 one(
                     "Members up",
-                    "1 if the member is responding.",
+                    "1 while a member answers.",
                     "outlast_dcs_member_up",
                     "{{member}}",
                     kind="state-timeline",
                 ),
                 one(
-                    "Leader",
-                    "1 if the member is the leader.",
-                    "raft_is_leader",
-                    "node {{node_id}}",
-                    kind="state-timeline",
+                    "Leader", "1 on the leader.", "raft_is_leader", "node {{node_id}}", kind="state-timeline"
                 ),
                 one(
                     "Peers connected",
-                    "1 if the node is connected to the peer.",
+                    "1 while a node can send to its peer.",
                     "raft_peer_connected",
                     "{{node_id}} to {{peer}}",
                 ),
-                one(
-                    "Quorum",
-                    "1 if the cluster has a quorum and can serve reads.",
-                    "outlast_dcs_quorum",
-                    "quorum",
-                ),
+                one("Quorum", "1 while reads are answered.", "outlast_dcs_quorum", "quorum"),
             ),
         ),
         DashboardRow(
             "Elections",
             (
-                one("Term", "The current Raft term of each node.", "raft_current_term", "node {{node_id}}"),
+                one("Term", "Each node's term.", "raft_current_term", "node {{node_id}}"),
+                one("Elections won", "By each node.", "raft_leader_elections_total", "node {{node_id}}"),
                 one(
-                    "Elections won",
-                    "Number of elections that each node has won.",
-                    "raft_leader_elections_total",
-                    "node {{node_id}}",
-                ),
-                one(
-                    "Vote requests",
+                    "Votes asked for",
                     "A second.",
                     "rate(raft_vote_requests_total[10s])",
                     "node {{node_id}}",
@@ -63,7 +49,7 @@ BOARD: Final = Dashboard(
                 ),
                 one(
                     "Heartbeats",
-                    "Number sent per second.",
+                    "Sent a second.",
                     "rate(raft_heartbeats_total[10s])",
                     "node {{node_id}}",
                     "ops",
@@ -73,33 +59,24 @@ BOARD: Final = Dashboard(
         DashboardRow(
             "Commit",
             (
+                one("Commit index", "Highest committed entry.", "raft_commit_index", "node {{node_id}}"),
                 one(
-                    "Commit index",
-                    "Index of the highest committed entry.",
-                    "raft_commit_index",
-                    "node {{node_id}}",
+                    "Commits", "Entries a second.", "rate(raft_commit_index[10s])", "node {{node_id}}", "ops"
                 ),
                 one(
-                    "Commits",
-                    "Entries committed per second.",
-                    "rate(raft_commit_index[10s])",
-                    "node {{node_id}}",
-                    "ops",
-                ),
-                one(
-                    "Unapplied entries",
-                    "Entries that are committed but not yet applied.",
+                    "Not yet applied",
+                    "Entries committed and not applied.",
                     "raft_commit_index - raft_applied_index",
                     "node {{node_id}}",
                 ),
                 one(
-                    "Follower lag",
-                    "Number of entries that each follower is behind the leader.",
+                    "Lag of followers",
+                    "Entries a follower has yet to store.",
                     "raft_peer_lag_entries",
                     "peer {{peer}}",
                 ),
                 one(
-                    "Batch write latency",
+                    "Time to write a batch",
                     "Median and 99th percentile.",
                     "histogram_quantile(0.99, sum by (le, node_id) (rate(raft_append_seconds_bucket[10s])))",
                     "node {{node_id}} p99",
@@ -117,25 +94,20 @@ BOARD: Final = Dashboard(
         DashboardRow(
             "Snapshots and log",
             (
-                one(
-                    "Snapshots taken",
-                    "Number of snapshots that each node has taken.",
-                    "raft_snapshots_total",
-                    "node {{node_id}}",
-                ),
+                one("Snapshots taken", "By each node.", "raft_snapshots_total", "node {{node_id}}"),
                 one(
                     "Snapshots sent and fetched",
-                    "Number of snapshots that each node has transferred.",
+                    "By each node.",
                     "raft_snapshots_sent_total + raft_snapshots_received_total",
                     "node {{node_id}}",
                 ),
                 one(
                     "Entries in the log",
-                    "Entries retained since the log was last truncated after a snapshot.",
+                    "Since the newest snapshot's truncation.",
                     "raft_log_entries",
                     "node {{node_id}}",
                 ),
-                one("Log size on disk", "Bytes.", "raft_wal_bytes", "node {{node_id}}", "bytes"),
+                one("Log on disk", "Bytes.", "raft_wal_bytes", "node {{node_id}}", "bytes"),
             ),
         ),
         DashboardRow(
