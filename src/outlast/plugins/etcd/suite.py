@@ -1,6 +1,6 @@
 """Suite ``consensus``: what a store that others rely on must do, asked of each of its members.
 
-Source: requirement C3, which asks three members of etcd. These run on any system whose members take keys.
+The checks run on any system whose members store keys.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from outlast.systems.base import HasConsensus, HasKeys, Role
 from outlast.systems.wait import wait_for, wait_until_ready
 
 ELECTION_S_MAX: Final = 30.0
-"""What requirement C3 allows; etcd's own time-outs make it about 2 s."""
+"""The limit for an election. With its default timeouts, etcd takes about 2 s."""
 
 WRITES: Final = 50
 WHOLE_TIMEOUT_S: Final = 60.0

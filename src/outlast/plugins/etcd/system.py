@@ -15,7 +15,7 @@ from outlast.systems.on_demand import on_demand
 
 
 class EtcdSystem(MemberSystem[EtcdCluster]):
-    """etcd, as a database of its own."""
+    """A standalone etcd cluster."""
 
     name = "etcd"
     cluster_type = EtcdCluster

@@ -1,4 +1,4 @@
-"""Workload ``log-churn``: each op is a client that a broker has never seen, and will never see again.
+"""Workload ``log-churn``: short-lived Kafka clients, each with a new producer, transactional ID and consumer group.
 
 On new connections it writes as a new idempotent producer, writes in a transaction of a new id, and reads as the one
 member of a new group. Its topic has a retention, so nothing is read back at the end: this load is for what a broker

@@ -1,4 +1,4 @@
-"""Workload ``log-group``: some clients append to a log, the others read it together as one consumer group.
+"""Workload ``log-group``: producers append to a log while a consumer group reads it.
 
 A member's op is a ``take``: it reads the next messages of one of its partitions and commits the offset behind them.
 These count as read once the commit is acknowledged: each message is read by exactly one member, however often

@@ -1,4 +1,4 @@
-"""Workload ``log-transactions``: each op is a Kafka transaction that sends, consumes, transforms and produces.
+"""Workload ``log-transactions``: Kafka transactions that consume, transform and produce messages.
 
 It sends its number to a few partitions. It polls one of the partitions that its client owns, from the group's offset,
 writes a copy of each message to one further partition, and commits the offset behind them. Most transactions commit,

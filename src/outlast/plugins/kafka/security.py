@@ -111,7 +111,7 @@ def _properties(file: str) -> dict[str, str]:
                 "this property is not supported",
                 file=file,
                 line=number,
-                hint=f"supported: {', '.join(_KEYS)}",
+                hint=f"use only these properties: {', '.join(_KEYS)}",
             )
     return given
 

@@ -142,7 +142,7 @@ class PatroniCluster(PatroniServers):
 
         async def unmet() -> str:
             tags = await self._tags(node)
-            return "" if settings.may_lead(tags) is on else f"its tags are {dict(tags)}"
+            return "" if settings.may_lead(tags) is on else f"the node's tags are still {dict(tags)}"
 
         await wait_for(
             unmet, MOVE_TIMEOUT_S, f"{node} to become {'eligible' if on else 'ineligible'} for promotion"
@@ -260,7 +260,9 @@ class PatroniCluster(PatroniServers):
                 "" if answer.status == 200 else f"the REST API returned HTTP {answer.status}: {answer.body}"
             )
 
-        await wait_for_with_logs(refused, REST_TIMEOUT_S, f"Patroni on {node} to reseed it", self, [node])
+        await wait_for_with_logs(
+            refused, REST_TIMEOUT_S, f"Patroni on {node} to accept the reinitialize request", self, [node]
+        )
 
         async def unmet() -> str:
             if (data / OLD_DATA).exists():

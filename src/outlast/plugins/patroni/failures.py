@@ -133,7 +133,7 @@ class PatroniFailures(FailureCatalog):
         )
 
     def pitfalls(self) -> Iterator[FailureMode]:
-        """Yield the pitfalls of docs/pitfalls.md whose setting this cluster has, and a Patroni that hangs."""
+        """Yield the known pitfalls that apply to this cluster's settings, and a Patroni that hangs."""
         yield from super().pitfalls()
         is_only_candidate = self.mode.waits and not self.mode.is_quorum and self.mode.count == 1
         if is_only_candidate and len(self.standbys) > 1 and self.standby_delay_s() > self.failover_s:

@@ -38,7 +38,7 @@ class PatroniFeature:
 
 
 UNIQUE_NAMES: Final = PatroniFeature("detection of duplicate node names", "3.0.4")
-FAILOVER_PRIORITY: Final = PatroniFeature("priorities", "3.2")
+FAILOVER_PRIORITY: Final = PatroniFeature("failover priorities", "3.2")
 PHYSICAL_SLOT_COPIES: Final = PatroniFeature("copying physical slots to standbys", "3.2")
 NOSTREAM: Final = PatroniFeature("the nostream tag", "3.3")
 PRIMARY_ROLE: Final = PatroniFeature('the role name "primary" in callbacks', "4.0")

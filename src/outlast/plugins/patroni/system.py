@@ -79,7 +79,7 @@ PRELOAD: Final = (
 
 
 class PatroniSystem(PostgresSystem[PatroniCluster]):
-    """PostgreSQL under Patroni."""
+    """PostgreSQL managed by Patroni, with etcd as the DCS."""
 
     name = "patroni"
     cluster_type = PatroniCluster

@@ -1,4 +1,4 @@
-"""What drills are expected to find on Patroni. docs/track-record.md explains each weakness."""
+"""What drills are expected to find on Patroni. docs/concepts/track-record.md explains each weakness."""
 
 from __future__ import annotations
 

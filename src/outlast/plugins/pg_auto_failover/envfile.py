@@ -137,7 +137,7 @@ def _autoctl(values: _Values, file: str) -> dict[str, int]:
         if not value.isdecimal():
             unit = "seconds" if key == _HEARTBEAT else "the unit that the setting uses"
             raise ConfigError(
-                "must be an integer",
+                "must be a non-negative integer",
                 file=file,
                 key=key,
                 line=line,

@@ -1,6 +1,6 @@
 """pg_auto_failover as the exporter sees it: the monitor's own table of nodes.
 
-The codes of a node's state are ours, for B10's metric of that name; the states are those of pg_auto_failover's
+The numeric state codes are defined by Outlast. The states are those of pg_auto_failover's
 "Failover State Machine".
 """
 

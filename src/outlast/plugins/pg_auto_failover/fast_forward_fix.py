@@ -25,7 +25,7 @@ FOLDER: Final = "pg-bin"
 
 PG_CTL: Final = """\
 #!/bin/sh
-# pg_ctl for pg_autoctl: before a server in recovery is promoted, its standby.signal is put back.
+# pg_ctl wrapper for pg_autoctl: restores standby.signal before promoting a server that is in recovery.
 real=%s
 for word in "$@"; do
     case $before in -D | --pgdata) data=$word ;; esac
@@ -42,7 +42,7 @@ exec "$real/pg_ctl" "$@"
 
 POSTGRES: Final = """\
 #!/bin/sh
-# postgres for pg_autoctl: a standby that fetches missing WAL is started without a recovery target.
+# postgres wrapper for pg_autoctl: starts a standby without a recovery target while it fetches missing WAL.
 real=%s
 for word in "$@"; do
     case $before in -D) data=$word ;; esac

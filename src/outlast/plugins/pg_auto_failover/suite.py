@@ -1,4 +1,4 @@
-"""Suite ``pgaf``: requirements B7 to B12 on pg_auto_failover, or on any other system, with the healthcare data."""
+"""Suite ``pgaf``: failover checks with the healthcare dataset, on pg_auto_failover or any other system."""
 
 from __future__ import annotations
 

@@ -54,7 +54,7 @@ TIMEOUTS: Final = KeeperTimeouts()
 
 
 class PgAutoFailoverSystem(PostgresSystem[PgAutoFailoverCluster]):
-    """PostgreSQL under pg_auto_failover."""
+    """PostgreSQL managed by pg_auto_failover, with a monitor node."""
 
     name = "pg_auto_failover"
     cluster_type = PgAutoFailoverCluster

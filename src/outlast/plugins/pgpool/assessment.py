@@ -1,6 +1,6 @@
 """The failures and remedies that ``outlast assess`` tries on Pgpool-II.
 
-Source: Pgpool-II manual, "Health Check" and "Watchdog"; docs/track-record.md has the weaknesses.
+Source: Pgpool-II manual, "Health Check" and "Watchdog"; docs/concepts/track-record.md has the weaknesses.
 """
 
 from __future__ import annotations

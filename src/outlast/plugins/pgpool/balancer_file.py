@@ -1,7 +1,7 @@
 """The JSON of the balancer clusters, accepted as it is: balancers, each with a primary and replicas.
 
-Its keys keep the names that the documents give them. `clusters` says in our terms what each balancer stands
-before. Source: requirements of the cluster manager, and pgbalancer_cluster_simple.json of the project it describes.
+Its keys are those of pgbalancer's pgbalancer_cluster_simple.json. `clusters` converts each balancer and its servers
+to a cluster specification.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ from outlast.config.fields import Parameter
 from outlast.config.sections import ClusterSection
 
 PGPOOL: Final[ClusterSection[Mapping[str, Parameter]]] = ClusterSection(
-    "pgpool", dict, "pgpool.conf parameters, by name", annotation=Mapping[str, Parameter]
+    "pgpool", dict, "parameters to set in pgpool.conf", annotation=Mapping[str, Parameter]
 )
 
 

@@ -46,7 +46,7 @@ LOG: Final = "log/pgpool.log"
 SERVICE: Final = "pgpool"
 PROMOTE_ONLY: Final = "promote-only"
 """A word for ``pgpool.failover_command``: promote the new main node and fence nobody, as a first script of one's own
-would. For showing what that costs: docs/track-record.md."""
+would. For showing what that costs: docs/concepts/track-record.md."""
 
 LEASE: Final = "primary_lease"
 """A setting of our own among ``pgpool``: seconds for which a primary may run without a word from the balancers."""
@@ -203,7 +203,7 @@ def parameters(spec: ClusterSpec) -> dict[str, str]:
         "load_balance_mode": "on",
         "statement_level_load_balance": "on",
         "log_min_messages": "log",
-        # Its default. A primary that dies during such a check stalls the failover: docs/track-record.md.
+        # Pgpool-II's default. A primary that dies during this check stalls the failover.
         "sr_check_period": "10",
         "sr_check_user": SUPERUSER,
         "sr_check_database": "postgres",

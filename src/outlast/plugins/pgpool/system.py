@@ -44,7 +44,10 @@ TOOLS: Final = ("pgpool", "pcp_node_info", "pcp_attach_node")
 
 
 class PgpoolSystem(PostgresSystem[ReplicationCluster]):
-    """A Pgpool-II over a primary and its standbys. Without the program the servers come up alone."""
+    """PostgreSQL behind Pgpool-II, which balances reads and handles failover.
+
+    If Pgpool-II is not installed, only the servers are started.
+    """
 
     name = "pgpool"
     cluster_type = ReplicationCluster

@@ -1,4 +1,4 @@
-"""raftlog's defaults. Source: docs/raftlog.md."""
+"""raftlog's defaults. Source: docs/systems/raftlog.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A raftlog member's config file, and what its settings promise. docs/raftlog.md says what each key means."""
+"""A raftlog member's config file, and what its settings promise. docs/systems/raftlog.md says what each key means."""
 
 from __future__ import annotations
 

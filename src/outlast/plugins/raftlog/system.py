@@ -24,7 +24,7 @@ PRELOAD: Final = (
 
 
 class RaftlogSystem(MemberSystem[RaftlogCluster]):
-    """The Raft-replicated log."""
+    """A Kafka-compatible message log that is replicated with Raft."""
 
     name = "raftlog"
     cluster_type = RaftlogCluster

@@ -1,6 +1,6 @@
 """The failures and remedies that ``outlast assess`` tries on repmgr.
 
-Source: repmgr documentation, "Automatic failover with repmgrd"; docs/track-record.md has the weaknesses.
+Source: repmgr documentation, "Automatic failover with repmgrd"; docs/concepts/track-record.md has the weaknesses.
 """
 
 from __future__ import annotations

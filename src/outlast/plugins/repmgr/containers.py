@@ -96,7 +96,7 @@ class RepmgrContainers:
             for node in nodes:
                 if value := container.variable("REPMGR_NODE_PRIORITY", "NODE_PRIORITY"):
                     node.priority = _number(value)
-                    draft.accept(value.at, f"the priority of {node.name}")
+                    draft.accept(value.at, f"used as the priority of {node.name}")
                 if is_bitnami:
                     _take_variables(draft, container, node)
                 if (
@@ -184,4 +184,4 @@ def _take_variables(draft: Draft, container: Container, node: DraftNode) -> None
                 take(value, name, _number(value))
     if value := container.variable("REPMGR_NODE_LOCATION"):
         node.tags["location"] = str(value)
-        draft.accept(value.at, f"the location of {node.name}")
+        draft.accept(value.at, f"used as the location of {node.name}")

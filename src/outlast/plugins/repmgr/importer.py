@@ -101,12 +101,12 @@ def _take_node(draft: Draft, node: DraftNode, lines: Mapping[str, Assignment]) -
             draft.accept(lines[name].at, f"the node {node.name}")
     if line := lines.get("priority"):
         node.priority = _number(line, 0)
-        draft.accept(line.at, f"the priority of {node.name}")
+        draft.accept(line.at, f"used as the priority of {node.name}")
     elif node.priority is None:
         node.priority = 100
     if line := lines.get("location"):
         node.tags["location"] = line.value
-        draft.accept(line.at, f"the location of {node.name}")
+        draft.accept(line.at, f"used as the location of {node.name}")
 
 
 def _take_failover(draft: Draft, node: DraftNode, line: Assignment | None, at: At) -> None:

@@ -38,7 +38,7 @@ TIMEOUT_S: Final = 90.0
 
 
 class RepmgrSystem(PostgresSystem[RepmgrCluster]):
-    """PostgreSQL under repmgr."""
+    """PostgreSQL managed by repmgr, with automatic failover by repmgrd."""
 
     name = "repmgr"
     cluster_type = RepmgrCluster

@@ -1,4 +1,4 @@
-"""What drills are expected to find on repmgr. docs/track-record.md explains each weakness."""
+"""What drills are expected to find on repmgr. docs/concepts/track-record.md explains each weakness."""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ REPLICA_TIMEOUT_S: Final = 90.0
 
 
 class StreamingSystem(PostgresSystem[StreamingCluster]):
-    """PostgreSQL's own replication, with nobody in charge. A subclass may set another ``cluster_type``."""
+    """PostgreSQL streaming replication without a cluster manager. A subclass may set another ``cluster_type``."""
 
     name = "streaming"
     cluster_type = StreamingCluster

@@ -1,4 +1,4 @@
-"""Workload ``kv``: registers of a key-value store, read, written, compared-and-set. Is each like one copy?"""
+"""Workload ``kv``: reads, writes and compare-and-set operations on single keys, checked for linearizability."""
 
 from __future__ import annotations
 

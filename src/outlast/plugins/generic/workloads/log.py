@@ -1,4 +1,4 @@
-"""Workload ``log``: messages with unique numbers, appended to a replicated log. Its final read consumes all of it.
+"""Workload ``log``: clients append numbered messages to a replicated log, which is read back at the end.
 
 Over the Kafka protocol to any cluster that speaks it, with acks=all and one attempt a message: what a producer's
 retries would hide is what is measured. On etcd a message is a key that is written once. The number is an op's value,

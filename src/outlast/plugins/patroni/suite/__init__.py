@@ -1,1 +1,1 @@
-"""The checks of the suite ``patroni``: what its manual promises, each on a fresh cluster. See docs/peers.md."""
+"""The checks of the suite ``patroni``: what its manual promises, each on a fresh cluster."""
