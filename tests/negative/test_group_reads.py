@@ -37,8 +37,7 @@ def test_messages_that_change_hands_are_read_once() -> None:
     )
     assert found.verdict is Verdict.PASS, found.summary
     assert (
-        found.summary
-        == "each message was delivered to exactly one consumer (messages: 4, consumers: 2, group generations: 2)"
+        found.summary == "each message was read exactly once (4 messages, 2 consumers, 2 group generations)"
     )
 
 

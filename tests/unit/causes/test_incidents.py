@@ -73,3 +73,25 @@ def test_an_etcd_that_ran_out_of_quota_earlier_explains_a_failover_that_never_ca
     cause = cause_of(incident)
     assert (cause.rule, cause.permanent) == ("dcs-quota-exceeded", True)
     assert cause_of(incident, 600) == Cause()
+
+
+@pytest.mark.parametrize(
+    ("name", "stored", "current"),
+    [
+        ("operator-fails-over", "seen in 2 looks: ", "failure detected by 2 consecutive probes: "),
+        ("operator-fails-over", " leads from now on ", " is the new primary "),
+        (
+            "pgpool-standby-stays-detached",
+            ", a standby, is detached: nothing to promote",
+            " is unreachable (timed out) and remains detached",
+        ),
+        ("pgpool-two-writers", "pg-node-1 could not be fenced: timed out;", "pg-node-1 was not fenced;"),
+    ],
+)
+def test_our_own_logs_give_the_same_cause_in_their_current_wording(
+    name: str, stored: str, current: str
+) -> None:
+    incident = INCIDENTS[name]
+    lines = [[*line[:-1], line[-1].replace(stored, current)] for line in incident["lines"]]
+    assert lines != incident["lines"]
+    assert cause_of(incident | {"lines": lines}).rule == incident["cause"]

@@ -30,7 +30,7 @@ def built(folder: Path, version: str, source: str | None = None, *settings: str)
     [
         ("3.0.2", "sync=on", None),
         ("3.0.2", "sync=quorum", "quorum commit, which requires version 4.0 or later"),
-        ("3.0.2", "nodes=[a, {priority: 5}]", "priorities, which requires version 3.2 or later"),
+        ("3.0.2", "nodes=[a, {priority: 5}]", "failover priorities, which requires version 3.2 or later"),
         ("3.10.0", "nodes=[a, {priority: 5}]", None),
         ("4.0.0", "sync=quorum", None),
         ("4.1.4", "patroni.primary_race_backoff=0", None),

@@ -20,6 +20,7 @@ from outlast.checkers.values import nothing_to_judge, value_of
 from outlast.history.history import History
 from outlast.history.op import Ops, Outcome
 from outlast.history.values import written
+from outlast.history.wording import plural
 
 _TAKE: Final = "take"
 
@@ -63,8 +64,8 @@ class GroupReads:
         members = len({take.process for take in sure})
         generations = len({take.generation for take in sure})
         sound = (
-            f"each message was delivered to exactly one consumer (messages: {messages:,}, consumers: {members}, "
-            f"group generations: {generations})"
+            f"each message was read exactly once ({plural(messages, 'message')}, {plural(members, 'consumer')}, "
+            f"{plural(generations, 'group generation')})"
         )
         return finding_of(self.name, _violations(ops, sure, unsure), sound, EVIDENCE_MAX // 2)
 

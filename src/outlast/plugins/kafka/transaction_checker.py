@@ -23,6 +23,7 @@ from outlast.checkers.logs.log_order import partitions_in, sent_too_late
 from outlast.checkers.values import value_of
 from outlast.history.history import History
 from outlast.history.op import Ops, Outcome
+from outlast.history.wording import plural
 from outlast.plugins.kafka.log_copies import original_of
 
 _WORKLOAD: Final = "log-transactions"
@@ -92,7 +93,8 @@ class LogTransactions:
         )
         sound = (
             f"all transactions were atomic ({outcomes[Outcome.OK]:,} committed, {outcomes[Outcome.FAIL]:,} aborted, "
-            f"{outcomes[Outcome.INFO]:,} with an unknown outcome); messages processed exactly once: {len(copies):,}"
+            f"{outcomes[Outcome.INFO]:,} with an unknown outcome), and "
+            f"{plural(len(copies), 'message was', 'messages were')} processed exactly once"
         )
         finding = finding_of(self.name, anomalies, sound, _SHOWN_EACH)
         if finding.verdict is Verdict.PASS and not copies:

@@ -367,7 +367,7 @@ class PatroniCluster(PatroniServers):
             return (
                 ""
                 if leader not in (None, old) and await self.primary() == leader
-                else f"{leader} holds the leader key"
+                else f"{leader or 'no node'} holds the leader key"
             )
 
         await wait_for(unmet, MOVE_TIMEOUT_S, "the new primary")

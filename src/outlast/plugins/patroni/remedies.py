@@ -178,7 +178,7 @@ class PatroniRemedies(RemedyCatalog):
         return Remedy(
             {"sync": "on", **self._restated("synchronous_mode", True)},
             "Each commit waits for a round trip to a standby. If that standby fails, writes pause for up to "
-            f"{pause_s} s or so.",
+            f"about {pause_s} s.",
         )
 
     def more_sync_standbys(self) -> Remedy:

@@ -241,7 +241,7 @@ class PgAutoFailoverCluster(PgAutoFailoverServers):
             rows = {row.name: row for row in await self.rows() or ()}
             leader = await self.primary()
             if leader is None or leader == old:
-                return f"the primary is {leader}"
+                return f"the primary is {leader or 'unknown'}"
             row = rows.get(leader)
             return (
                 "" if row is not None and row.state in WRITES else f"{leader} is in state {row and row.state}"

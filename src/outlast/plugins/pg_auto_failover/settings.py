@@ -91,7 +91,7 @@ def illegal(spec: ClusterSpec) -> str:
         if key not in known:
             return f"unknown pg_auto_failover setting {key}; valid settings: {', '.join(sorted(known))}"
         if isinstance(value, bool) or not isinstance(value, int) or value < 0:
-            return f"pg_auto_failover.{key} must be an integer of at least 0 (milliseconds for the monitor, seconds for keepers)"
+            return f"pg_auto_failover.{key} must be an integer >= 0 (monitor: milliseconds, keepers: seconds)"
         if key in OUR_DEFAULTS and value > 1:
             return f"pg_auto_failover.{key} must be 0 or 1"
     monitors = [service.name for service in spec.services if service.kind == "monitor"]

@@ -3,7 +3,7 @@
 # 1-2 s before it updates the synchronous state in etcd. The other two nodes lose power in that window. The state still
 # lists the old primary as the leader, so it is promoted without a vote and without the new primary's commits.
 # With sync=quorum, this drill fails if it hits that window, even with a watchdog. With --set sync=on, no data is lost.
-title: "Quorum commit: power off the new primary and its standby just after a failover"
+title: Power off the new primary and its standby just after a failover (quorum commit)
 cluster: {sync: quorum, profile: fast, watchdog: on}
 workload: {append: {clients: {follow: 2, pinned: on}, rate: 50/s}}
 timeline:

@@ -3,7 +3,7 @@
 # primary can reach both standbys, so it steps down. Each standby needs the other's vote, so the cluster has no primary
 # until the partition heals.
 # This drill fails with sync=quorum, and passes with --set sync=on.
-title: "Quorum commit: switch over while the standbys cannot reach each other"
+title: Switch over while the standbys cannot reach each other (quorum commit)
 cluster: {sync: quorum, profile: fast}
 workload: {append: {clients: 2, rate: 20/s}}
 timeline:
