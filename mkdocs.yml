@@ -1,4 +1,4 @@
-# The documentation as a site, made by `make docs`: the pages of docs/, and what tools/docs_site.py makes from the code.
+# The documentation as a site, made by `make docs`: the pages in docs/, and the reference that tools/docs_site.py generates.
 # Zensical reads the format of MkDocs.
 site_name: Outlast
 site_description: Outlast proves that a database cluster survives.
@@ -25,44 +25,37 @@ validation: {nav: {omitted_files: warn}, links: {anchors: warn, not_found: warn,
 nav:
   - Get started:
       - Outlast: index.md
-      - tour.md
-  - Tutorial:
+      - install.md
       - tutorial/first-drill.md
       - tutorial/your-application.md
       - tutorial/your-cluster.md
       - tutorial/your-ci.md
-  - How to:
-      - assess.md
-      - drills.md
-      - testing-your-application.md
-      - drivers.md
-      - testing-guide.md
-      - import.md
-      - import-patroni.md
-      - postgresql-versions.md
-      - Words of other tools: words.md
-      - suites.md
-      - operator.md
-      - attach.md
-      - kubernetes.md
-      - soak.md
-      - campaigns.md
-      - fast-forward.md
-      - tuning.md
-      - lab-settings.md
-      - workloads.md
-      - datasets.md
-      - monitoring.md
-      - live-page.md
-      - backup.md
-      - zones.md
-      - tls.md
-      - upgrades.md
-      - cdc.md
-      - runtimes.md
+  - Guides:
+      - guides/assess.md
+      - guides/write-a-drill.md
+      - guides/test-your-application.md
+      - guides/driver-settings.md
+      - guides/existing-cluster.md
+      - guides/kubernetes.md
+      - guides/import-and-export.md
+      - guides/failure-rates.md
+      - guides/soak.md
+      - guides/monitoring.md
+      - guides/scenarios.md
+      - guides/check-a-history.md
+      - guides/troubleshooting.md
+  - Concepts:
+      - concepts/verdicts.md
+      - concepts/labs.md
+      - concepts/track-record.md
+  - Systems:
+      - systems/patroni.md
+      - systems/pg_auto_failover.md
+      - systems/repmgr.md
+      - systems/pgpool.md
+      - systems/raftlog.md
   - Reference:
-      - Commands: reference/commands.md
-      - Output, completion, removal: commands.md
+      - reference/commands.md
       - reference/settings.md
       - reference/drills.md
       - reference/suites.md
@@ -71,30 +64,15 @@ nav:
       - reference/checks.md
       - reference/python.md
       - reference/schemas.md
-      - kubernetes-reference.md
-      - files.md
-      - json.md
-      - compatibility.md
-      - GLOSSARY.md
-      - balancer-api.md
+      - reference/json.md
+      - reference/consistency-models.md
+      - reference/isolation-levels.md
+      - reference/limits-and-formats.md
+      - reference/glossary.md
+      - reference/benchmarks.md
       - CHANGELOG.md
-  - Explanation:
-      - how-it-works.md
-      - reports.md
-      - checkers.md
-      - track-record.md
-      - pitfalls.md
-      - pgpool.md
-      - pg_auto_failover.md
-      - peers.md
-      - repmgr.md
-      - routes.md
-      - raftlog.md
-      - raftlog-shards.md
-      - ARCHITECTURE.md
-      - walkthrough.md
-      - requirements.md
-      - adr/README.md
   - Contributing:
       - CONTRIBUTING.md
-      - plugins.md
+      - contributing/architecture.md
+      - contributing/design-notes.md
+      - contributing/plugins.md

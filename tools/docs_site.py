@@ -1,6 +1,6 @@
-"""The documentation as a site: the pages of docs/, the README in front, and a reference made from the code.
+"""Collect the README, the pages in docs/ and a generated reference into build/docs.
 
-`make docs` runs this, which writes the pages below build/docs, then Zensical, which makes a site of them (mkdocs.yml).
+`make docs` runs this, and then Zensical builds the site from those pages (mkdocs.yml).
 """
 
 from __future__ import annotations
@@ -14,6 +14,8 @@ from typing import Final
 
 import click
 
+from outlast.checkers.transactions.consistency import LEVELS, PROSCRIBED
+from outlast.checkers.transactions.glossary import ANOMALIES
 from outlast.cli.examples import EXAMPLES
 from outlast.cli.main import GROUPS, outlast_command
 from outlast.cli.tools.schemas import schema
@@ -51,10 +53,12 @@ def commands() -> str:
 
 def drills() -> str:
     """Return every drill with its title, by suite."""
-    parts = ["# Drills\n\nRun one with `outlast drill NAME`, all of a heading with `outlast suite NAME`.\n"]
+    parts = [
+        "# Drills\n\nRun a drill with `outlast drill NAME`, or a whole section with `outlast suite NAME`.\n"
+    ]
     for suite, names in drill_suites().items():
         rows = [(f"`{name}`", load_drill(name).title) for name in names]
-        parts.append(f"## {suite}\n\n{_table(('drill', 'what it proves'), rows)}")
+        parts.append(f"## {suite}\n\n{_table(('drill', 'description'), rows)}")
     return "\n".join(parts)
 
 
@@ -68,7 +72,9 @@ def suites() -> str:
             *(case.name for case in suite.cases),
         ]
         rows.append((f"`{suite.name}`", suite.title, ", ".join(members)))
-    return "# Suites\n\nRun one with `outlast suite NAME`.\n\n" + _table(("suite", "title", "members"), rows)
+    return "# Suites\n\nRun one with `outlast suite NAME`.\n\n" + _table(
+        ("suite", "description", "tests"), rows
+    )
 
 
 def all_faults() -> str:
@@ -77,7 +83,9 @@ def all_faults() -> str:
         (f"`{fault.name}`", fault.about, ", ".join(f"`{param.name}`" for param in fault.params))
         for fault in faults()
     ]
-    how = "`outlast inject NAME --on TARGET`; `outlast ls faults` says which of them this machine allows."
+    how = (
+        "Inject a fault with `outlast inject NAME --on TARGET`. `outlast show NAME` lists its valid targets."
+    )
     return f"# Faults\n\n{how}\n\n" + _table(("fault", "what happens", "parameters"), rows)
 
 
@@ -94,7 +102,7 @@ def workloads() -> str:
         for name, workload in WORKLOADS.items()
         for each in workload.parameters
     ]
-    how = "Set one in a drill as `workload: {NAME: {PARAMETER: VALUE}}`, beside `clients`, `rate` and `timeouts`."
+    how = "Set a parameter in a drill with `workload: {NAME: {PARAMETER: VALUE}}`."
     columns = ("workload", "parameter", "values", "default", "meaning")
     return f"# Workload parameters\n\n{how}\n\n" + _table(columns, rows)
 
@@ -104,8 +112,10 @@ def all_settings() -> str:
     rows = [
         (f"`{setting.key}`", setting.scope, setting.default, setting.description) for setting in settings()
     ]
-    how = "Keys of cluster and drill files. Each can be given on the command line: `--set KEY=VALUE`."
-    return f"# Settings\n\n{how}\n\n" + _table(("key", "of", "default", "meaning"), rows)
+    how = (
+        "These are the keys of cluster and drill files. You can override any of them with `--set KEY=VALUE`."
+    )
+    return f"# Settings\n\n{how}\n\n" + _table(("key", "file", "default", "meaning"), rows)
 
 
 def checks() -> str:
@@ -113,19 +123,42 @@ def checks() -> str:
     rows = [
         (
             f"`{limit.name}`",
+            limit.direction,
             limit.default,
             limit.about,
             ", ".join(c.name for c in CHECKS if c.limit == limit.name),
         )
         for limit in LIMITS.values()
     ]
-    how = "What `checks:` of a drill may limit. [Checkers](../checkers.md) says how each judges."
-    return f"# Checks\n\n{how}\n\n" + _table(("check", "default", "meaning", "judged by"), rows)
+    how = "A drill sets these limits under `checks:`. [Verdicts](../concepts/verdicts.md) defines the main figures."
+    return f"# Checks\n\n{how}\n\n" + _table(("limit", "direction", "default", "meaning", "checked by"), rows)
+
+
+def isolation_levels() -> str:
+    """Return what each isolation level forbids, and what each anomaly means."""
+    rows = []
+    for index, level in enumerate(LEVELS):
+        forbidden = PROSCRIBED[level]
+        weaker = [other for other in LEVELS[:index] if PROSCRIBED[other] <= forbidden]
+        nearest = [
+            name
+            for place, name in enumerate(weaker)
+            if not any(PROSCRIBED[name] <= PROSCRIBED[other] for other in weaker[place + 1 :])
+        ]
+        added = forbidden.difference(*(PROSCRIBED[name] for name in nearest))
+        rows.append((f"`{level}`", ", ".join(nearest), ", ".join(sorted(added))))
+    return (
+        "# Isolation levels\n\nPass a level to `outlast check --consistency`.\n\n"
+        + _table(("level", "includes", "also forbids"), rows)
+        + "\n## Anomalies\n\nA `-process` anomaly depends on the order of one client's transactions. "
+        + "A `-realtime` anomaly depends on one transaction finishing before another began.\n\n"
+        + _table(("anomaly", "meaning"), ANOMALIES.items())
+    )
 
 
 def schemas() -> str:
     """Return the JSON schemas of cluster and drill files."""
-    how = "`outlast export schema KIND` writes them [for your editor](../commands.md#completion)."
+    how = "`outlast export schema KIND` prints a schema, which your editor can use for completion."
     blocks = (
         f"## {kind}\n\n```json\n{json.dumps(schema(kind), indent=2)}\n```\n" for kind in ("cluster", "drill")
     )
@@ -136,7 +169,7 @@ def python() -> str:
     """Return the Python API; mkdocstrings fills it in from the docstrings."""
     names = ("cluster", "Cluster", "OwnCluster", "Injected", "Limits", "Recording", "Recorded")
     judged = ("check", "Checked", "Finding", "Verdict")
-    how = "[Testing your application](../testing-your-application.md) shows its use."
+    how = "[Test your application](../guides/test-your-application.md) has examples."
     return f"# Python API\n\n{how}\n\n" + "".join(f"::: outlast.{name}\n\n" for name in (*names, *judged))
 
 
@@ -148,6 +181,7 @@ REFERENCE: Final[Mapping[str, Callable[[], str]]] = {
     "workloads": workloads,
     "settings": all_settings,
     "checks": checks,
+    "isolation-levels": isolation_levels,
     "schemas": schemas,
     "python": python,
 }
@@ -158,10 +192,12 @@ def main() -> None:
     shutil.rmtree(PAGES, ignore_errors=True)
     shutil.copytree(ROOT / "docs", PAGES)
     for page in PAGES.rglob("*.md"):
-        page.write_text(page.read_text().replace("](../README.md", "](index.md"))
+        text = page.read_text()
+        for name, place in BESIDE.items():
+            text = text.replace(f"../{name}", place)
+        page.write_text(text)
     for name, place in BESIDE.items():
-        (PAGES / place).write_text(re.sub(r"\]\(docs/", "](", (ROOT / name).read_text()))
-    (PAGES / "reference").mkdir()
+        (PAGES / place).write_text(re.sub(r'(\]\(|src=")docs/', r"\1", (ROOT / name).read_text()))
     for name, page_of in REFERENCE.items():
         (PAGES / "reference" / f"{name}.md").write_text(page_of())
 

@@ -215,7 +215,9 @@ CLINIC_AFTER = (
 
 @needs("pg_autoctl")
 @pytest.mark.slow
-def test_pg_auto_failover_can_be_operated_as_with_compose(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pg_auto_failover_can_be_operated_as_with_compose(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     (tmp_path / ".env").write_text(ENV)
     (tmp_path / "load_test.sql").write_text(LOAD)
     monkeypatch.chdir(tmp_path)

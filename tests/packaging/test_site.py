@@ -13,10 +13,10 @@ ROOT = Path(__file__).parents[2]
 SITE = ROOT / "build/site"
 
 
-def test_every_page_but_single_decisions_is_in_the_navigation() -> None:
+def test_every_page_is_in_the_navigation() -> None:
     named = set(re.findall(r"[\w/-]+\.md", (ROOT / "mkdocs.yml").read_text()))
     pages = {str(page.relative_to(ROOT / "docs")) for page in (ROOT / "docs").rglob("*.md")}
-    assert {page for page in pages if not page.startswith("adr/")} <= named
+    assert pages <= named
 
 
 def test_the_site_is_made_and_has_every_page() -> None:

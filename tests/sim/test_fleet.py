@@ -1,4 +1,4 @@
-"""A small fleet shows what docs/raftlog-shards.md says of the large one."""
+"""Elections and heartbeats in a small simulated fleet of sharded nodes."""
 
 from __future__ import annotations
 

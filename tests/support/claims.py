@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).parents[2]
 Run = dict[str, Any]
 
 
@@ -119,9 +116,3 @@ CLAIMS = (
     Claim("suite track-record", 0, alive, took_s=3000),
     Claim("chaos --duration 60 --seed 7", 0, alive, took_s=600),
 )
-
-
-def claimed() -> set[str]:
-    """Return the drills of the track record. The commands of the guides are run by tests/e2e/test_manual.py."""
-    (page,) = (ROOT / "docs").rglob("track-record.md")
-    return set(re.findall(r"`outlast (drill [^`]+)`", page.read_text()))

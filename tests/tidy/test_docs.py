@@ -1,4 +1,4 @@
-"""The commands that the documentation shows are commands that there are, with options that they take."""
+"""The commands in the documentation exist and accept the options shown."""
 
 from __future__ import annotations
 
@@ -8,8 +8,11 @@ from pathlib import Path
 
 import click
 import pytest
-from claims import CLAIMS, claimed
+from claims import CLAIMS
 from usage import check_command
+
+from outlast.experiments.suites.suite import load_suite
+from outlast.systems.registry import system
 
 ROOT = Path(__file__).parents[2]
 PAGES = tuple(
@@ -33,23 +36,40 @@ def test_every_command_of_a_page_can_be_given(page: str) -> None:
         check_command(arguments)
 
 
-def test_every_line_of_ours_beside_others_words_can_be_given() -> None:
-    """docs/words.md: what stands in code in the second column and begins with outlast, or with the manager's name."""
-    rows = [
-        row.split(" | ", 1)[1]
-        for row in (ROOT / "docs/words.md").read_text().splitlines()
-        if row.startswith("| `")
+def test_every_command_in_a_table_of_equivalents_parses() -> None:
+    tables = [
+        page.read_text().partition("## Equivalent commands")[2] for page in (ROOT / "docs").rglob("*.md")
     ]
-    lines = [line for row in rows for line in re.findall(r"`(outlast .+?)`", row)]
-    assert len(rows) > 50 and len(lines) > len(rows) * 0.8
+    lines = re.findall(r"`outlast (.+?)`", "".join(tables))
+    assert len(lines) > 20
     for line in lines:
-        check_command(shlex.split(line)[1:])
+        check_command(shlex.split(line))
 
 
-def test_each_drill_of_the_track_record_is_a_test() -> None:
-    assert claimed()
-    missing = claimed() - {claim.words for claim in CLAIMS}
-    assert not missing, "add these to tests/support/claims.py, which make proof runs"
+def drills_with_weaknesses() -> set[str]:
+    return {weakness.drill for name in ("patroni", "etcd") for weakness in system(name).weaknesses}
+
+
+def track_record() -> list[str]:
+    return re.findall(r"^\|.*`outlast (.+?)`", (ROOT / "docs/concepts/track-record.md").read_text(), re.M)
+
+
+@pytest.mark.parametrize("command", track_record())
+def test_each_row_of_the_track_record_is_in_a_suite_or_has_a_claim(command: str) -> None:
+    match command.split():
+        case ["suite", suite, "--only", name]:
+            assert name in {case.name for case in load_suite(suite).cases if case.expected}
+        case ["drill", name] if name in load_suite("track-record").drills:
+            assert name in drills_with_weaknesses()
+        case _:
+            assert command in {claim.words for claim in CLAIMS}, "add it to tests/support/claims.py"
+
+
+def test_every_weakness_in_the_suite_has_a_row_in_the_track_record() -> None:
+    suite = load_suite("track-record")
+    found = {case.name for case in suite.cases if case.expected}
+    found |= set(suite.drills) & drills_with_weaknesses()
+    assert found <= {command.split()[-1] for command in track_record()}
 
 
 def test_a_command_that_there_is_not_is_seen() -> None:

@@ -56,7 +56,9 @@ def test_links_between_documents_lead_somewhere() -> None:
 
 
 def test_every_file_that_the_architecture_names_exists() -> None:
-    for name in re.findall(r"`(\w+(?:/\w+)+(?:\.py)?)`", (ROOT / "docs/ARCHITECTURE.md").read_text()):
+    for name in re.findall(
+        r"`(\w+(?:/\w+)+(?:\.py)?)`", (ROOT / "docs/contributing/architecture.md").read_text()
+    ):
         assert (ROOT / name).exists() or (ROOT / "src/outlast" / name).exists(), name
 
 

@@ -16,7 +16,7 @@ from outlast.systems.base import CAPABILITIES
 
 ROOT = Path(__file__).parents[2]
 SOURCES = [path.read_text() for path in sorted((ROOT / "examples/plugin").rglob("*.py"))]
-PAGE = (ROOT / "docs/plugins.md").read_text()
+PAGE = (ROOT / "docs/contributing/plugins.md").read_text()
 
 
 def test_every_name_of_the_stub_can_be_imported() -> None:

@@ -1,4 +1,4 @@
-"""What people's Kafka clients can do here with their default settings: the table in docs/raftlog.md, made by doing it.
+"""Common Kafka clients work with their default settings.
 
 Each client is a small program in ``clients/``, since a group's members are processes that come, go and are killed. All
 clients go through the same scenario at the same time, and the leader dies once for all of them.
@@ -30,7 +30,6 @@ from outlast.pace import scaled
 from raftlog.testing.local_cluster import LocalCluster, WaitTimeout, wait_for
 
 HERE = Path(__file__).parent / "clients"
-DOCUMENT = Path(__file__).resolve().parents[3] / "docs" / "raftlog.md"
 OPERATIONS = (
     "produce",
     "consume in a group",
@@ -270,11 +269,8 @@ def test_topic_setting_that_is_not_served_is_refused_in_words(cluster: LocalClus
     "name", [pytest.param(name, marks=needs("kcat")) if name == "kcat" else name for name in NAMES]
 )
 @pytest.mark.slow
-def test_client_does_what_the_document_says(name: str, clients: dict[str, Client]) -> None:
+def test_client_completes_every_operation(name: str, clients: dict[str, Client]) -> None:
     cannot(None if name in clients else f"{name} cannot be fetched: there is no npm, or no network")
     row = [clients[name].done.get(operation, "no") for operation in OPERATIONS]
     expected = f"| {name} | {' | '.join(row)} |"
     assert "no" not in row, f"{expected} {clients[name].trouble}"
-    assert expected in DOCUMENT.read_text(encoding="utf-8").splitlines(), (
-        f"docs/raftlog.md should say {expected}"
-    )

@@ -1,5 +1,4 @@
-"""What docs/raftlog.md says is so: its config file is read, its commands exist, its states of a node are
-said."""
+"""The config file, commands and request versions in docs/systems/raftlog.md match the code."""
 
 from __future__ import annotations
 
@@ -16,7 +15,7 @@ from raftlog.config import NodeConfig, SecuritySettings, load
 from raftlog.kafka.apis import APIS
 
 ROOT = Path(__file__).resolve().parents[3]
-TEXT = (ROOT / "docs" / "raftlog.md").read_text(encoding="utf-8")
+TEXT = (ROOT / "docs/systems/raftlog.md").read_text(encoding="utf-8")
 
 
 def test_config_in_the_document_is_read_and_names_every_key(tmp_path: Path) -> None:
@@ -41,7 +40,7 @@ def test_config_in_the_document_is_read_and_names_every_key(tmp_path: Path) -> N
 
 
 def test_every_command_in_the_document_is_understood() -> None:
-    (block,) = re.findall(r"## Commands\n\n(.*?)\n\n\(", TEXT, re.S)
+    (block,) = re.findall(r"## Commands\n\n(.*?)\n\n", TEXT, re.S)
     lines = [line.strip() for line in block.splitlines()] + re.findall(r"`(raftlog add-node[^`]*)`", TEXT)
     assert len(lines) > 8
     for line in lines:

@@ -1,24 +1,25 @@
-"""docs/checkers.md says what the code does."""
-
-from __future__ import annotations
+"""The manual names every model, isolation level and history format."""
 
 import re
 from pathlib import Path
 
-from outlast.checkers.judge import CONSISTENCIES, MODELS
+from outlast.checkers.judge import MODELS
 from outlast.checkers.transactions.consistency import LEVELS, PROSCRIBED
-from outlast.checkers.transactions.glossary import ANOMALIES, meaning
+from outlast.checkers.transactions.glossary import meaning
 from outlast.history.formats import FORMATS
 
+DOCS = Path(__file__).parents[3] / "docs"
 
-def test_the_page_on_checkers_has_the_levels_and_anomalies_of_the_code() -> None:
-    page = (Path(__file__).parents[3] / "docs/checkers.md").read_text(encoding="utf-8")
-    rows = dict(re.findall(r"^\| ([\w-]+) \| [^|]* \| ([^|]*) \|$", page, re.MULTILINE))
-    for level in LEVELS:
-        forbids = [PROSCRIBED.get(name, {name}) for name in rows[level].split(", ")]
-        assert frozenset[str]().union(*forbids) == PROSCRIBED[level], level
-    meanings = dict(re.findall(r"^\| ([\w-]+) \| ([^|]*) \|$", page, re.MULTILINE))
-    assert {name: meanings[name] for name in ANOMALIES} == ANOMALIES
+
+def words_of(page):
+    return set(re.findall(r"[\w-]+", (DOCS / page).read_text(encoding="utf-8")))
+
+
+def test_the_manual_names_every_model_level_and_format():
+    levels = {level.removeprefix("strong-session-") for level in LEVELS}
+    assert words_of("reference/consistency-models.md") >= {*MODELS, *levels}
+    assert words_of("guides/check-a-history.md") >= set(FORMATS)
+
+
+def test_every_forbidden_anomaly_has_an_explanation():
     assert all(meaning(name) for level in LEVELS for name in PROSCRIBED[level])
-    named = set(re.findall(r"[\w-]+", page))
-    assert named >= {*MODELS, *CONSISTENCIES, *FORMATS}

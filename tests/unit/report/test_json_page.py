@@ -1,4 +1,4 @@
-"""docs/json.md names every field of the documents that it describes."""
+"""docs/reference/json.md names every field of the documents that it describes."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from outlast.report.findings import finding_document
 from outlast.report.run_report import run_report
 from outlast.systems.base import NodeView, Role, RouteView
 
-PAGE = (Path(__file__).parents[3] / "docs/json.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[3] / "docs/reference/json.md").read_text(encoding="utf-8")
 NAMED = set(re.findall(r"[`\"](\w+)[`\"]", PAGE))
 
 

@@ -56,7 +56,8 @@ def test_a_bad_switch_is_refused(override: str, message: str) -> None:
 
 
 def test_the_manual_has_a_row_for_each_action() -> None:
-    page = (Path(__file__).parents[3] / "docs/operator.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/concepts/labs.md").read_text()
+    page = page.partition("## Operator actions")[2].partition("\n## ")[0]
     assert tuple(re.findall(r"^\| `(\w+)` \|", page, re.MULTILINE)) == OPERATOR_ACTIONS
 
 
