@@ -215,7 +215,7 @@ def test_an_unknown_statement_fails_the_run(monkeypatch: pytest.MonkeyPatch) -> 
         (drill(POWER_OFF | {"fault": "dcs_kill"}), "not simulated on this type of host"),
         (drill(POWER_OFF | {"params": {"gap_s": 1}}), "has no parameter gap_s"),
         (drill(KILL_MANAGER | {"params": {"process": "etcd"}}), "no process named etcd"),
-        (drill(ISOLATE | {"params": {"kind": "diagonal"}}), "has no kind diagonal"),
+        (drill(ISOLATE | {"params": {"kind": "diagonal"}}), "unknown net_partition kind diagonal"),
         (drill({"at": 2, "action": "switchover", "params": {"to": "nobody"}}), "can be promoted"),
         (drill(workload="bank"), "only the append workload"),
         (drill(workload={"append": {"readers": 2}}), "readers is not simulated"),
