@@ -1,8 +1,8 @@
-"""The raftlog program: serve one node, and ask a running one.
+"""The raftlog program: run a node, or manage a running one.
 
     raftlog serve --config FILE
     raftlog check-config --config FILE
-    raftlog restore --config FILE                        from the bucket into an empty data folder
+    raftlog restore --config FILE                        from the bucket into an empty data directory
     raftlog hash-password                                for the users file
     raftlog status|snapshot [--admin HOST:PORT]
     raftlog add-node ID --kafka A --peer A --node-admin A [--learner] [--admin HOST:PORT]
@@ -68,8 +68,8 @@ def main(arguments: list[str] | None = None) -> int:
     try:
         return int(options.run(options))
     except ModuleNotFoundError as error:
-        print(f"raftlog: a package that it needs is not installed: {error.name}", file=sys.stderr)
-        print("hint: install Outlast with its extra raftlog: outlast[raftlog]", file=sys.stderr)
+        print(f"raftlog: a required package is not installed: {error.name}", file=sys.stderr)
+        print("hint: install Outlast with the raftlog extra: outlast[raftlog]", file=sys.stderr)
         return 64
     except (RaftlogError, MemoryError) as cause:
         failure = failure_of(cause)
@@ -88,8 +88,10 @@ def _seconds(text: str) -> float:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog="raftlog", description="A Raft-replicated log that speaks Kafka.")
-    parser.add_argument("-v", "--verbose", action="store_true")
+    parser = argparse.ArgumentParser(
+        prog="raftlog", description="A Raft-replicated log that implements the Kafka protocol."
+    )
+    parser.add_argument("-v", "--verbose", action="store_true", help="log debug messages")
     parser.add_argument("--version", action="version", version=f"raftlog, version {version('outlast')}")
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
 
@@ -101,18 +103,20 @@ def _parser() -> argparse.ArgumentParser:
     for name, run, text in (
         ("serve", _serve, "run one node until SIGTERM"),
         ("check-config", _check_config, "read a config file and print its effective settings"),
-        ("restore", _restore, "restore the newest snapshot from the bucket into an empty data folder"),
+        ("restore", _restore, "restore the newest snapshot from the bucket into an empty data directory"),
     ):
-        command(name, run, text).add_argument("--config", type=Path, required=True, metavar="FILE")
+        command(name, run, text).add_argument(
+            "--config", type=Path, required=True, metavar="FILE", help="the node's TOML config file"
+        )
     command("hash-password", _hash_password, "read a password and print its hash for the users file")
     asking = [
         command("status", _ask("GET", "/status"), "show a node's status"),
         command("snapshot", _ask("POST", "/snapshot"), "take a snapshot now"),
-        command("add-node", _add_node, "add a node that runs with join = true"),
+        command("add-node", _add_node, "add a node that was started with join = true"),
         command(
             "replace-node",
             _ask("POST", "/replace/{id}"),
-            "take a member back that lost its data folder and runs with join = true and an empty one",
+            "re-add a member that lost its data; first start it with join = true and an empty data directory",
         ),
         command("remove-node", _ask("DELETE", "/members/{id}"), "remove a node"),
         command("transfer", _ask("POST", "/transfer/{id}"), "transfer leadership to a node"),
@@ -125,24 +129,40 @@ def _parser() -> argparse.ArgumentParser:
             "--user", metavar="NAME", help=f"log in over TLS, with the password in ${PASSWORD} or on stdin"
         )
         asker.add_argument(
-            "--ca-file", metavar="FILE", help="with --user: the CA to trust instead of the system's"
+            "--ca-file",
+            metavar="FILE",
+            help="CA certificate to trust instead of the system's CAs (requires --user)",
         )
-        asker.add_argument("--timeout", type=_seconds, default=30.0, metavar="S")
+        asker.add_argument(
+            "--timeout",
+            type=_seconds,
+            default=30.0,
+            metavar="S",
+            help="seconds to wait for a response (default: 30)",
+        )
     for asker in asking[2:]:
-        asker.add_argument("id", type=int)
-    asking[2].add_argument("--kafka", required=True, metavar="HOST:PORT")
-    asking[2].add_argument("--peer", required=True, metavar="HOST:PORT")
-    asking[2].add_argument("--node-admin", required=True, metavar="HOST:PORT")
-    asking[2].add_argument(
+        asker.add_argument("id", type=int, help="the node's id")
+    _add_node_options(asking[2])
+    return parser
+
+
+def _add_node_options(command: argparse.ArgumentParser) -> None:
+    command.add_argument("--kafka", required=True, metavar="HOST:PORT", help="the new node's Kafka address")
+    command.add_argument("--peer", required=True, metavar="HOST:PORT", help="the new node's peer address")
+    command.add_argument(
+        "--node-admin", required=True, metavar="HOST:PORT", help="the new node's admin address"
+    )
+    command.add_argument(
         "--published",
         default="",
         metavar="HOST:PORT",
-        help="its Kafka address for clients outside its network",
+        help="the node's Kafka address for clients outside its network",
     )
-    asking[2].add_argument(
-        "--learner", action="store_true", help="add it as a learner, which receives the log without voting"
+    command.add_argument(
+        "--learner",
+        action="store_true",
+        help="add the node as a learner, which receives the log but does not vote",
     )
-    return parser
 
 
 # --- serving ------------------------------------------------------------------------------------------------
@@ -184,7 +204,9 @@ async def _run(config: NodeConfig) -> int:
         loop.add_signal_handler(signal.SIGHUP, credentials.reload)
     if config.exposed:
         advice = "" if config.allow_plaintext else ": add a [security] table, or set allow_plaintext = true"
-        logging.getLogger("raftlog").warning("no TLS and no login on %s%s", ", ".join(config.exposed), advice)
+        logging.getLogger("raftlog").warning(
+            "TLS and authentication are disabled on %s%s", ", ".join(config.exposed), advice
+        )
     await node.start()
     reclaim_from_now_on()
     broker = KafkaBroker(node)
@@ -221,7 +243,9 @@ def _password() -> str:
     try:
         return getpass.getpass() if sys.stdin.isatty() else sys.stdin.readline(4096).rstrip("\r\n")
     except (EOFError, KeyboardInterrupt, UnicodeError):
-        raise ConfigError("no password was given", hint="type it, or pipe it in") from None
+        raise ConfigError(
+            "no password was given", hint="type the password at the prompt, or pipe it to stdin"
+        ) from None
 
 
 def _hash_password(_options: argparse.Namespace) -> int:
@@ -246,12 +270,12 @@ def _restore(options: argparse.Namespace) -> int:
             f'{options.config}: object_store.backend is "none": there is no bucket to restore from'
         )
     if config.data_dir.exists() and any(config.data_dir.iterdir()):
-        raise ConfigError(f"{config.data_dir} is not empty", hint="restore only into an empty data folder")
+        raise ConfigError(f"{config.data_dir} is not empty", hint="restore into an empty data directory")
     settings = config.snapshot
     bucket = Bucket(config.object_store, settings.compression)
     snapshot = bucket.newest()
     if snapshot is None:
-        raise ConfigError(f"{options.config}: the bucket holds no snapshot")
+        raise ConfigError(f"{options.config}: the bucket contains no snapshots")
     bucket.download(snapshot, config.data_dir / "topics")
     folder = SnapshotFolder(
         config.data_dir / "snapshots", keep=settings.retention_count, codec=settings.compression
@@ -292,7 +316,7 @@ def _login(options: argparse.Namespace) -> tuple[ssl.SSLContext | None, str]:
     """Return the TLS context and the Authorization header for --user; neither without it."""
     if options.user is None:
         if options.ca_file:
-            raise ConfigError("--ca-file needs --user")
+            raise ConfigError("--ca-file requires --user")
         return None, ""
     try:
         context = ssl.create_default_context(cafile=options.ca_file)
@@ -327,6 +351,9 @@ def _call(options: argparse.Namespace, method: str, path: str, body: bytes | Non
             reason = getattr(error, "reason", error)
             print(f"raftlog: cannot reach {admin}: {reason}", file=sys.stderr)
             if context is None and isinstance(reason, ConnectionResetError | HTTPException):
-                print("hint: a node with [security] needs --user, and usually --ca-file", file=sys.stderr)
+                print(
+                    "hint: a node with a [security] table requires --user, and usually --ca-file",
+                    file=sys.stderr,
+                )
             return 69
     return 1

@@ -216,7 +216,7 @@ class NodeConfig(_Model):
         if len(set(ids)) != len(ids):
             raise ValueError("peers: two peers have the same id")
         if self.node_id not in ids:
-            raise ValueError(f"peers: this node ({self.node_id}) is not one of them")
+            raise ValueError(f"peers: the list does not include this node ({self.node_id})")
         if self.replication_factor not in (0, len(ids)) and not self.join:
             raise ValueError(
                 f"replication_factor is {self.replication_factor}, but there are {len(ids)} peers; "
@@ -230,8 +230,8 @@ class NodeConfig(_Model):
             raise ValueError('object_store.s3_bucket is required with backend "s3"')
         if self.object_store.backend != "none" and self.shards > 1:
             raise ValueError(
-                "object_store needs shards = 1: the snapshots of several shards are of different moments, "
-                "so a cluster restored from them could have offsets for messages that it lacks"
+                "object_store requires shards = 1: each shard takes its snapshots at a different time, so a "
+                "restored cluster could have offsets for missing messages"
             )
         return self
 
@@ -239,8 +239,8 @@ class NodeConfig(_Model):
     def _is_not_exposed(self) -> NodeConfig:
         if self.exposed and not self.allow_plaintext and not self._may_predate_opt_in():
             raise ValueError(
-                f"{self.exposed[0]} is not a loopback address, so anyone who reaches it could read and change "
-                "everything: add a [security] table, or set allow_plaintext = true on a network that you trust"
+                f"{self.exposed[0]} is not a loopback address, so anyone who can reach it could read and change all "
+                "data: add a [security] table, or set allow_plaintext = true on a trusted network"
             )
         return self
 
@@ -297,7 +297,7 @@ def require_private(path: Path) -> None:
     if not path.is_file():
         raise ConfigError(f"{path} is not a regular file")
     if mode & 0o007:
-        raise ConfigError(f"{path} holds secrets and is open to all users", hint=f"chmod 600 {path}")
+        raise ConfigError(f"{path} contains secrets but is accessible to all users", hint=f"chmod 600 {path}")
 
 
 def _text(path: Path) -> str:

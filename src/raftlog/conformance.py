@@ -164,7 +164,7 @@ class MembershipScenario:
 def main(paths: list[str]) -> int:
     """Run every scenario under the given paths; print what differs; return the exit code."""
     if missing := [path for path in paths if not Path(path).exists()]:
-        print(f"no such file or folder: {missing[0]}; {_USAGE}", file=sys.stderr)
+        print(f"no such file or directory: {missing[0]}; {_USAGE}", file=sys.stderr)
         return 64
     files = [
         file
@@ -177,7 +177,7 @@ def main(paths: list[str]) -> int:
     mismatches = [mismatch for file in files for mismatch in run_file(file)]
     for mismatch in mismatches:
         print(mismatch)
-    print(f"{len(files) - len(mismatches)} of {len(files)} scenarios agree", file=sys.stderr)
+    print(f"{len(files) - len(mismatches)} of {len(files)} scenarios match", file=sys.stderr)
     return 1 if mismatches else 0
 
 

@@ -45,9 +45,9 @@ def _write_back(path: Path) -> None:
 def storage_error(what: str, error: OSError) -> StorageError:
     """Return an OSError as what a person can act on."""
     hints = {
-        errno.ENOSPC: "the disk is full: free space and start the node again",
-        errno.EFBIG: "the file size limit is reached: raise it and start the node again",
-        errno.EROFS: "the disk is read-only: mount it writable and start the node again",
-        errno.EACCES: "the user that runs this node lacks write permission",
+        errno.ENOSPC: "the disk is full; free up space and restart the node",
+        errno.EFBIG: "the file size limit was reached; raise it and restart the node",
+        errno.EROFS: "the disk is read-only; remount it read-write and restart the node",
+        errno.EACCES: "give write permission to the user that runs this node",
     }
     return StorageError(f"{what}: {error.strerror or error}", hint=hints.get(error.errno or 0))

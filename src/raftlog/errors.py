@@ -62,8 +62,8 @@ class ProtocolError(RaftlogError):
 def newer_format(what: str, found: int, newest: int) -> VersionError:
     """Return the refusal of a file that a newer raftlog wrote."""
     return VersionError(
-        f"{what} has format version {found}; this raftlog reads up to version {newest}",
-        hint="upgrade raftlog on this node and start it again; its data is intact",
+        f"{what} has format version {found}, but this raftlog supports only versions up to {newest}",
+        hint="upgrade raftlog on this node and restart it; its data is intact",
     )
 
 
@@ -73,9 +73,9 @@ def failure_of(error: BaseException) -> RaftlogError:
         return error
     if isinstance(error, MemoryError):
         return OutOfMemory(
-            "out of memory", hint="give this node more memory and start it again; its data is intact"
+            "out of memory", hint="give this node more memory and restart it; its data is intact"
         )
     if isinstance(error, AssertionError):
-        return RaftlogError(f"a Raft invariant is violated: {error}")
+        return RaftlogError(f"a Raft invariant was violated: {error}")
     logging.getLogger("raftlog").error("unexpected", exc_info=error)
     return RaftlogError(f"{type(error).__name__}: {error}")

@@ -68,7 +68,7 @@ class FrameReader:
         while len(buffer) - at >= 4:
             (length,) = LENGTH.unpack_from(buffer, at)
             if not 1 <= length <= self._frame_max:
-                raise ProtocolError(f"a frame has {length} bytes; 1 to {self._frame_max} are allowed")
+                raise ProtocolError(f"invalid frame size: {length} bytes (must be 1 to {self._frame_max})")
             if len(buffer) - at < 4 + length:
                 break
             if (kind := _FRAME_KINDS.get(buffer[at + 4])) is None:
@@ -135,11 +135,11 @@ def decode_message(body: bytes) -> Message:
     point = decode_point(body[at : at + snapshot]) if snapshot else None
     entries, end = decode_entries(body, at + snapshot, count) if count else ((), at + snapshot)
     if end != len(body):
-        raise ProtocolError(f"a message of {len(body)} bytes ends at {end}")
+        raise ProtocolError(f"a message has {len(body)} bytes, but its content ends at byte {end}")
     if kind == Kind.APPEND:
         for expected, entry in enumerate(entries, index + 1):
             if entry.index != expected:
-                raise ProtocolError(f"entry {entry.index} has the place of entry {expected}")
+                raise ProtocolError(f"expected entry {expected}, got entry {entry.index}")
     return Message(kind, to, sender, term, log_term, index, commit, entries, bool(reject), hint, mark, point)
 
 

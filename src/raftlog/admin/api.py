@@ -83,7 +83,9 @@ class AdminApi:
         route = self._routes.get((request.method, first))
         if route is None:
             known = any(name == first for _, name in self._routes)
-            return HttpResponse(405 if known else 404, {"error": f"no {request.method} {request.path}"})
+            return HttpResponse(
+                405 if known else 404, {"error": f"{request.method} {request.path} is not supported"}
+            )
         refusal = (
             None
             if first == "health"
@@ -109,7 +111,10 @@ class AdminApi:
             log.warning("%s failed to log in on the admin port", user.name or "an unknown user")
             return HttpResponse(401, {"error": "wrong user name or password"})
         if not user.cluster.allows(operation):
-            return HttpResponse(403, {"error": f"{name} needs {operation} under `cluster` in the users file"})
+            return HttpResponse(
+                403,
+                {"error": f"{name} needs the {operation} permission under `cluster` in the users file"},
+            )
         return None
 
     # --- looking ------------------------------------------------------------------------------------------
@@ -147,12 +152,12 @@ class AdminApi:
 
     async def _remove(self, _request: HttpRequest, rest: str) -> HttpResponse:
         if not rest.isdigit():
-            return HttpResponse(400, {"error": "expected DELETE /members/ID with a number"})
+            return HttpResponse(400, {"error": "expected DELETE /members/ID, where ID is a number"})
         return self._changed(await self._node.members.change(Op.REMOVE, int(rest), None, self._timeout_s))
 
     async def _replace(self, _request: HttpRequest, rest: str) -> HttpResponse:
         if not rest.isdigit():
-            return HttpResponse(400, {"error": "expected POST /replace/ID with a number"})
+            return HttpResponse(400, {"error": "expected POST /replace/ID, where ID is a number"})
         return self._changed(await self._node.members.replace(int(rest), self._timeout_s))
 
     def _changed(self, outcome: Outcome) -> HttpResponse:
@@ -163,7 +168,9 @@ class AdminApi:
     async def _transfer(self, _request: HttpRequest, rest: str) -> HttpResponse:
         members = self._node.controller.core.membership.voters
         if not rest.isdigit() or int(rest) not in members:
-            return HttpResponse(400, {"error": f"expected POST /transfer/ID with one of {list(members)}"})
+            return HttpResponse(
+                400, {"error": f"expected POST /transfer/ID, where ID is one of {list(members)}"}
+            )
         if not self._broker.leads:
             return self._outcome(Outcome("NOT_LEADER_OR_FOLLOWER"), {})
         self._node.controller.core.transfer(int(rest))
@@ -189,7 +196,8 @@ class AdminApi:
     async def _put(self, request: HttpRequest, key: str) -> HttpResponse:
         if not 0 < len(key.encode()) <= KEY_MAX or len(request.body) > VALUE_MAX:
             return HttpResponse(
-                413, {"error": f"a key must be 1 to {KEY_MAX} bytes long, a value at most {VALUE_MAX}"}
+                413,
+                {"error": f"a key must be 1 to {KEY_MAX} bytes long, and a value at most {VALUE_MAX} bytes"},
             )
         name = key.encode()
         if "expect" in request.query:
@@ -200,7 +208,7 @@ class AdminApi:
             command = commands.kv_set(name, request.body)
         outcome = await self._broker.propose(command, self._timeout_s)
         if not outcome.error and not outcome.value:
-            return HttpResponse(412, {"error": "the register holds another value"})
+            return HttpResponse(412, {"error": "the register does not contain the expected value"})
         return self._outcome(outcome, {"done": True})
 
     def _outcome(self, outcome: Outcome, body: dict[str, Any]) -> HttpResponse:

@@ -142,14 +142,14 @@ class HttpConnection:
         self._wants_body = head.method != b"HEAD"
         announced = next((int(value) for name, value in head.headers if name == b"content-length"), 0)
         if announced > BODY_MAX:
-            raise RequestError(413, f"a body of {announced} bytes; at most {BODY_MAX} are allowed")
+            raise RequestError(413, f"the request body has {announced} bytes; at most {BODY_MAX} are allowed")
         if self._http.they_are_waiting_for_100_continue:
             self._write(h11.InformationalResponse(status_code=100, headers=[]))
         body = bytearray()
         while isinstance(event := await self._next_event(), h11.Data):
             body += event.data
             if len(body) > BODY_MAX:
-                raise RequestError(413, f"a body of more than {BODY_MAX} bytes")
+                raise RequestError(413, f"the request body exceeds {BODY_MAX} bytes")
         try:
             url = urlsplit(head.target.decode("ascii"))
             return HttpRequest(
@@ -160,7 +160,7 @@ class HttpConnection:
                 dict(head.headers),
             )
         except ValueError as error:
-            raise RequestError(400, f"the request's target is not a URL: {error}") from error
+            raise RequestError(400, f"the request target is not a valid URL: {error}") from error
 
     async def _next_event(self) -> h11.Event:
         while (event := self._http.next_event()) is h11.NEED_DATA:

@@ -121,23 +121,27 @@ def metrics(node: Node, broker: KafkaBroker) -> str:
     page = MetricsPage(node_id=node.config.node_id)
     for shard in node.shards:
         _shard_metrics(page.labelled(shard=shard.number) if len(node.shards) > 1 else page, shard)
-    page.gauge("raft_wal_bytes", "Bytes of the log on disk.", node.wal.bytes_on_disk)
-    page.histogram("raft_append_seconds", "Write and sync of one batch.", node.writer.seconds)
+    page.gauge("raft_wal_bytes", "Size of the log on disk, in bytes.", node.wal.bytes_on_disk)
+    page.histogram("raft_append_seconds", "Time to write and sync one batch.", node.writer.seconds)
     page.gauges(
         "raft_peer_connected",
-        "1 while this node can send to the peer.",
+        "1 if this node can send to the peer, otherwise 0.",
         [({"peer": peer}, int(link.connected)) for peer, link in sorted(node.peers.links.items())],
     )
     if (uploader := node.controller.uploader) is not None:
         page.counter("raft_snapshot_uploads_total", "Snapshots uploaded.", uploader.uploaded)
-        page.counter("raft_snapshot_upload_failures_total", "Uploads that failed.", uploader.failed)
-    page.counter("raftlog_produced_records_total", "Records taken from producers.", broker.traffic.produced)
-    page.counter("raftlog_produced_bytes_total", "Bytes taken from producers.", broker.traffic.produced_bytes)
+        page.counter("raft_snapshot_upload_failures_total", "Failed snapshot uploads.", uploader.failed)
+    page.counter(
+        "raftlog_produced_records_total", "Records received from producers.", broker.traffic.produced
+    )
+    page.counter(
+        "raftlog_produced_bytes_total", "Bytes received from producers.", broker.traffic.produced_bytes
+    )
     page.counter("raftlog_fetches_total", "Fetch requests.", broker.fetches.count)
     page.counter("raftlog_fetched_bytes_total", "Bytes sent to consumers.", broker.fetches.sent_bytes)
     transactions = node.controller.machine.transactions
-    page.gauge("raftlog_transactional_ids", "Transactional ids that are kept.", len(transactions.ids))
-    page.gauge("raftlog_open_transactions", "Transactions that are open.", len(transactions.open()))
+    page.gauge("raftlog_transactional_ids", "Transactional ids currently stored.", len(transactions.ids))
+    page.gauge("raftlog_open_transactions", "Open transactions.", len(transactions.open()))
     _clients(page, broker.backpressure)
     return str(page)
 
@@ -146,21 +150,27 @@ def _shard_metrics(page: MetricsPage, shard: Shard) -> None:
     core, ready_loop, snapshotter = shard.core, shard.ready_loop, shard.snapshotter
     counters = core.counters
     page.counter("raft_leader_elections_total", "Elections this node has won.", counters.elections)
-    page.counter("raft_append_entries_total", "APPENDs sent to followers.", counters.appends_sent)
-    page.counter("raft_vote_requests_total", "Votes and pre-votes asked for.", counters.vote_requests_sent)
+    page.counter("raft_append_entries_total", "Append messages sent to followers.", counters.appends_sent)
+    page.counter("raft_vote_requests_total", "Vote and pre-vote requests sent.", counters.vote_requests_sent)
     page.counter("raft_heartbeats_total", "Heartbeats sent to followers.", counters.heartbeats_sent)
     page.gauge("raft_log_entries", "Entries in the log.", core.last_index - ready_loop.log.first_index + 1)
-    page.gauge("raft_current_term", "The present term.", core.term)
+    page.gauge("raft_current_term", "The current term.", core.term)
     page.gauge("raft_commit_index", "The highest committed index.", core.commit_index)
     page.gauge("raft_applied_index", "The highest applied index.", ready_loop.applied)
-    page.gauge("raft_is_leader", "1 on the leader.", int(core.leads))
-    page.counter("raft_wal_writes_total", "Writes to the log; shards share a batch.", ready_loop.writes)
+    page.gauge("raft_is_leader", "1 if this node is the leader, otherwise 0.", int(core.leads))
+    page.counter(
+        "raft_wal_writes_total",
+        "Writes to the log. One batch can include writes of several shards.",
+        ready_loop.writes,
+    )
     page.histogram(
-        "raft_commit_seconds", "From proposal to applied, on the leader.", ready_loop.commit_seconds
+        "raft_commit_seconds",
+        "Time from proposing an entry to applying it, measured on the leader.",
+        ready_loop.commit_seconds,
     )
     page.gauges(
         "raft_peer_lag_entries",
-        "Entries a follower has yet to store; on the leader only.",
+        "Entries that a follower has not stored yet. Only the leader reports this.",
         [
             ({"peer": peer}, max(0, core.last_index - progress.match))
             for peer, progress in sorted(core.progress().items())
@@ -170,9 +180,11 @@ def _shard_metrics(page: MetricsPage, shard: Shard) -> None:
     page.counter("raft_snapshots_total", "Snapshots taken.", snapshotter.taken)
     page.counter("raft_snapshots_sent_total", "Snapshots offered to followers.", counters.snapshots_sent)
     page.counter("raft_snapshots_received_total", "Snapshots fetched.", shard.snapshot_fetcher.received)
-    page.gauge("raft_snapshot_index", "Where the newest snapshot ends.", snapshotter.newest.index)
+    page.gauge(
+        "raft_snapshot_index", "The last index included in the newest snapshot.", snapshotter.newest.index
+    )
     page.histogram("raft_snapshot_seconds", "Time to take a snapshot.", snapshotter.seconds)
-    page.counter("raft_wal_freed_bytes_total", "Bytes given back by truncation.", snapshotter.freed_bytes)
+    page.counter("raft_wal_freed_bytes_total", "Bytes freed by log truncation.", snapshotter.freed_bytes)
     page.gauges(
         "raftlog_partition_end_offset",
         "The next offset of each partition.",
@@ -184,14 +196,24 @@ def _clients(page: MetricsPage, held: Backpressure) -> None:
     """Add what is held for clients beside its bound."""
     bounds = held.settings
     for name, text, value, bound in (
-        ("connections", "Connections of clients", held.connections.total(), bounds.connections_max),
-        ("unread_bytes", "Answers that clients do not read", held.unread, bounds.unread_bytes_max),
-        ("arriving_bytes", "Large requests under way", held.arriving, bounds.arriving_bytes_max),
+        ("connections", "Client connections", held.connections.total(), bounds.connections_max),
+        (
+            "unread_bytes",
+            "Bytes of responses that clients have not read yet",
+            held.unread,
+            bounds.unread_bytes_max,
+        ),
+        (
+            "arriving_bytes",
+            "Bytes of large requests that are being received",
+            held.arriving,
+            bounds.arriving_bytes_max,
+        ),
     ):
         page.gauge(f"raftlog_{name}", f"{text}.", value)
-        page.gauge(f"raftlog_{name}_max", f"{text}: the bound.", bound)
+        page.gauge(f"raftlog_{name}_max", f"{text} (upper limit).", bound)
     page.gauge(
         "raftlog_held_connections",
-        "Connections that are not read from: they do not read, or wait for their turn.",
+        "Connections that are paused, because the client is not reading its responses or is waiting for its turn.",
         held.held,
     )

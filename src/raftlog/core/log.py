@@ -149,7 +149,8 @@ class RaftLog:
             return False
         if index > self.last_index:
             raise AssertionError(
-                f"commit {index} is beyond the log's end {self.last_index}: was the log truncated?"
+                f"commit index {index} is beyond the end of the log ({self.last_index}); the log may have been "
+                "truncated"
             )
         self.committed = index
         return True

@@ -190,7 +190,7 @@ class Changer:
             if change.store:
                 if change.op != Op.REMOVE and not config.is_member(node, change.store):
                     raise MembershipError(
-                        f"node {node} is a member with another data folder: remove it first"
+                        f"node {node} is already a member with a different data directory; remove it first"
                     )
                 config.stores[node] = change.store
                 config.founding = False

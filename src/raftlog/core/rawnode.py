@@ -143,7 +143,7 @@ class RawNode:
         is not taken; nothing has then changed.
         """
         if message.kind in LOCAL:
-            raise ValueError(f"{message.kind.name} never comes from a peer")
+            raise ValueError(f"{message.kind.name} is a local message and cannot come from a peer")
         raft = self._raft
         if message.kind in _ANSWERS:
             # What is asked is answered whoever asks, since this node's configuration may be an old one. What counts

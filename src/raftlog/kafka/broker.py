@@ -220,7 +220,9 @@ class KafkaBroker:
             reasons[position] = str(error)
             return Outcome("CORRUPT_MESSAGE")
         if head.flags & (TRANSACTIONAL | CONTROL) != flags:
-            reasons[position] = "a batch is transactional just if its request is, and never a control batch"
+            reasons[position] = (
+                "a batch must be transactional if and only if its request is, and must not be a control batch"
+            )
             return Outcome("INVALID_RECORD")
         self.traffic.produced += head.records
         self.traffic.produced_bytes += len(data.records)

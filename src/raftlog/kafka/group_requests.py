@@ -38,7 +38,7 @@ async def find_coordinator(broker: KafkaBroker, request: Any, types: ModuleType)
             broker.transactions.unavailable,
         )  # no client retries it
     elif not address:
-        error, message = "COORDINATOR_NOT_AVAILABLE", "there is no leader at the moment"
+        error, message = "COORDINATOR_NOT_AVAILABLE", "there is currently no leader"
     host, port = split_address(address) if address and not error else ("", -1)
     return make(
         types.FindCoordinatorResponse,

@@ -22,7 +22,7 @@ MECHANISMS: Final = (SHA_256, SHA_512, "PLAIN")
 """PLAIN is for clients whose SCRAM is broken; like the others it is only ever spoken inside TLS."""
 _WRONG: Final = "wrong user name or password"
 _OLD_CLIENT: Final = (
-    "wrong SCRAM nonce, as from librdkafka before 2.6.1: upgrade it, or use the mechanism PLAIN"
+    "invalid SCRAM nonce, as sent by librdkafka before 2.6.1; upgrade the client, or use the PLAIN mechanism"
 )
 
 
@@ -42,7 +42,7 @@ class Login:
         """Return the response to the request in data from at on. Raises ProtocolError for one that is out of turn."""
         expected = SASL_AUTHENTICATE if self._mechanism else SASL_HANDSHAKE
         if self.failure or key != expected or version not in (0, 1):
-            raise ProtocolError(f"API key {key} before logging in: the client must use SASL_SSL")
+            raise ProtocolError(f"received API key {key} before authentication; the client must use SASL_SSL")
         kind, types, _ = schema("sasl_authenticate" if self._mechanism else "sasl_handshake", version)
         handle = self._authenticate if self._mechanism else self._handshake
         return packed(handle(parse(kind, data, at), types))

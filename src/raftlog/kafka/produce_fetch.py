@@ -72,7 +72,7 @@ class RequestReader:
         count = max(0, self.number(_I32))
         self._elements += count
         if self._elements > _ELEMENTS_MAX:
-            raise ProtocolError(f"the lists of a request have more than {_ELEMENTS_MAX} elements")
+            raise ProtocolError(f"a request contains more than {_ELEMENTS_MAX} list elements")
         return count
 
 

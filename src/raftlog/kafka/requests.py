@@ -42,7 +42,7 @@ async def metadata(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
     """
     wanted = request.topics
     if wanted is None and not broker.has_joined:
-        raise ProtocolError("all topics were asked of a node that has not joined its cluster")
+        raise ProtocolError("cannot list all topics: this node has not joined its cluster yet")
     names = (
         [name for name in sorted(broker.machine.topics) if not topic_denied("describe", name.decode())]
         if wanted is None

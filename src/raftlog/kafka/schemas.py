@@ -52,7 +52,7 @@ def parse(kind: Any, data: bytes, at: int) -> Any:
     try:
         request, _ = entity_reader(kind)(memoryview(data), at)
     except Exception as error:  # kio raises many kinds for one thing: this is not the request it says it is
-        raise ProtocolError("a request is not what its header says") from error
+        raise ProtocolError("a request's body does not match its header") from error
     return request
 
 
@@ -89,7 +89,7 @@ def _value(field: Field[Any], hint: Any, asked: Any) -> Any:
     if name.endswith("error_code"):
         return code("UNSUPPORTED_VERSION")
     if name == "error_message":
-        return "raftlog does not serve this request"
+        return "raftlog does not support this request"
     if isinstance(asked, str) and name in ("name", "group_id"):
         return asked
     part = next((part for part in (hint, *get_args(hint)) if is_dataclass(part)), None)

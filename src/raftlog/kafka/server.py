@@ -136,7 +136,7 @@ class ClientConnection(asyncio.Protocol):
                 length = int.from_bytes(buffer[:4], signed=True)
                 length_max = _LOGIN_BYTES_MAX if self._login else self._broker.settings.request_bytes_max
                 if not _HEADER.size <= length <= length_max:
-                    raise ProtocolError(f"a request has {length} bytes")
+                    raise ProtocolError(f"invalid request size: {length} bytes")
                 if self._turns.is_over():
                     self._give_way()
                     break
@@ -230,7 +230,7 @@ class ClientConnection(asyncio.Protocol):
             body = struct.pack(">hi", code("UNSUPPORTED_VERSION"), len(apis.APIS)) + versions
             self.fill(self._slot(), head + body)
         elif api is None or not low <= version <= high or (key == PRODUCE and version < 3):
-            log.info("a client was refused: API key %d, version %d", key, version)
+            log.info("rejected an unsupported request: API key %d, version %d", key, version)
             self._begin(partial(refusal, key, version, request, at, self._turns), head, request[:at])
         elif key == PRODUCE:
             self._produce(version, head, request, at)
@@ -246,7 +246,7 @@ class ClientConnection(asyncio.Protocol):
             self._broker.fetches.fetch(pending)
         elif api.handle is None:
             log.info(
-                "a client was refused: it uses SASL, but has logged in already or there is no [security]"
+                "rejected a SASL request: the client has already logged in, or [security] is not configured"
             )
             self._begin(partial(refusal, key, version, request, at, self._turns), head, request[:at])
         else:
@@ -367,7 +367,9 @@ class ClientConnection(asyncio.Protocol):
         if self._held or self.unread:
             self.look_again()
         if self.arriving and now > self._arrives_until:
-            log.info("closing a client's connection: a request was not received in %d s", _ARRIVAL_S)
+            log.info(
+                "closing a client's connection: a request was not fully received within %d s", _ARRIVAL_S
+            )
             self.close()
         while self._slots:
             slot = self._slots[0]
@@ -389,7 +391,7 @@ class ClientConnection(asyncio.Protocol):
     def out_of_memory(self) -> None:
         """Give up this client, not the node: a request that stopped its node would stop each leader in turn."""
         self._buffer.clear()
-        log.error("out of memory for a request")
+        log.error("out of memory while handling a request")
         self.abort()
 
 

@@ -68,7 +68,7 @@ class SlicedReader:
         except (ProtocolError, MemoryError):
             raise
         except Exception as error:  # kio raises many kinds for one thing
-            raise ProtocolError("a request is not what its header says") from error
+            raise ProtocolError("a request's body does not match its header") from error
 
     def _next(self, read: Callable[..., Any]) -> Any:
         value, size = read(self._data, self._at)
@@ -78,7 +78,7 @@ class SlicedReader:
     def _count(self, elements: int) -> int:
         self._elements += max(0, elements)
         if self._elements > self._elements_max:
-            raise ProtocolError(f"the lists of a request have more than {self._elements_max} elements")
+            raise ProtocolError(f"a request contains more than {self._elements_max} list elements")
         return elements
 
     async def _entity(self, kind: Any) -> Any:

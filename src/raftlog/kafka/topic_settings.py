@@ -55,7 +55,10 @@ def requested(broker: KafkaBroker, configs: Any) -> tuple[dict[str, int | None],
         name, value = config.name, None if operation == _DELETE else config.value
         number = int(value) if re.fullmatch(r"-?[0-9]{1,19}", value or "") and value else None
         if name not in held:
-            return {}, f"raftlog has no topic setting {name}; it has {', '.join(held)}"
+            return (
+                {},
+                f"raftlog does not support the topic setting {name}; supported settings: {', '.join(held)}",
+            )
         if operation not in (_SET, _DELETE):
             return {}, f"{name} can only be set or deleted"
         if name == CLEANUP_POLICY and value is not None:
@@ -69,13 +72,13 @@ def requested(broker: KafkaBroker, configs: Any) -> tuple[dict[str, int | None],
             if value is not None and (number is None or number not in allowed):
                 return (
                     {},
-                    f"{name} must be a whole number from {allowed.start} to {allowed.stop - 1}, got {value}",
+                    f"{name} must be an integer from {allowed.start} to {allowed.stop - 1}, got {value}",
                 )
             changes[name] = number
             continue
         fewer = name == "min.insync.replicas" and 1 <= (number or 0) <= int(held[name])
         if value not in (None, held[name]) and not fewer:
-            return {}, f"raftlog cannot set {name} to {value}: it is {held[name]} for every topic"
+            return {}, f"raftlog cannot set {name} to {value}: it is fixed at {held[name]} for every topic"
     if changes and (refusal := broker.node.version.refusal(Version.DELETION)):
         return {}, refusal
     return changes, ""
@@ -134,7 +137,7 @@ async def _configure(broker: KafkaBroker, name: bytes, changes: dict[str, int | 
 async def _find(broker: KafkaBroker, resource: Any, operation: Operation) -> tuple[str, str | None]:
     """Return an error and its message unless a resource is a topic; this node is up to date afterwards."""
     if resource.resource_type != _TOPIC:
-        return "INVALID_REQUEST", "raftlog has settings of topics only"
+        return "INVALID_REQUEST", "raftlog supports configuration only for topics"
     if denied := topic_denied(operation, resource.resource_name):
         return denied, None
     if (await broker.read(_TIMEOUT_S)).error or await broker.node.catalog.settle(_TIMEOUT_S):

@@ -138,7 +138,7 @@ async def end_txn(broker: KafkaBroker, request: Any, types: ModuleType) -> Any:
         outcome = await broker.transactions.write(command)
         if outcome == STALE_CONNECTION:
             raise ProtocolError(
-                f"EndTxn for {name!r} came by a connection that is older than the transaction"
+                f"EndTxn for {name!r} arrived on a connection that is older than the transaction"
             )
         error = _in_version(outcome.error, request)
     return make(types.EndTxnResponse, throttle_time=NO_THROTTLE, error_code=code(error))

@@ -26,7 +26,9 @@ class TransactionService:
 
     def __init__(self, node: Node) -> None:
         self.settings = node.config.transactions
-        self.unavailable = "raftlog has transactions only with shards = 1" if len(node.shards) > 1 else ""
+        self.unavailable = (
+            "raftlog supports transactions only with shards = 1" if len(node.shards) > 1 else ""
+        )
         """Why there are none in this cluster: one entry ends a transaction, so its partitions must share a log."""
         self._node = node
         self._next_expiry = 0.0

@@ -49,7 +49,7 @@ async def compact_all(machine: StateMachine, commit: Commit, now_ms: Callable[[]
                     await CompactionPass(topic, number, commit, now_ms).run()
                 except (OSError, RaftlogError, MemoryError) as error:  # else each leader in turn would stop
                     log.warning(
-                        "compaction of %s/%d stopped and will be tried again: %s",
+                        "compaction of %s/%d stopped and will be retried: %s",
                         topic.name.decode(),
                         number,
                         str(error) or type(error).__name__,
@@ -218,7 +218,7 @@ def _verified(folder: Path, piece: Piece) -> bytes:
     """Return a file's bytes. Damage on the leader's disk must not replace the followers' sound copies."""
     data = (folder / piece.name).read_bytes()
     if len(data) != piece.length or crc32(data) != piece.crc:
-        raise CorruptError(f"{folder / piece.name} is damaged: replace this node")
+        raise CorruptError(f"{folder / piece.name} is damaged; replace this node")
     return data
 
 

@@ -37,7 +37,7 @@ def format_fields(config: NodeConfig) -> dict[str, int]:
 def how_to_replace(node: int) -> str:
     """Return what to do about a member whose data is gone."""
     return (
-        "it may have acknowledged messages that it no longer has. Keep a copy of its data folder and empty it, set "
+        "it may have acknowledged messages that it no longer has. Back up and empty its data directory, set "
         "join = true in its config file, start it, then run: "
         f"raftlog replace-node {node} --admin HOST:PORT (of any member)"
     )
@@ -66,11 +66,12 @@ class DataFolder:
         except OSError as error:
             raise storage_error(f"cannot use {path}", error) from error
         if not self._new and not any(path.glob("wal/*.wal")):
-            raise self._lacks("its log, wal/*.wal")
+            raise self._lacks("its log (wal/*.wal)")
 
     def _lacks(self, what: str) -> CorruptError:
         return CorruptError(
-            f"{self._config.data_dir} was in use and lacks {what}", hint=how_to_replace(self._config.node_id)
+            f"{self._config.data_dir} has been used before, but {what} is missing",
+            hint=how_to_replace(self._config.node_id),
         )
 
     def _read(self) -> tuple[UUID, bool, int]:
@@ -91,13 +92,14 @@ class DataFolder:
             raise ConfigError(
                 f"{config.data_dir} belongs to node {owner[1]} of cluster {owner[0]!r} "
                 f"(format {owner[2]}), not to node {config.node_id} of {config.cluster!r}",
-                hint="give each node its own data folder",
+                hint="give each node its own data directory",
             )
         if shards != config.shards:
             raise ConfigError(
-                f"{config.data_dir} was made with shards = {shards}, but the config file says {config.shards}",
-                hint=f"the number is fixed when a cluster is founded: set shards = {shards}, "
-                "or empty the folder if this node has never been a member",
+                f"{config.data_dir} was created with shards = {shards}, but the config file sets shards = "
+                f"{config.shards}",
+                hint=f"the number of shards is fixed when a cluster is created: set shards = {shards}, or empty the "
+                "directory if this node has never been a member",
             )
         if config.security and not raw.get("secured"):
             write_store(config, store, new=new, version=version)

@@ -112,7 +112,7 @@ class LogWriter:
         try:
             self.wal.remove_obsolete()
         except OSError as error:
-            log.warning("cannot remove a segment of the log; the next snapshot tries again: %s", error)
+            log.warning("cannot remove a log segment; will retry at the next snapshot: %s", error)
 
     def _write(self, data: bytes) -> None:
         start = time.perf_counter()

@@ -99,7 +99,7 @@ class Members:
             return NOT_LEADER
         if op == Op.REMOVE and node == self._own and len(self._shards) > 1:
             return Outcome(
-                f"node {node} leads shard 0, which sees the removal through: run raftlog transfer first"
+                f"node {node} cannot be removed while it is the leader of shard 0; run raftlog transfer first"
             )
         if address and core.membership.stores:
             try:
@@ -121,7 +121,9 @@ class Members:
             return Outcome(f"node {node} is not a member; add it with add-node")
         try:
             if await self._peers.store_of(node, address["peer"], timeout_s) == dict(members.stores).get(node):
-                return Outcome(f"node {node} still has the data folder that the cluster knows")
+                return Outcome(
+                    f"node {node} still has its original data directory, so it does not need to be replaced"
+                )
         except RaftlogError as error:
             return Outcome(error.message)
         removed = await self.change(Op.REMOVE, node, None, timeout_s)

@@ -120,7 +120,8 @@ class Node:
         self._folder.log_begun()
         if self.wal.torn_bytes:
             log.info(
-                "removed a torn tail of %d bytes; nothing in it was ever acknowledged", self.wal.torn_bytes
+                "removed a torn tail of %d bytes from the log; none of it had been acknowledged",
+                self.wal.torn_bytes,
             )
         self.peers = Peers(self._identity(), self.credentials, self.version)
         self.writer = LogWriter(self.wal, self.peers.flush)
@@ -131,7 +132,7 @@ class Node:
     def _log_needs(self, version: int) -> None:
         self._folder.needs(version)
         self.peers.drop_outdated()
-        log.info("the log needs version %d of its commands from now on", version)
+        log.info("the log now requires command version %d", version)
 
     def _identity(self) -> dict[str, Any]:
         config = self.config
@@ -189,7 +190,8 @@ class Node:
             return  # it waits to be added; or it is a member, and the peer has been away
         self._fail(
             CorruptError(
-                f"node {peer} knows node {self.config.node_id} by another data folder than {self.config.data_dir}",
+                f"{self.config.data_dir} is not the data directory that node {peer} has on record for node "
+                f"{self.config.node_id}",
                 hint=how_to_replace(self.config.node_id),
             )
         )

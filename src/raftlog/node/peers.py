@@ -126,7 +126,7 @@ class PeerLink:
                     hello = json.loads(body)
                     self._version = version_in(hello)
                     if reason := self._peers.hear_version(self.node, self._version):
-                        self._note_refusal(reason, "this node refuses node %d: %s")
+                        self._note_refusal(reason, "this node rejected node %d: %s")
                         return False
                     self._writer, self.store, self.refused, good = writer, _store_in(hello), "", True
                 elif kind == FrameKind.REFUSED:
@@ -134,7 +134,7 @@ class PeerLink:
                     good = False
         return good
 
-    def _note_refusal(self, reason: str, text: str = "node %d refuses this node: %s") -> None:
+    def _note_refusal(self, reason: str, text: str = "node %d rejected this node: %s") -> None:
         if reason != self.refused:
             log.error(text, self.node, reason)
         self.refused = reason
@@ -156,7 +156,9 @@ class PeerLink:
         """Say once that the peer has another data folder than the member of its id."""
         if expected is None or self.store in ("", expected) or self.refused:
             return
-        self.refused = f"node {self.node} has lost its data folder, so nothing that it says is counted"
+        self.refused = (
+            f"node {self.node} has lost its data directory, so its votes and acknowledgements are ignored"
+        )
         log.error("%s: %s", self.refused, how_to_replace(self.node))
 
     def close(self) -> None:
@@ -183,7 +185,9 @@ class InboundPeer(asyncio.Protocol):
         if credentials is None or credentials.is_peer(transport):
             self._peers.inbound.add(self)
         else:
-            log.error("refused a peer: its certificate lacks the name %s", credentials.settings.peer_name)
+            log.error(
+                "refused a peer: its certificate does not include the name %s", credentials.settings.peer_name
+            )
             self._transport.abort()
             self._transport = None
 
@@ -209,7 +213,7 @@ class InboundPeer(asyncio.Protocol):
                     self._peers.other_frame(self, kind, body)
             for shard, received in messages.items():
                 if shard >= len(self._peers.shards):
-                    raise ProtocolError(f"there is no shard {shard}")
+                    raise ProtocolError(f"unknown shard {shard}")
                 self._peers.shards[shard].receive(received)
         except ProtocolError as error:
             log.warning("closing a peer's connection: protocol error: %s", error)
@@ -282,7 +286,9 @@ class Peers:
             raise ConnectionResetError(f"{address} closed the connection")
         if not credentials.is_peer(writer.transport):
             writer.transport.abort()
-            raise ssl.SSLError(ssl.SSL_ERROR_SSL, f"the certificate of {address} lacks the name {name}")
+            raise ssl.SSLError(
+                ssl.SSL_ERROR_SSL, f"the certificate of {address} does not include the name {name}"
+            )
         return reader, writer
 
     def know(self, addresses: dict[int, str], stores: dict[int, str]) -> None:
@@ -316,7 +322,7 @@ class Peers:
                 hello = await self._ask_hello(address)
         except TimeoutError:
             raise RaftlogError(
-                f"node {node} does not answer at {address}: start it first, and check its log"
+                f"node {node} is unreachable at {address}; start it first, and check its log"
             ) from None
         if (hello.get("cluster"), hello.get("node")) != (self.identity["cluster"], node) or not _store_in(
             hello
@@ -345,15 +351,16 @@ class Peers:
         """Return why a peer that says hello is refused, or ""."""
         own, node = self.identity, int(hello["node"])
         if hello["cluster"] != own["cluster"]:
-            return f"node {node} belongs to cluster {hello['cluster']!r}, this node to {own['cluster']!r}"
+            return f"node {node} belongs to cluster {hello['cluster']!r}, but this node belongs to {own['cluster']!r}"
         if (theirs := hello.get("shards", 1)) != (ours := own.get("shards", 1)):
             return (
-                f"node {node} has shards = {theirs}, node {own['node']} has {ours}: all members need the same"
+                f"node {node} has shards = {theirs}, but node {own['node']} has {ours}; all members must use the "
+                "same number"
             )
         if hello["format"] != own["format"]:
-            return f"node {node} speaks format {hello['format']}, this node {own['format']}"
+            return f"node {node} uses format {hello['format']}, but this node uses format {own['format']}"
         if node in self.members and not _store_in(hello):
-            return f"node {node} runs an older version, which does not tell members' data folders apart: upgrade it"
+            return f"node {node} runs an older version that does not identify data directories; upgrade it"
         if node == own["node"] and hello["store"] != own["store"]:
             return f"another node uses the id {node}"
         alive = any(peer.hello is not None and peer.hello["node"] == node for peer in self.inbound)
@@ -376,9 +383,7 @@ class Peers:
         if self.version.admits(version):
             return ""
         needed = self.version.needed
-        return (
-            f"node {node} has version {version} of the log's commands, but the log needs {needed}: upgrade it"
-        )
+        return f"node {node} supports command version {version}, but the log requires version {needed}; upgrade it"
 
     def drop_outdated(self) -> None:
         """Cut off the peers that have become too old for the log; they are told why when they dial again."""

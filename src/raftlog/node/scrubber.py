@@ -27,7 +27,7 @@ async def scrub(files: list[PartitionFile], fail: Callable[[RaftlogError], None]
     except Exception as error:  # noqa: BLE001 - the node stops with it
         fail(failure_of(error))
     else:
-        log.info("all messages are verified")
+        log.info("finished verifying all stored messages")
 
 
 def _verify(file: PartitionFile) -> None:

@@ -37,7 +37,7 @@ class Credentials:
         try:
             self._load()
         except ConfigError as error:
-            log.error("keeping the certificates and users that are in use: %s", error)
+            log.error("reload failed, keeping the current certificates and users: %s", error)
         else:
             log.info("reloaded the certificates and %d users", len(self.users.by_name))
 
@@ -58,7 +58,7 @@ class Credentials:
         except OSError as error:
             raise ConfigError(
                 f"cannot use {settings.cert_file} with {settings.key_file}: {error.strerror}",
-                hint="security.cert_file and key_file are a certificate and its unencrypted key, both in PEM",
+                hint="set security.cert_file and key_file to a PEM certificate and its unencrypted PEM key",
             ) from error
         if mutual:
             context.verify_mode = ssl.CERT_REQUIRED
@@ -67,6 +67,6 @@ class Credentials:
             except OSError as error:
                 raise ConfigError(
                     f"cannot use {settings.peer_ca_file}: {error.strerror}",
-                    hint="security.peer_ca_file holds the certificates of CAs in PEM",
+                    hint="set security.peer_ca_file to a PEM file of CA certificates",
                 ) from error
         return context

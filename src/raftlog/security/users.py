@@ -101,7 +101,9 @@ class Users:
             RootModel[dict[str, _UserTable]], read_toml(path), str(path)
         ).root.items():
             if not _NAME.fullmatch(name):
-                raise ConfigError(f"{path}: {name!r}: a user's name is 1 to 100 letters, digits and . _ - @")
+                raise ConfigError(
+                    f"{path}: {name!r}: a user name must be 1 to 100 characters from letters, digits and . _ - @"
+                )
             acls = Acl.of(table.topics), Acl.of(table.groups), Acl.of(table.transactional_ids)
             self.by_name[name] = User(
                 name, PasswordHash.parse(table.password_hash), *acls, Acl.of({"*": table.cluster})

@@ -1,6 +1,6 @@
-"""Runs the simulator by hand:  python -m raftlog.sim [--seed N] [--seeds N] [--seconds S]
+"""Run the Raft simulator:  python -m raftlog.sim [--seed N] [--seeds N] [--seconds S]
 
-Each seed is one cluster; the first violation is printed with the command that replays it.
+Each seed simulates one cluster. The first violation is printed with the command that replays it.
 """
 
 from __future__ import annotations
@@ -16,8 +16,10 @@ def main(arguments: list[str]) -> int:
     """Run one simulation a seed; return 1 at the first violation."""
     parser = argparse.ArgumentParser(prog="python -m raftlog.sim", description=__doc__)
     parser.add_argument("--seed", type=int, default=1, help="the first seed")
-    parser.add_argument("--seeds", type=int, default=1, help="how many seeds, one after the other")
-    parser.add_argument("--seconds", type=float, default=30.0, help="simulated seconds of faults for each")
+    parser.add_argument("--seeds", type=int, default=1, help="number of consecutive seeds to run")
+    parser.add_argument(
+        "--seconds", type=float, default=30.0, help="simulated seconds of faults for each seed"
+    )
     options = parser.parse_args(arguments)
     for seed in range(options.seed, options.seed + options.seeds):
         simulation = Simulation(seed, voters=voters_of(seed))

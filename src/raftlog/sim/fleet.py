@@ -1,4 +1,4 @@
-"""A fleet of nodes with thousands of shards, each on three of them:  python -m raftlog.sim.fleet [--seed N]
+"""Simulate thousands of shards, each replicated on three nodes:  python -m raftlog.sim.fleet [--seed N]
 
 Elections and heartbeats are the real core's. Placement on some of the nodes exists only here: a real node holds every
 shard. A node is one processor that works in turns, as the event loop does, at the costs below; no client writes.
@@ -260,7 +260,7 @@ def main() -> None:
     """Run plans; print a line of JSON for each."""
     parser = argparse.ArgumentParser(prog="python -m raftlog.sim.fleet", description=__doc__.splitlines()[0])
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--plan", choices=PLANS, action="append", help="all when none is named")
+    parser.add_argument("--plan", choices=PLANS, action="append", help="plan to run (default: all plans)")
     options = parser.parse_args()
     gc.disable()  # it would walk all replicas again and again, and there are no cycles
     for name in options.plan or PLANS:

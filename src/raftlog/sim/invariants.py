@@ -43,7 +43,7 @@ class Invariants:
         """A node leads a term."""
         first = self.leaders.setdefault(term, node)
         if first != node:
-            raise Violation(f"election safety: nodes {first} and {node} both lead term {term}")
+            raise Violation(f"election safety: nodes {first} and {node} are both leaders in term {term}")
 
     def vote(self, node: int, term: int, candidate: int) -> None:
         """A node granted its vote."""
@@ -54,7 +54,7 @@ class Invariants:
     def term(self, node: int, term: int) -> None:
         """A node is in a term."""
         if term < self.terms.get(node, 0):
-            raise Violation(f"monotony: node {node} went from term {self.terms[node]} back to {term}")
+            raise Violation(f"monotonic terms: node {node} went from term {self.terms[node]} back to {term}")
         self.terms[node] = term
 
     def forget(self, node: int) -> None:
@@ -76,8 +76,8 @@ class Invariants:
         first = self.chosen.setdefault(entry.index, entry)
         if (first.term, first.data) != (entry.term, entry.data):
             raise Violation(
-                f"state machine safety: node {node} committed {entry.term}/{entry.index}, "
-                f"another node {first.term}/{first.index}"
+                f"state machine safety: node {node} committed {entry.term}/{entry.index}, but another node committed "
+                f"{first.term}/{first.index}"
             )
         self.highest = max(self.highest, entry.index)
         return is_new
@@ -85,17 +85,21 @@ class Invariants:
     def applied(self, node: int, index: int, digest: str) -> None:
         """A node's state after index."""
         if self.digests.setdefault(index, digest) != digest:
-            raise Violation(f"state machine safety: node {node} applied something else up to {index}")
+            raise Violation(
+                f"state machine safety: node {node} has a different state after applying entry {index}"
+            )
 
     def proposed(self, node: int, version: int, newest: dict[int, int]) -> None:
         """A leader proposes a command of a version. newest: the highest that each of its members has ever run."""
         if version > max(self.version, min(newest.values(), default=version)):
-            raise Violation(f"versions: node {node} proposes a command of version {version} to {newest}")
+            raise Violation(
+                f"versions: node {node} proposed a command of version {version}, but its members support {newest}"
+            )
         self.version = max(self.version, version)
 
     def read(self, node: int, asked_at: int, index: int) -> None:
         """A read that was asked when asked_at was committed is answered with the state at index."""
         if index < asked_at:
             raise Violation(
-                f"linearizable reads: node {node} reads at {index}; {asked_at} was committed before"
+                f"linearizable reads: node {node} read at index {index}, but {asked_at} was already committed"
             )

@@ -240,7 +240,7 @@ class SimNode:
 
     def _apply(self, entry: Entry) -> None:
         if entry.index != self.applied + 1:
-            raise Violation(f"node {self.number} applies {entry.index} after {self.applied}")
+            raise Violation(f"node {self.number} applied entry {entry.index} after entry {self.applied}")
         self.applied = entry.index
         self.digest = hashlib.md5(self.digest.encode() + b"%d" % entry.term + self._effect(entry)).hexdigest()
         self.environment.invariants.applied(self.number, entry.index, self.digest)
@@ -325,6 +325,6 @@ class SimNode:
         for index, entry in invariants.chosen.items():
             if index > self.disk.point.index and core.term_at(index) != entry.term:
                 raise Violation(
-                    f"leader completeness: node {self.number} leads term {core.term} "
-                    f"without {entry.term}/{index}"
+                    f"leader completeness: node {self.number} is the leader in term {core.term} without entry "
+                    f"{entry.term}/{index}"
                 )

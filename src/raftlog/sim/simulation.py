@@ -68,11 +68,13 @@ class Simulation:
         while not self._agrees():
             if self.environment.now_us >= end_us:
                 applied = {number: node.applied for number, node in self.nodes.items()}
-                raise Violation(f"seed {self.seed}: no agreement after {seconds} s of calm: {applied}")
+                raise Violation(f"seed {self.seed}: no agreement after {seconds} s without faults: {applied}")
             self.run(0.5)
         for payload, index in self.acked.items():
             if self.invariants.chosen[index].data != payload:
-                raise Violation(f"seed {self.seed}: acked {payload!r} is not at {index}")
+                raise Violation(
+                    f"seed {self.seed}: the acknowledged value {payload!r} is not at index {index}"
+                )
 
     def _agrees(self) -> bool:
         """Whether a leader's members have all applied everything that was committed anywhere, its own term included."""

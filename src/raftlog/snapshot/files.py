@@ -165,7 +165,8 @@ class SnapshotFolder:
         except CorruptError as error:
             raise CorruptError(
                 error.message,
-                hint="replace the node: empty its data folder, start it with join = true, replace-node",
+                hint="replace the node: empty its data directory, start it with join = true, then run raftlog "
+                "replace-node",
             ) from error
 
     def save(self, snapshot: Snapshot) -> Path:

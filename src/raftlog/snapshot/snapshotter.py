@@ -128,7 +128,7 @@ class Snapshotter:
 
     async def _install(self, fetcher: SnapshotFetcher, before: asyncio.Task[None] | None) -> None:
         machine = self._ready_loop.machine
-        assert fetcher.pending is not None, "the core takes only a snapshot that was fetched"
+        assert fetcher.pending is not None, "a snapshot must be fetched before it is installed"
         snapshot, tails = fetcher.pending
 
         def restored() -> StateMachine:
@@ -190,4 +190,4 @@ def _remove(paths: list[Path]) -> None:
             else:
                 path.unlink(missing_ok=True)
         except OSError as error:
-            log.warning("cannot remove deleted records; the next start tries again: %s", error)
+            log.warning("cannot remove deleted records; will retry at the next start: %s", error)

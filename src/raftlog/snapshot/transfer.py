@@ -121,7 +121,7 @@ class SnapshotServer:
                 if file.read(len(head)) == head:
                     file.seek(offset)
                     return file.read(length or -1)
-        raise FileNotFoundError("the snapshot is no longer kept")
+        raise FileNotFoundError("the snapshot has been deleted")
 
     def _read(self, path: Path, offset: int, length: int) -> bytes:
         with path.open("rb") as file:
@@ -241,7 +241,7 @@ class SnapshotFetcher:
                 length = min(PIECE_BYTES, piece.length - at)
                 data = unpack(await puller.pull({**asked, "offset": at, "length": length}), self._codec)
                 if len(data) != length:
-                    raise CorruptError(f"received {len(data)} bytes, asked for {length}")
+                    raise CorruptError(f"expected {length} bytes, received {len(data)}")
                 crc = crc32(data, crc)
                 file.write(data)
                 at += length

@@ -89,7 +89,7 @@ def records_of(batch: bytes, data: bytes) -> Iterator[BatchRecord]:
     """Yield a batch's records. data: what unpacked() returned. Raises ProtocolError at the first invalid one."""
     head, flags = parse(batch), batch[_FLAGS_AT]
     if flags & CONTROL or head.records > _RECORDS_MAX:
-        raise ProtocolError("a batch holds control records, or too many")
+        raise ProtocolError("a batch contains control records or too many records")
     (first_ms,) = struct.unpack_from(">q", batch, _FIRST_TIME_AT)
     start, previous = 0, -1
     for _ in range(head.records):

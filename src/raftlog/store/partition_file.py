@@ -214,7 +214,7 @@ class PartitionFile:
             self.index_path.unlink()  # so that the next start reads the file, and refuses
         return CorruptError(
             f"{self.path} {what}",
-            hint="replace the node: empty its data folder, start it with join = true, replace-node",
+            hint="replace the node: empty its data directory, start it with join = true, then run raftlog replace-node",
         )
 
 
@@ -224,7 +224,7 @@ def save_indexes(indexes: Iterable[tuple[Path, bytes]]) -> None:
         try:
             path.write_bytes(index)
         except OSError as error:
-            log.warning("cannot save an index, so the next start reads its file: %s", error)
+            log.warning("cannot save an index, so it will be rebuilt at the next start: %s", error)
 
 
 def _read_index(path: Path) -> Sequence[array[int]]:

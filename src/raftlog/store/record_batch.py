@@ -57,7 +57,7 @@ def parse(data: bytes | bytearray | memoryview, at: int = 0) -> RecordBatch:
         data, at
     )
     if magic != _MAGIC:
-        raise ProtocolError(f"record batches of magic {magic} are not supported; only {_MAGIC}")
+        raise ProtocolError(f"record batches with magic {magic} are not supported; expected magic {_MAGIC}")
     if length < HEAD_BYTES - 12 or not 0 <= count <= last + 1:  # compaction leaves empty batches
         raise ProtocolError("a record batch's header is inconsistent")
     return RecordBatch(base, length, count, last, newest, producer, epoch, sequence, term, flags)
@@ -69,7 +69,9 @@ def check(data: bytes | bytearray) -> RecordBatch:
     if not batch.records:
         raise ProtocolError("a record batch is empty")
     if batch.length + 12 != len(data):
-        raise ProtocolError(f"a record batch has {batch.size} bytes, its request {len(data)}")
+        raise ProtocolError(
+            f"a record batch declares {batch.size} bytes, but the request contains {len(data)}"
+        )
     crc = int.from_bytes(data[17:21], "big")
     if crc32c(memoryview(data)[_CHECKED_FROM:]) != crc:
         raise ProtocolError("a record batch has the wrong checksum")

@@ -151,7 +151,7 @@ class StateMachine:
             settings, settled = argument
             if topic is None and settled < self._deleted_in:
                 # That shard would put the new topic's first messages into the old one, and delete them with it.
-                return Outcome("a shard has yet to remove a deleted topic; try again")
+                return Outcome("a shard has not finished removing a deleted topic; try again")
             return self._create_topic(name, number, settings)
         if topic is None:
             return Outcome("UNKNOWN_TOPIC_OR_PARTITION")
@@ -166,7 +166,7 @@ class StateMachine:
 
     def _follow_catalog(self, since: int, version: int, changes: dict[str, Any]) -> Outcome:
         if since != self.catalog_version:
-            return Outcome("the catalog has changed meanwhile")
+            return Outcome("the catalog was changed concurrently")
         for text, raw in changes.items():
             name, listing = text.encode("ascii"), raw and Listing(*raw)
             topic = self.topics.get(name)
@@ -194,7 +194,7 @@ class StateMachine:
 
     def _compact(self, entry: Entry) -> Outcome:
         name, number, folder, step, argument, batches = commands.read_compact(entry.data)
-        topic, overtaken = self.topics.get(name), Outcome("the topic has changed meanwhile")
+        topic, overtaken = self.topics.get(name), Outcome("the topic was changed concurrently")
         if topic is None or topic.folder.name != folder or not topic.has_policy("compact"):
             return overtaken
         partition = topic.partitions[number]

@@ -78,8 +78,8 @@ def needed_by(command: bytes) -> int:
 def too_old(what: str, needed: int, own: int = NEWEST) -> VersionError:
     """Return the error with which a node stops that cannot read something."""
     return VersionError(
-        f"{what} needs version {needed} or later of the log's commands; this raftlog has version {own}",
-        hint="upgrade raftlog on this node and start it again; nothing was skipped, and its data is intact",
+        f"{what} requires command version {needed} or later, but this raftlog supports version {own}",
+        hint="upgrade raftlog on this node and restart it; nothing was skipped, and its data is intact",
     )
 
 
@@ -112,8 +112,8 @@ class ClusterVersion:
         node = min(node for node in self.members if self.heard.get(node, Version.FIRST) < version)
         what = version.name.lower()
         if node in self.heard:
-            return f"node {node} runs a version without {what}: upgrade it first"
-        return f"node {node} is down, and may run a version without {what}: start it or remove it first"
+            return f"node {node} runs a version without {what}; upgrade it first"
+        return f"node {node} is down, and may run a version without {what}; start it or remove it first"
 
     def due(self) -> int:
         """Return the version that a leader should raise the cluster to, 0 for none."""

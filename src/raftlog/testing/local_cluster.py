@@ -49,7 +49,7 @@ def wait_for(what: str, look: Callable[[], Any], timeout_s: float = 20.0, pause_
             if last:
                 return last
         time.sleep(pause_s)
-    raise WaitTimeout(f"{what}: not within {timeout_s} s; seen last: {last!r}")
+    raise WaitTimeout(f"timed out after {timeout_s} s waiting for {what}; last seen: {last!r}")
 
 
 @dataclass(slots=True)

@@ -144,8 +144,8 @@ def scan(data: bytes, name: str, *, last: bool) -> Segment | None:
 
 
 _HINT = (
-    "this node may have lost acknowledged messages; keep a copy of the folder and replace the node: "
-    "empty its data folder, start it with join = true, replace-node"
+    "this node may have lost acknowledged messages; keep a copy of its data directory and replace the node: empty "
+    "the directory, start it with join = true, then run raftlog replace-node"
 )
 
 

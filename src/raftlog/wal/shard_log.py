@@ -16,7 +16,9 @@ from raftlog.records import BODY_MAX, HEAD, RecordKind, decode_entry, read
 
 _READ_BYTES: Final = 1 << 20
 _OFFSET: Final = 0xFFFFFFFF
-_REPLACE: Final = "replace the node: empty its data folder, start it with join = true, replace-node"
+_REPLACE: Final = (
+    "replace the node: empty its data directory, start it with join = true, then run raftlog replace-node"
+)
 
 
 class ShardLog:
@@ -126,12 +128,12 @@ class ShardLog:
         if self._start > point.index:
             raise CorruptError(
                 f"the log starts after {self._start}, but the newest snapshot ends at {point.index}",
-                hint=f"the snapshots folder is damaged; {_REPLACE}",
+                hint=f"the snapshots directory is damaged; {_REPLACE}",
             )
         if self.hard.commit > self.last_index:
             raise CorruptError(
                 f"entries up to {self.hard.commit} were committed, but the log ends at {self.last_index}",
-                hint=f"the end of the log is damaged, or a snapshot is gone; {_REPLACE}",
+                hint=f"the end of the log is damaged, or a snapshot is missing; {_REPLACE}",
             )
         return is_replaced
 

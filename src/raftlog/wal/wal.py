@@ -126,7 +126,7 @@ class Wal:
             raise CorruptError(
                 f"{name} belongs to node {header.node} of store {header.store}, "
                 f"not to node {self._node} of {self._store}",
-                hint="give each node its own data folder",
+                hint="give each node its own data directory",
             )
         if len(header.heads) != len(self.logs):
             raise CorruptError(f"{name} was written with shards = {len(header.heads)}, not {len(self.logs)}")

@@ -248,10 +248,10 @@ def test_topic_setting_that_is_not_served_is_refused_in_words(cluster: LocalClus
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
     kept = {"retention.ms": "60000", "min.insync.replicas": "2"}
     for name, config, words in (
-        ("short", {"retention.ms": "soon"}, "must be a whole number"),
+        ("short", {"retention.ms": "soon"}, "must be an integer"),
         ("tidy", {"cleanup.policy": "tidy"}, "delete, compact or both"),
         ("packed", {"compression.type": "lz4"}, "cannot set compression.type"),
-        ("odd", {"colour": "red"}, "no topic setting colour"),
+        ("odd", {"colour": "red"}, "does not support the topic setting colour"),
         ("alike", kept, ""),
     ):
         refused = admin.create_topics([NewTopic(name, 1, config=config)])[name].exception(scaled(20))

@@ -110,7 +110,7 @@ def test_a_request_without_memory_costs_its_connection_and_no_node(
 
     since = len(victim.log())
     wait_for("the connection to be closed", is_mine)
-    assert "out of memory for a request" in victim.log()[since:]
+    assert "out of memory while handling a request" in victim.log()[since:]
     with connect(victim.kafka) as connection:
         assert not errors(ask(connection, api, topic="t"))
 

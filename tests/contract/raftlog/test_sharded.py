@@ -249,7 +249,7 @@ def test_wiped_node_helps_no_shard_to_a_leader(tmp_path: Path) -> None:
                 one.value for family in page if family.name == "raft_vote_requests" for one in family.samples
             ]
 
-        wait_for("the wiped node to be heard", lambda: "has lost its data folder" in behind.log())
+        wait_for("the wiped node to be heard", lambda: "has lost its data directory" in behind.log())
         asked = max(elections())
         wait_for("every shard to campaign again and again", lambda: min(elections()) > asked + 10, 40)
         assert not any(shard["leader"] for shard in behind.status()["shards"])

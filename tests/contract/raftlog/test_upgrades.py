@@ -75,12 +75,12 @@ def test_new_commands_wait_for_an_old_member_that_is_down_and_then_it_cannot_go_
         old.environment = older
         old.start()
         assert exit_code(old) == 78
-        assert f"needs version {NEWEST} or later" in old.log()
+        assert f"requires command version {NEWEST} or later" in old.log()
         assert "newer raftlog" in json.loads((old.folder / "data/store.json").read_text())["format"]
         after = (old.folder / "data").rename(tmp_path / "after")
         before.rename(old.folder / "data")  # as if it had been down all the time
         old.start()
-        refusal = f"node 3 has version 1 of the log's commands, but the log needs {NEWEST}: upgrade it"
+        refusal = f"node 3 supports command version 1, but the log requires version {NEWEST}; upgrade it"
         wait_for("both sides to say so", lambda: refusal in old.log() and refusal in cluster.leader().log())
         writer.write(10)
         assert (old.status()["leader"], old.status()["cluster_version"]) == (0, Version.FIRST)

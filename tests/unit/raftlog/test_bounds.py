@@ -97,4 +97,4 @@ def test_an_earlier_version_is_taken_until_the_data_folders_are_named() -> None:
     peers.members = {2: "two"}
     assert "upgrade it" in peers.greet(earlier)
     assert not peers.greet({**earlier, "names_stores": True})
-    assert "speaks format 2" in peers.greet({**earlier, "names_stores": True, "format": 2})
+    assert "uses format 2" in peers.greet({**earlier, "names_stores": True, "format": 2})

@@ -43,7 +43,7 @@ def test_folder_that_has_lost_a_part_is_refused_with_the_command(
     used(tmp_path)
     path = tmp_path / gone
     shutil.rmtree(path) if path.is_dir() else path.unlink()
-    with pytest.raises(CorruptError, match=f"lacks {named}") as refused:
+    with pytest.raises(CorruptError, match=f"but {named}.* is missing") as refused:
         DataFolder(config(tmp_path))
     assert "raftlog replace-node 1" in str(refused.value.hint)
 

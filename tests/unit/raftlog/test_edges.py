@@ -84,7 +84,7 @@ def test_frames_to_several_followers_share_the_entries_records() -> None:
 def test_entries_out_of_order_are_refused() -> None:
     message = append(b"a", b"b")
     message.index = 3
-    with pytest.raises(ProtocolError, match="has the place of entry 4"):
+    with pytest.raises(ProtocolError, match="expected entry 4"):
         decode_message(encode_message(message))
 
 
@@ -131,7 +131,7 @@ def test_produce_request_is_read_and_its_count_is_bounded() -> None:
     )
     produce = produce_fetch.read_produce(body, 0)
     assert produce == produce_fetch.Produce(None, -1, 1500, [produce_fetch.PartitionData(b"t", 4, b"abc")])
-    with pytest.raises(ProtocolError, match="lists of a request"):
+    with pytest.raises(ProtocolError, match="list elements"):
         produce_fetch.read_produce(struct.pack(">hhi", -1, -1, 1) + struct.pack(">i", 1 << 30), 0)
 
 
@@ -175,7 +175,7 @@ def test_environment_overrides_snapshot_keys(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        ("node_id = 2", "not one of them"),
+        ("node_id = 2", "does not include this node"),
         ("colour = 1", "colour"),
         ('profile = "fast"', "profile"),
         ("replication_factor = 3", "but there are 1 peers"),

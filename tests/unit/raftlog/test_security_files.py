@@ -43,12 +43,12 @@ def test_plaintext_beyond_loopback_must_be_asked_for(port: str, host: str) -> No
 @pytest.mark.parametrize(
     ("text", "mode", "words"),
     [
-        (f"[a]\n{HASHED}", 0o644, "open to all users"),
+        (f"[a]\n{HASHED}", 0o644, "accessible to all users"),
         ('[a]\npassword_hash = "hunter2"', 0o600, "a.password_hash: must be the output"),
         (f'[a]\n{HASHED}password = "hunter2"', 0o600, "a.password: Extra"),
         (f'[a]\n{HASHED}topics.t = ["fly"]', 0o600, "a.topics.t.0"),
         (f'[a]\n{HASHED}topics."*x" = ["read"]', 0o600, "only at the end"),
-        (f'[""]\n{HASHED}', 0o600, "a user's name"),
+        (f'[""]\n{HASHED}', 0o600, "a user name must be"),
     ],
     ids=lambda value: str(value)[:24],  # without the salt, which differs between workers
 )

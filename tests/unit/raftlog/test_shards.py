@@ -66,7 +66,7 @@ def test_topic_is_not_made_again_while_a_shard_may_still_have_the_deleted_one(tm
     assert not error_of(before, commands.delete_topic(b"t"))
     machine = StateMachine(tmp_path, shards=3)
     machine.restore(before.state())
-    assert "yet to remove" in error_of(machine, commands.create_sharded_topic(b"t", 3, {}, settled=1))
+    assert "not finished removing" in error_of(machine, commands.create_sharded_topic(b"t", 3, {}, settled=1))
     assert not error_of(machine, commands.create_sharded_topic(b"t", 3, {}, settled=2))
 
 
@@ -87,17 +87,19 @@ def test_another_number_of_shards_is_refused_by_the_folder_and_by_peers(
     tmp_path: Path, made: int, now: int
 ) -> None:
     DataFolder(config(tmp_path, shards=made)).close()
-    with pytest.raises(ConfigError, match=f"made with shards = {made}, but the config file says {now}"):
+    with pytest.raises(
+        ConfigError, match=f"created with shards = {made}, but the config file sets shards = {now}"
+    ):
         DataFolder(config(tmp_path, shards=now))
     own, other = (
         {"cluster": "c", "node": node, "store": "s", **format_fields(config(tmp_path, shards=shards))}
         for node, shards in ((1, made), (2, now))
     )
-    assert f"node 2 has shards = {now}, node 1 has {made}" in Peers(
+    assert f"node 2 has shards = {now}, but node 1 has {made}" in Peers(
         own, None, ClusterVersion(1, 1, print, NEWEST)
     ).greet(other)
 
 
 def test_bucket_is_refused_with_shards(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="object_store needs shards = 1"):
+    with pytest.raises(ConfigError, match="object_store requires shards = 1"):
         config(tmp_path, shards=2, object_store={"backend": "s3", "s3_bucket": "b"})

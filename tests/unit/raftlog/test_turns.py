@@ -57,5 +57,5 @@ def test_every_version_is_read_and_written_as_kio_does(key: int) -> None:
 
 
 def test_a_list_that_is_too_long_is_refused_before_it_is_read() -> None:
-    with pytest.raises(ProtocolError, match=f"more than {ELEMENTS_MAX} elements"):
+    with pytest.raises(ProtocolError, match=f"more than {ELEMENTS_MAX} list elements"):
         read((ELEMENTS_MAX + 1).to_bytes(4), MetadataRequest)

@@ -52,11 +52,11 @@ def test_what_the_log_holds_is_recorded_once_and_shuts_older_peers_out() -> None
     assert recorded == [Version.DELETION, NEWEST]
     assert version.allows(NEWEST)
     assert not version.admits(NEWEST - 1)
-    with pytest.raises(VersionError, match=f"a snapshot needs version {NEWEST + 1}"):
+    with pytest.raises(VersionError, match=f"a snapshot requires command version {NEWEST + 1}"):
         version.note(NEWEST + 1, "a snapshot")
 
 
 @pytest.mark.parametrize("command", [b"\xf0 whatever", commands.raise_version(NEWEST + 1)])
 def test_a_command_of_a_newer_version_is_never_skipped(tmp_path: Path, command: bytes) -> None:
-    with pytest.raises(VersionError, match=f"entry 7 .* needs version {NEWEST + 1} or later"):
+    with pytest.raises(VersionError, match=f"entry 7 .* requires command version {NEWEST + 1} or later"):
         StateMachine(tmp_path).apply(Entry(1, 7, command))
