@@ -72,7 +72,7 @@ class BareCluster:
         ) as connection:
             while (row := connection.execute(query).fetchone()) != (standbys,):
                 if time.monotonic() > deadline:
-                    raise TimeoutError(f"of {standbys} standbys only {row} stream")
+                    raise TimeoutError(f"expected {standbys} streaming standbys, got {row}")
                 time.sleep(_POLL_S)
 
     def _spawn(self, program: str, *words: str | Path) -> subprocess.Popen[bytes]:
@@ -83,7 +83,7 @@ class BareCluster:
     def _wait(processes: list[subprocess.Popen[bytes]]) -> None:
         for process in processes:
             if process.wait(timeout=60) != 0:
-                raise RuntimeError(f"{process.args!r} ended with {process.returncode}")
+                raise RuntimeError(f"{process.args!r} exited with status {process.returncode}")
 
 
 @contextmanager

@@ -67,7 +67,7 @@ def _streaming(rounds: int) -> list[Case]:
                 statistics.median(turn.up_s for turn in peers),
                 PEER,
             ),
-            Case(f"{preset}-3, removed", statistics.median(turn.down_s for turn in mine), "s"),
+            Case(f"{preset}-3, teardown", statistics.median(turn.down_s for turn in mine), "s"),
         ]
     return found
 
@@ -113,7 +113,7 @@ def our_turn(preset: str, sync: str = "off", runtime: str = NETNS) -> Turn:
         start = now_ns()
         removed = await lifecycle.take_down(name)
         if removed.residue:
-            raise RuntimeError(f"left behind: {', '.join(removed.residue)}")
+            raise RuntimeError(f"the lab was not completely removed; remaining: {', '.join(removed.residue)}")
         return Turn(up.ready_s, seconds_between(start, now_ns()))
 
     return asyncio.run(turn())

@@ -36,7 +36,7 @@ def cases(rounds: int = ROUNDS) -> list[Case]:
             for _round in range(rounds):
                 ours.append(our_turn(preset, runtime=DOCKER))
                 peers.append(_peer_turn(project, spec))
-        for what, part in (("", "up_s"), (", removed", "down_s")):
+        for what, part in (("", "up_s"), (", teardown", "down_s")):
             mine, others = (
                 statistics.median(getattr(turn, part) for turn in turns) for turns in (ours, peers)
             )

@@ -28,7 +28,7 @@ PLAN = CampaignPlan("bench", ((),), ("drill", "primary-power-off", "--profile", 
 SINGLES = 3
 RUNS_PER_CORE = 10
 TARGET_S = 8.7
-PEER = "one after another"
+PEER = "sequential runs"
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,13 +62,17 @@ def cases() -> list[Case]:
     summary_s = time.monotonic() - began
     return [
         Case(f"{runs} runs, reusing labs", 3600 / many.wall_s, "drills/h", 3600 / alone.wall_s, PEER),
-        Case("wall time a run", many.wall_s, "s", TARGET_S, "target"),
+        Case("wall time per run", many.wall_s, "s", TARGET_S, "target"),
         Case("passed", many.passed, "%", alone.passed, PEER),
         Case("median outage", statistics.median(many.outages), "s", statistics.median(alone.outages), PEER),
-        Case("outages differ, Kolmogorov-Smirnov", float(ks_2samp(many.outages, alone.outages).pvalue), "p"),
-        Case("processor time a drill", many.machine_s, "s", alone.machine_s, PEER),
+        Case(
+            "outage distributions, Kolmogorov-Smirnov test",
+            float(ks_2samp(many.outages, alone.outages).pvalue),
+            "p",
+        ),
+        Case("CPU time per drill", many.machine_s, "s", alone.machine_s, PEER),
         Case("engine overhead", 100 * alone.engine_s / alone.wall_s, "%"),
-        Case("10,000 rows summarised", summary_s, "s"),
+        Case("summary of 10,000 rows", summary_s, "s"),
         *failover.cases(),
     ]
 

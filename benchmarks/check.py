@@ -46,7 +46,9 @@ def cases() -> list[Case]:
     """Return the cases. About three minutes for 500,000 operations."""
     count = os.environ.get("OUTLAST_BENCH_OPS") or "500000"
     if not count.isdecimal() or int(count) < _OPS_PER_KEY:
-        raise ConfigError(f"{count} is not a number of at least {_OPS_PER_KEY}", key="OUTLAST_BENCH_OPS")
+        raise ConfigError(
+            f"expected a number of at least {_OPS_PER_KEY}, got {count}", key="OUTLAST_BENCH_OPS"
+        )
     found = []
     for name, model, suffixes in _HISTORIES:
         with tempfile.TemporaryDirectory(prefix="outlast-bench-") as folder:
@@ -68,8 +70,8 @@ def _measured(file: Path, model: str, loop_s: float) -> list[Case]:
     name = file.name.replace(".", "-")
     return [
         Case(name, cpu_s, "s", loop_s, "json.loads loop"),
-        Case(f"{name}-checker", checker_s, "s", wall_s, "the whole command"),
-        Case(f"{name}-memory", peak_bytes / 2**20, "MiB", file.stat().st_size / 2**20, "the file's size"),
+        Case(f"{name}-checker", checker_s, "s", wall_s, "entire command"),
+        Case(f"{name}-memory", peak_bytes / 2**20, "MiB", file.stat().st_size / 2**20, "file size"),
     ]
 
 

@@ -22,7 +22,9 @@ def best_s(
         times.append(time.perf_counter() - start)
         for finding in findings:
             if finding.verdict is not expected:
-                raise AssertionError(f"{finding.verdict} where {expected} is due: {finding.summary}")
+                raise AssertionError(
+                    f"expected the verdict {expected}, got {finding.verdict}: {finding.summary}"
+                )
     return min(times)
 
 

@@ -83,8 +83,8 @@ def _on_a_lab(folder: Path, env: Mapping[str, str], rounds: int) -> list[Case]:
         healed.append(run(ours("heal"), env))
     return [
         *found,
-        *_cases("inject process_pause, until it bites", _middle(injected)),
-        *_cases("heal, until the cluster is whole", _middle(healed)),
+        *_cases("inject process_pause, until it takes effect", _middle(injected)),
+        *_cases("heal, until the cluster is healthy", _middle(healed)),
     ]
 
 
@@ -141,5 +141,5 @@ def _middle(costs: Sequence[Cost]) -> Cost:
 def _cases(name: str, mine: Cost, peer: Cost | None = None, peer_name: str | None = None) -> list[Case]:
     return [
         Case(name, mine.wall_s, "s", peer and peer.wall_s, peer_name),
-        Case(f"{name}: processor", mine.cpu_s, "s", peer and peer.cpu_s, peer_name),
+        Case(f"{name}: CPU time", mine.cpu_s, "s", peer and peer.cpu_s, peer_name),
     ]

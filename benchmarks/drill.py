@@ -37,9 +37,9 @@ def cases(runs: int = RUNS) -> list[Case]:
     """Return the cases; about two minutes."""
     costs = [_run() for _ in range(runs)]
     return [
-        Case("CPU time of the whole machine", statistics.median(cost.cpu_s for cost in costs), "s"),
+        Case("total CPU time of the machine", statistics.median(cost.cpu_s for cost in costs), "s"),
         Case(
-            "wall time beyond the outage",
+            "wall time excluding the outage",
             statistics.median(cost.wall_s - cost.outage_s for cost in costs),
             "s",
         ),
@@ -55,7 +55,9 @@ def _run() -> DrillCost:
     wall_s, cpu_s, _own_s = (now - then for now, then in zip(clocks(), before, strict=True))
     if done.returncode != 0:
         shown = " ".join(ARGUMENTS[:-1])
-        raise HarnessError(f"the drill exited with {done.returncode}", hint=f"outlast {shown} shows why")
+        raise HarnessError(
+            f"the drill exited with status {done.returncode}", hint=f"run outlast {shown} to see why"
+        )
     report = json.loads(done.stdout)
     shutil.rmtree(report["store"])
     return DrillCost(cpu_s, wall_s, report["outage_s"])

@@ -39,7 +39,9 @@ async def _costs(folder: Path) -> list[tuple[float, float, float]]:
             end = await executor.run_reusing_lab([*ARGUMENTS, "--seed", str(seed)])
             after = clocks()
             if end.code != 0 or end.on_reused_lab != (seed > 0):
-                raise HarnessError(f"run {seed} exited with {end.code}; on a reused lab: {end.on_reused_lab}")
+                raise HarnessError(
+                    f"run {seed} exited with status {end.code} (on a reused lab: {end.on_reused_lab})"
+                )
             costs.append((after[0] - before[0], after[1] - before[1], end.document["outage_s"]))
     finally:
         await executor.close()

@@ -112,10 +112,10 @@ async def delayed_traffic() -> list[Case]:
     name = "the same traffic, no fault"
     return [
         Case("delay 100 ms: packets through one node", rate, "packets/s", plain, name),
-        Case("delay 100 ms: p50", p50, "ms", DELAY_MS, "what was asked for"),
-        Case("delay 100 ms: p99", p99, "ms", DELAY_MS, "what was asked for"),
-        Case("delay 100 ms: lost", 100 * lost, "%"),
-        Case("delay 100 ms: processor", cpu, "cores"),
+        Case("delay 100 ms: p50", p50, "ms", DELAY_MS, "requested delay"),
+        Case("delay 100 ms: p99", p99, "ms", DELAY_MS, "requested delay"),
+        Case("delay 100 ms: packets lost", 100 * lost, "%"),
+        Case("delay 100 ms: CPU", cpu, "cores"),
         Case("healed: packets through one node", idle, "packets/s", plain, "before the fault"),
     ]
 

@@ -69,15 +69,23 @@ async def cost_while_idle(rounds: int = 16, seconds: float = 2.0) -> list[Case]:
             turns = [(there, ours), (bare, theirs)]
             for cluster, results in turns if number % 2 == 0 else reversed(turns):
                 results.append(await _turn(cluster, seconds))
-    bare_name, again = "a lab without what makes faults", "the lab without, every other turn"
+    bare_name, again = "a lab without fault injection", "the same lab, alternate rounds"
     found = []
-    for words, unit, of in (("", "ops/s", _pace), (": processor", "us/op", _price)):
+    for words, unit, of in (("", "ops/s", _pace), (": CPU time", "us/op", _price)):
         mine, other = [of(turn) for turn in ours], [of(turn) for turn in theirs]
         median = statistics.median
         found.append(Case(f"append, no fault active{words}", median(mine), unit, median(other), bare_name))
         # Of each four turns the outer and the inner two, so that a slow drift is no difference.
         outer, inner = other[::4] + other[3::4], other[1::4] + other[2::4]
-        found.append(Case(f"the lab without, by itself{words}", median(outer), unit, median(inner), again))
+        found.append(
+            Case(
+                f"noise: a lab without fault injection against itself{words}",
+                median(outer),
+                unit,
+                median(inner),
+                again,
+            )
+        )
     return found
 
 
@@ -114,7 +122,7 @@ def _kill_wires(cluster: Cluster) -> None:
     """Kill the process that makes faults of the network."""
     pids = [pid for pid, _ticks in take_census(cluster.lab.folder).processes if _name(pid) == WIRES]
     if len(pids) != 1:
-        raise RuntimeError(f"{len(pids)} processes are called {WIRES}")
+        raise RuntimeError(f"expected one process named {WIRES}, found {len(pids)}")
     os.kill(pids[0], signal.SIGKILL)
 
 

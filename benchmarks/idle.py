@@ -30,7 +30,7 @@ async def _measure(seconds: float) -> list[Case]:
         used_s = cpu_seconds(folder) - before_s
         took_s = seconds_between(start, now_ns())
         return [
-            Case("cpu of patroni-3", 100 * used_s / took_s, "% of a core"),
+            Case("CPU of patroni-3", 100 * used_s / took_s, "% of a core"),
             Case("memory of patroni-3", pss_mib(folder), "MiB"),
         ]
 

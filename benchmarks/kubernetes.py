@@ -63,8 +63,8 @@ def cases() -> list[Case]:
     return [
         *found,
         Case("added by the relay, median (target: at most 0.5)", statistics.median(added), "s"),
-        Case("added by the relay, most", max(added), "s"),
-        Case("added by the relay, least", min(added), "s"),
+        Case("added by the relay, maximum", max(added), "s"),
+        Case("added by the relay, minimum", min(added), "s"),
     ]
 
 
@@ -159,4 +159,4 @@ async def _both_write(folders: tuple[Path, Path]) -> None:
     async def behind() -> str:
         return ", ".join(folder.name for folder, count in wanted.items() if acked(folder) < count)
 
-    await wait_for(behind, TIMEOUT_S, "both routes to write")
+    await wait_for(behind, TIMEOUT_S, "writes to succeed on both routes")

@@ -43,7 +43,8 @@ def cases() -> list[Case]:
     """Return the cases. About half a minute. Raises UnavailableError when Porcupine is named and cannot be run."""
     if os.environ.get("PORCUPINE_TEST") and not os.environ.get("PORCUPINE"):
         raise UnavailableError(
-            "PORCUPINE_TEST needs Porcupine's histories", hint="set PORCUPINE to its checkout"
+            "PORCUPINE_TEST requires Porcupine's test histories",
+            hint="set PORCUPINE to a checkout of Porcupine",
         )
     found = _porcupine(Path(os.environ["PORCUPINE"])) if os.environ.get("PORCUPINE") else []
     found += [
@@ -82,7 +83,7 @@ def _porcupine(source: Path) -> list[Case]:
     tests = source / "porcupine_test.go"
     if not tests.is_file():
         raise UnavailableError(
-            f"{tests} is missing", hint="PORCUPINE names a checkout of anishathalye/porcupine"
+            f"{tests} is missing", hint="set PORCUPINE to a checkout of anishathalye/porcupine"
         )
     logs = re.findall(r"benchJepsen\(b, (\d+), (\w+)\)", tests.read_text())
     groups = {
@@ -116,9 +117,11 @@ def _program(source: Path) -> Path | None:
         shutil.which(named) if named else shutil.which(source.absolute() / _PROGRAM) or shutil.which(_PROGRAM)
     )
     if named and not found:
-        raise UnavailableError(f"PORCUPINE_TEST: {named} is not a program")
+        raise UnavailableError(f"PORCUPINE_TEST: {named} is not an executable")
     if not found:
-        sys.stderr.write(f"No {_PROGRAM} in {source} or on PATH: Porcupine's cases have no peer.\n")
+        sys.stderr.write(
+            f"{_PROGRAM} was not found in {source} or on PATH, so results are not compared with Porcupine.\n"
+        )
     return Path(found).absolute() if found else None
 
 

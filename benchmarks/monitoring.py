@@ -23,7 +23,7 @@ from outlast.plugins.monitoring.services import MONITORING_KINDS, with_monitorin
 
 NODES = "six-node"
 ANSWERS = 30
-SERVERS = "servers' part"
+SERVERS = "monitoring queries on the servers"
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
 
@@ -52,12 +52,12 @@ async def _measure(seconds: float) -> list[Case]:
         memory = {kind: sum(_mib(pid, kind) for pid in after[kind]) for kind in after}
         answers = sorted([await asyncio.to_thread(_answer_ms, port) for _ in range(ANSWERS)])
         return [
-            Case("cpu of all monitoring", sum(percent.values()), "% of a core"),
-            *(Case(f"cpu of {kind}", value, "% of a core") for kind, value in sorted(percent.items())),
-            Case("memory of all that watches", sum(memory.values()) - memory[SERVERS], "MiB"),
+            Case("CPU of all monitoring", sum(percent.values()), "% of a core"),
+            *(Case(f"CPU of {kind}", value, "% of a core") for kind, value in sorted(percent.items())),
+            Case("memory of all monitoring", sum(memory.values()) - memory[SERVERS], "MiB"),
             *(Case(f"memory of {kind}", value, "MiB") for kind, value in sorted(memory.items())),
-            Case("exporter's answer, median", answers[ANSWERS // 2], "ms"),
-            Case("exporter's answer, slowest", answers[-1], "ms"),
+            Case("exporter response time, median", answers[ANSWERS // 2], "ms"),
+            Case("exporter response time, slowest", answers[-1], "ms"),
         ]
 
 
@@ -72,7 +72,7 @@ def _ticks(folder: Path, watching: set[str]) -> dict[str, dict[int, int]]:
         kind = (
             home.removeprefix("host:")
             if home in watching
-            else "servers' part"
+            else SERVERS
             if ROLE.encode() in words[:200]
             else ""
         )

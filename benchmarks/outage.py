@@ -52,7 +52,7 @@ def cases(rounds: int = ROUNDS) -> list[Case]:
         gaps = asyncio.run(_failovers(spec, routes, rounds))
         median = {route: statistics.median(times) for route, times in gaps.items()}
         found += [
-            Case(f"{name} fast, primary's power cut, {route}", figure, "s",
+            Case(f"{name} fast, primary powered off, {route}", figure, "s",
                  None if route == "libpq" else median["libpq"],
                  None if route == "libpq" else "libpq, same failovers")
             for route, figure in median.items()
@@ -110,7 +110,7 @@ async def _failover(cluster: Cluster, routes: tuple[str, ...]) -> dict[str, floa
             return ", ".join(route for route in routes if route not in back)
 
         with contextlib.suppress(OutlastError):  # then the gap lasts to the end, and the figure says so
-            await wait_for(waiting, 2 * cluster.model.outage_s, "every route to write again")
+            await wait_for(waiting, 2 * cluster.model.outage_s, "writes to resume on every route")
         end_ns = deadline_ns(AFTER_S)
         await asyncio.sleep(AFTER_S)
         for load in loads.values():

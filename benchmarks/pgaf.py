@@ -23,7 +23,9 @@ def cases() -> list[Case]:
     done = subprocess.run(argv, capture_output=True, text=True, check=False)
     if done.returncode:
         raise HarnessError(f"{EXAMPLE.name} did not pass: {(done.stdout or done.stderr).strip()}")
-    return [Case(EXAMPLE.stem, seconds_between(start, now_ns()), "s", allowed_s, "its time-outs and sleeps")]
+    return [
+        Case(EXAMPLE.stem, seconds_between(start, now_ns()), "s", allowed_s, "sum of its timeouts and sleeps")
+    ]
 
 
 def _allowed_s(command: PgafCommand) -> float:

@@ -81,7 +81,7 @@ class Project:
 
     def _connect(self, node: str) -> psycopg.Connection[tuple[int]]:
         port = next(one.port for one in self._spec.nodes if one.name == node)
-        assert port is not None, "asking Compose for it takes half a second"
+        assert port is not None, "querying Compose for the port takes half a second"
         return psycopg.connect(
             host="127.0.0.1", port=port, user=self._spec.user, password=self._password, dbname=self._spec.database,
             connect_timeout=2, options="-c statement_timeout=3000",

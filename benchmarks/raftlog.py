@@ -198,11 +198,11 @@ def _kill_leader(cluster: LocalCluster, leader: NodeProcess | None = None) -> fl
     def acked() -> bool:
         return any(node.ask("PUT", "/kv/bench", b"1", timeout_s=1.0)[0] == 200 for node in others)
 
-    wait_for("a write to be acked", acked, 20, pause_s=0.005)
+    wait_for("a write to be acknowledged", acked, 20, pause_s=0.005)
     elapsed = time.perf_counter() - start
     leader.start()
     cluster.leader()
-    wait_for("it to catch up", lambda: cluster.wait_equal(30), 30)
+    wait_for("the node to catch up", lambda: cluster.wait_equal(30), 30)
     return elapsed
 
 
@@ -237,7 +237,7 @@ def snapshots(folder: Path, entries: int = 100_000) -> list[Case]:
         stored = follower.status()["applied_index"] / 100_000
         follower.kill()
         follower.start()
-        wait_for("its recovery", lambda: follower.status()["recovery_s"] > 0)
+        wait_for("the node to recover", lambda: follower.status()["recovery_s"] > 0)
         restore = follower.status()["recovery_s"]
     return [
         Case("snapshot-create-100k", create / count, "s"),
@@ -278,7 +278,7 @@ def _replay(late: NodeProcess, leader: NodeProcess) -> float:
     late.start()
     wait_for("the node to listen", lambda: late.status()["node_id"] == late.id)
     start = time.perf_counter()
-    wait_for("it to have everything", lambda: late.status()["applied_index"] >= goal, 60, pause_s=0.005)
+    wait_for("the node to catch up", lambda: late.status()["applied_index"] >= goal, 60, pause_s=0.005)
     return time.perf_counter() - start
 
 
@@ -296,9 +296,9 @@ def _bootstrap(cluster: LocalCluster) -> float:
     code, answer = leader.ask("POST", "/members/4", body)
     if code != 200:
         raise RuntimeError(answer.decode())
-    wait_for("it to have everything", lambda: node.status()["applied_index"] >= goal, 15, pause_s=0.005)
+    wait_for("the node to catch up", lambda: node.status()["applied_index"] >= goal, 15, pause_s=0.005)
     elapsed = time.perf_counter() - start
-    wait_for("its removal", lambda: leader.ask("DELETE", "/members/4")[0] == 200)
+    wait_for("the node to be removed", lambda: leader.ask("DELETE", "/members/4")[0] == 200)
     node.kill()
     return elapsed
 

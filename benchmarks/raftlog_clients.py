@@ -38,7 +38,7 @@ class Load(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         if not self.done.done():
-            self.done.set_exception(ConnectionError("the server hung up"))
+            self.done.set_exception(ConnectionError("the server closed the connection"))
 
     def begin(self, seconds: float) -> None:
         """Start the load."""

@@ -38,8 +38,8 @@ def idle_clients(folder: Path) -> list[Case]:
             grown_mib = leader.resident_mib() - before_mib
             beside_connections = _rate(leader)
     return [
-        Case("beside-idle-fetches", beside_fetches, "msg/s", alone, "without them"),
-        Case("beside-10k-connections", beside_connections, "msg/s", alone, "without them"),
+        Case("beside-idle-fetches", beside_fetches, "msg/s", alone, "without idle clients"),
+        Case("beside-10k-connections", beside_connections, "msg/s", alone, "without idle clients"),
         Case("memory-10k-connections", grown_mib, "MiB"),
     ]
 
@@ -56,7 +56,7 @@ def _connections(node: NodeProcess, count: int, request: bytes = b"") -> Iterato
             connection = stack.enter_context(socket.create_connection(split_address(node.kafka), 10))
             connection.sendall(API_VERSIONS + request)
             if not connection.recv(1 << 16):
-                raise ConnectionError("the node hung up")
+                raise ConnectionError("the node closed the connection")
         yield
 
 

@@ -51,7 +51,11 @@ def kafka_client(folder: Path, seconds: float = 4.0) -> list[Case]:
         Case("kafka-client-produce-p99", p99, "ms"),
         Case("kafka-client-fetch-p50", fetch, "ms"),
         Case(
-            "kafka-client-batched", batched, "msg/s", disk, f"the disk, at {_COPIES} copies of each message"
+            "kafka-client-batched",
+            batched,
+            "msg/s",
+            disk,
+            f"disk limit, with {_COPIES} copies of each message",
         ),
         Case("kafka-client-fetch", fetched, "msg/s"),
     ]
@@ -190,9 +194,11 @@ def ten_million(folder: Path, messages: int = 10_000_000) -> list[Case]:
         follower.kill()
         start = time.perf_counter()
         follower.start()
-        wait_for("its recovery", lambda: follower.status()["partitions"][0]["end_offset"] >= messages, 60)
+        wait_for(
+            "the node to recover", lambda: follower.status()["partitions"][0]["end_offset"] >= messages, 60
+        )
         restart_s = time.perf_counter() - start
     return [
-        Case("memory-10m", late_mib, "MiB", early_mib, "after a tenth of them"),
+        Case("memory-10m", late_mib, "MiB", early_mib, "after a tenth of the messages"),
         Case("restart-10m", restart_s, "s"),
     ]

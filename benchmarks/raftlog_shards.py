@@ -118,7 +118,7 @@ def recovery_s(cluster: LocalCluster) -> float:
     node.ask("POST", "/snapshot", timeout_s=60)
     node.kill()
     node.start()
-    return float(wait_for("its recovery", node.status, 60, pause_s=0.2)["recovery_s"])
+    return float(wait_for("the node to recover", node.status, 60, pause_s=0.2)["recovery_s"])
 
 
 def volume(folder: Path) -> list[Case]:

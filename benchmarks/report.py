@@ -106,6 +106,6 @@ def cases(n: int = 1_000_000) -> list[Case]:
             write_page(page, [(load_run(store), store)])
             taken.append(seconds_between(began, now_ns()))
         return [
-            Case(f"page of a run of {n:,} ops", min(taken), "s"),
-            Case("its size", page.stat().st_size / 1e6, "MB"),
+            Case(f"HTML report of a run of {n:,} operations", min(taken), "s"),
+            Case("size of the HTML report", page.stat().st_size / 1e6, "MB"),
         ]

@@ -69,7 +69,7 @@ def cases() -> list[Case]:
         )
         return Case(name, guided, "runs", blind, "--strategy random")
 
-    return [*(case(defect.name, defect) for defect in DEFECTS), case("all five", *DEFECTS)]
+    return [*(case(defect.name, defect) for defect in DEFECTS), case("all five defects", *DEFECTS)]
 
 
 async def _measure(folder: Path) -> dict[tuple[Defect, int, bool], int]:
@@ -111,4 +111,4 @@ async def _search(explorer: Explorer, executor: Executor, folder: Path, seed: in
                 first[defect] = min(first[defect], counted)
         if counted == RUNS_MAX or max(first.values()) <= RUNS_MAX:
             return first
-    raise ClusterError(f"most runs of {folder.name} prove nothing", hint="run this on a quiet machine")
+    raise ClusterError(f"most runs of {folder.name} were inconclusive", hint="run this on a quiet machine")

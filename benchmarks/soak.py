@@ -47,7 +47,7 @@ async def _measure(seconds: float) -> list[Case]:
     ops = outcome.history.ops
     batches = int(np.sum(ops.f_is(INSERT) & ops.outcome_is(Outcome.OK))) / BATCH_ROWS
     if not batches:
-        raise HarnessError("no write was acknowledged, so nothing can be said of its cost")
+        raise HarnessError("no write was acknowledged, so the cost per write cannot be measured")
     soak: Any = outcome.document.notes["soak"]
     cost = soak["cost"]
     hours = seconds / 3600
@@ -55,10 +55,12 @@ async def _measure(seconds: float) -> list[Case]:
     for group in ("tool", "writer", "readers"):
         slope = cost["memory"][group]["slope_mib_per_h"]
         if slope is None:
-            raise HarnessError(f"too short to say how the {group} grows")
-        found.append(Case(f"growth of {group}", slope * hours / batches * BATCHES, "MiB per 10,000 batches"))
+            raise HarnessError(f"the run was too short to measure the memory growth of {group}")
+        found.append(
+            Case(f"memory growth of {group}", slope * hours / batches * BATCHES, "MiB per 10,000 batches")
+        )
     found.append(
-        Case(f"writer and readers at {PACE:g} times the pace", 100 * cost["cpu_share"], "% of a core")
+        Case(f"writer and readers at {PACE:g} times the normal rate", 100 * cost["cpu_share"], "% of a core")
     )
     peak_mib = getrusage(RUSAGE_SELF).ru_maxrss / MIB_KIB
-    return [*found, Case("peak of this program, judging included", peak_mib, "MiB")]
+    return [*found, Case("peak memory of Outlast, including the checks", peak_mib, "MiB")]

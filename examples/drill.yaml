@@ -1,6 +1,6 @@
-# A drill of your own. `outlast drill examples/drill.yaml --system examples/cluster.yaml`
+# An example drill. Run it with `outlast drill examples/drill.yaml --system examples/cluster.yaml`
 name: cut-off-and-come-back
-title: The primary is cut off from its peers; nothing acknowledged may be lost
+title: Isolate the primary from its peers and check that no committed write is lost
 workload: {append: {clients: 8, rate: 200/s}}
 timeline:
   - {at: 5s, fault: net_partition, on: primary, heal: after_failover, params: {kind: isolate}}

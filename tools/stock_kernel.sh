@@ -1,8 +1,9 @@
 #!/bin/bash
 # Run a command under Debian's own kernel, in QEMU, on this machine's files. usage: stock_kernel.sh COMMAND...
-# That kernel has netem and only cgroup v2, as most users' do and many build machines' do not. The guest has no network
-# and cannot write to this machine. Needs root on Debian for x86-64, and: qemu-system-x86 busybox-static cpio kmod.
-# ACCEL=tcg does without KVM.
+# That kernel has netem and only cgroup v2, like most users' kernels and unlike many CI machines'. The guest has no
+# network and cannot write to this machine. It requires root on Debian for x86-64, and these packages:
+# qemu-system-x86 busybox-static cpio kmod.
+# Set ACCEL=tcg to run without KVM.
 set -euo pipefail
 
 kernel=${OUTLAST_CACHE:-$HOME/.cache/outlast}/stock-kernel
@@ -48,7 +49,7 @@ mount --bind ${kernel@Q}/lib/modules /lib/modules
 ln -s /proc/self/fd /dev/fd
 modprobe --all loop ext4 crc32c_generic
 ip link set lo up
-# The groups that systemd would have made for a login.
+# Create the control groups that systemd would create for a login session.
 mkdir -p /sys/fs/cgroup/user.slice/session.scope
 echo +io +memory >/sys/fs/cgroup/cgroup.subtree_control
 echo +memory >/sys/fs/cgroup/user.slice/cgroup.subtree_control

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Install the Debian programs that some systems and routes need, and start none of them.
+# Install the Debian packages that some systems and routes need, without starting their services.
 # usage: systems.sh [--kubernetes] [--list]
-# --kubernetes chooses the programs of the tests' Kubernetes nodes instead.
+# --kubernetes installs the packages for the tests' Kubernetes nodes instead.
 # --list prints the packages and installs nothing.
-# Quick when all is there. A program that cannot be had is named and skipped: what needs it refuses to run and its
-# tests skip. Ends with 1 then, with 2 when nothing can be installed here at all.
+# A package that cannot be installed is reported and skipped. Features that need it are then unavailable, and their
+# tests are skipped. Exit status: 1 if a package is still missing, 2 if this user or machine cannot install packages.
 set -u
 
 PACKAGES="
@@ -34,11 +34,11 @@ from_npm=
 if [ "${1:-}" = --kubernetes ]; then
   shift
   PACKAGES="postgresql-MAJOR containernetworking-plugins nftables iptables iproute2 netbase procps tini"
-  # Docker's own packages bring these two, and Debian's would replace them.
+  # Docker's own packages provide these two, and Debian's would replace them.
   has containerd || PACKAGES="$PACKAGES containerd"
   has runc || PACKAGES="$PACKAGES runc"
 elif has npm; then
-  # The driver kit's node-postgres. Debian's package conflicts with a Node.js from elsewhere, which brings npm.
+  # The driver kit's node-postgres. Debian's package conflicts with other Node.js installations, which include npm.
   from_npm=yes
 else
   PACKAGES="$PACKAGES nodejs node-pg"
@@ -57,20 +57,20 @@ missing() { for package in $(packages); do is_there "$package" || echo "$package
 
 wanted=$(missing)
 if [ -z "$wanted" ]; then
-  echo "systems: all programs are there"
+  echo "systems: all packages are installed"
   exit 0
 fi
 if ! command -v apt-get >/dev/null 2>&1; then
-  echo "systems: this machine has no apt-get; install by other means:" $wanted >&2
+  echo "systems: apt-get was not found; install these packages another way:" $wanted >&2
   exit 2
 fi
 if [ "$(id -u)" != 0 ]; then
-  echo "systems: root is needed to install:" $wanted >&2
-  echo "hint: sudo make systems" >&2
+  echo "systems: installing these packages requires root:" $wanted >&2
+  echo "hint: run sudo make systems" >&2
   exit 2
 fi
 
-# Debian starts what it installs unless this file forbids it; one that is there already stays as it is.
+# Debian starts the services that it installs unless this file forbids it. An existing file is left unchanged.
 policy=/usr/sbin/policy-rc.d
 undo() { [ -z "${made:-}" ] || rm -f "$policy"; }
 trap undo EXIT
@@ -83,13 +83,13 @@ fi
 
 export DEBIAN_FRONTEND=noninteractive
 timeout 300 apt-get update -qq || echo "systems: the package lists could not be refreshed" >&2
-wanted=$(missing) # the lists tell PostgreSQL's version
+wanted=$(missing) # the package lists determine the PostgreSQL version
 echo "systems: installing" $wanted
 install() { timeout 900 apt-get install -y -qq --no-install-recommends -o Dpkg::Use-Pty=0 "$@" >/dev/null; }
-# All at once is quick; when one of them cannot be had, the others still can.
+# Installing everything at once is fastest. If that fails, install the packages one by one.
 install $wanted || for package in $wanted; do is_there "$package" || install "$package"; done
 
-# Nor are they to start with the machine: what Outlast runs of them, it runs in its labs.
+# Do not start the services at boot either. Outlast runs these programs only inside its labs.
 if [ -d /run/systemd/system ]; then
   for package in $wanted; do
     for unit in $(dpkg -L "$package" 2>/dev/null | sed -n 's|.*/systemd/system/\([^/@]*\.service\)$|\1|p'); do
@@ -100,7 +100,7 @@ fi
 
 left=$(missing)
 if [ -n "$left" ]; then
-  echo "systems: cannot be had here:" $left >&2
+  echo "systems: could not install:" $left >&2
   exit 1
 fi
-echo "systems: all programs are there"
+echo "systems: all packages are installed"

@@ -1,6 +1,6 @@
-"""Does a program survive the loss of its primary? Replace the command line with your own.
+"""Test that a program survives the loss of the primary. Replace the command line with your own.
 
-The program runs on a host of the lab, so its TCP settings meet a real dead host.
+The program runs on a lab host, so its TCP settings are tested against a host that really is down.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ pytestmark = [
 def test_the_program_reconnects_and_stores_every_order_once(ha_cluster, monkeypatch):
     monkeypatch.chdir(PROGRAM.parent)
     argv = [sys.executable, PROGRAM.name, "hardened", "1", "4"]
-    # A set-up from the kit runs alongside, and shows when the cluster was writable.
+    # A reference client from the driver kit runs alongside it, and shows when the cluster was writable.
     with (
         ha_cluster.history("drivers", argv=argv, only=["sqlalchemy-hardened"]) as load,
         ha_cluster.inject("host_power_off", on="primary"),

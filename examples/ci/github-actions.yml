@@ -1,4 +1,4 @@
-# Does the cluster, and does your application on it, survive? Copy to .github/workflows/survives.yml.
+# Tests whether your cluster and application survive a failover. Copy this file to .github/workflows/survives.yml.
 name: survives
 on:
   push:
@@ -19,21 +19,21 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.12"
-      - name: Let an ordinary user make namespaces
+      - name: Allow unprivileged user namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: Install
         run: |
-          # Outlast is not on PyPI. Keep its wheel in your repository, or name your own copy of its source here.
+          # Outlast is not on PyPI. Keep its wheel in your repository, or install it from your own copy of the source.
           python -m pip install vendor/outlast-*.whl pytest pytest-xdist
           outlast doctor
-      - name: A suite
+      - name: Run the failover suite
         run: |
           mkdir -p results
           outlast suite failover --profile fast --junit results/failover.xml
-      - name: Your application's own tests
+      - name: Run your application's tests
         if: always()
         run: python -m pytest --ha-required -n 2 --dist loadfile -o ha_artifacts=results/failed --junitxml results/tests.xml tests
-      - name: Reports as pages
+      - name: Write the HTML reports
         if: always()
         run: |
           for run in "$OUTLAST_STATE"/runs/*/; do

@@ -1,5 +1,5 @@
-# Does the cluster, and does your application on it, survive? Include it, or copy it into .gitlab-ci.yml.
-# The runner must allow namespaces in its containers: privileged = true, or a shell executor.
+# Tests whether your cluster and application survive a failover. Include this file, or copy it into .gitlab-ci.yml.
+# The runner must allow namespaces in its containers. Set privileged = true, or use a shell executor.
 survives:
   image: python:3.12-bookworm
   timeout: 1h
@@ -11,7 +11,7 @@ survives:
     paths:
       - outlast-cache
   before_script:
-    # Outlast is not on PyPI. Keep its wheel in your repository, or name your own copy of its source here.
+    # Outlast is not on PyPI. Keep its wheel in your repository, or install it from your own copy of the source.
     - python -m pip install vendor/outlast-*.whl pytest pytest-xdist
     - outlast doctor
     - mkdir -p results

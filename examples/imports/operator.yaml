@@ -1,4 +1,4 @@
-# A cluster of Zalando's operator.
+# A cluster manifest for the Zalando Postgres operator.
 apiVersion: acid.zalan.do/v1
 kind: postgresql
 metadata:

@@ -1,4 +1,4 @@
-# Another node of a cluster on three machines, as many have it: Patroni from packages, etcd beside it, backups to S3.
+# Node 2 of a typical three-machine cluster, with packaged Patroni, etcd on the same machine, and backups to S3.
 scope: orders
 namespace: /db/
 name: pg2

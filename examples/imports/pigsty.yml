@@ -1,4 +1,4 @@
-# An inventory in Pigsty's form.
+# A Pigsty inventory.
 all:
   children:
     etcd:

@@ -46,7 +46,7 @@ def test_the_plugin_is_listed_finds_lost_writes_and_keeps_the_contracts(tmp_path
     assert verdicts["lost_writes"] == verdicts["loss_window"] == "fail"
     assert verdicts["replicas_equal"] == verdicts["fault_effects"] == "pass"
     assert run([outlast, "report", report["store"], "--html", "run.html"], tmp_path).returncode == 1
-    assert "For how long were acknowledged writes lost?" in (tmp_path / "run.html").read_text()
+    assert "Duration of the data loss" in (tmp_path / "run.html").read_text()
 
     # Editable from here on: the code is in a temporary directory, which labs hide.
     uv(*install, "--editable", plugin)

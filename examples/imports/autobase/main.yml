@@ -1,4 +1,4 @@
-# Variables of the group, in autobase's form.
+# Group variables for autobase.
 patroni_cluster_name: billing
 patroni_superuser_password: superuser-secret-3
 patroni_ttl: 30

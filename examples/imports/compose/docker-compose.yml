@@ -1,4 +1,4 @@
-# Three containers of Patroni, three of etcd, an HAProxy: how most try it first.
+# A common starting point: three Patroni containers, three etcd containers and HAProxy.
 networks:
   ha:
     driver: bridge

@@ -1,4 +1,4 @@
-# Mounted by every container of Patroni; names come from the environment.
+# Every Patroni container mounts this file. Node names come from environment variables.
 bootstrap:
   dcs:
     ttl: 20

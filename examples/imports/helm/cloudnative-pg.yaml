@@ -1,4 +1,4 @@
-# Values of CloudNativePG's chart cluster.
+# Values for CloudNativePG's cluster chart.
 type: postgresql
 version:
   postgresql: "16"

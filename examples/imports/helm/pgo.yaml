@@ -1,4 +1,4 @@
-# Values of Crunchy's chart postgrescluster.
+# Values for Crunchy's postgrescluster chart.
 name: ledger
 postgresVersion: 16
 instanceReplicas: 3

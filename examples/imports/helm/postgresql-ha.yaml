@@ -1,4 +1,4 @@
-# Values of Bitnami's chart postgresql-ha.
+# Values for Bitnami's postgresql-ha chart.
 postgresql:
   image: {tag: 15.8.0-debian-12-r0}
   replicaCount: 3

@@ -1,4 +1,4 @@
-# Values of Bitnami's chart postgresql.
+# Values for Bitnami's postgresql chart.
 architecture: replication
 auth: {username: clerk, password: clerk-secret-1, database: ledger}
 replication:

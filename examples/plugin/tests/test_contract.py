@@ -1,4 +1,4 @@
-"""The plugin's parts, held to Outlast's contracts. Run ``pytest`` with the plugin installed."""
+"""Test the plugin's parts against Outlast's contracts. Run ``pytest`` with the plugin installed."""
 
 from outlast.contract import CheckContract, FaultContract, SystemContract, WorkloadContract, sketch_history
 

@@ -142,7 +142,7 @@ class FakeNet:
     def _check(self, names: Iterable[str]) -> None:
         for name in names:
             if name not in self._hosts:
-                raise HostError(f"there is no host {name}")
+                raise HostError(f"unknown host {name}")
 
     def _meeting(self, src: str, dst: str, port: int) -> list[Rule]:
         return [

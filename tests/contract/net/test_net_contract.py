@@ -95,7 +95,7 @@ async def test_a_rule_is_met_in_its_direction_alone(
 @any_net
 async def test_an_unknown_host_is_refused(make_net: NetMaker, request: pytest.FixtureRequest) -> None:
     async with make_net(request) as net:
-        with pytest.raises(HostError, match="no host nobody"):
+        with pytest.raises(HostError, match="unknown host nobody"):
             await net.plan([Rule((ONE,), ("nobody",))])
-        with pytest.raises(HostError, match="no host nobody"):
+        with pytest.raises(HostError, match="unknown host nobody"):
             await net.probe(ONE, "nobody")

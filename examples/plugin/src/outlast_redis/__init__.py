@@ -1,4 +1,4 @@
-"""Redis with Sentinel, as a plugin of Outlast."""
+"""An Outlast plugin for Redis with Sentinel."""
 
 from outlast.sdk import Plugin
 

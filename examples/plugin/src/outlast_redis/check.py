@@ -1,9 +1,9 @@
-"""A check with a limit of its own: data loss (RPO) in seconds."""
+"""A check that defines its own limit: data loss (RPO) in seconds."""
 
 from dataclasses import dataclass
 from typing import ClassVar
 
-# Most commands import this module. Names that need numpy are looked up only when a history is judged.
+# Most commands import this module. Names that need numpy are looked up only when a history is checked.
 from outlast import sdk
 
 
@@ -20,9 +20,9 @@ class LossWindow:
         """Compare the acknowledged writes with the final read. It is quick, so it ignores the deadline."""
         acked, survivors = sdk.acks_of(history, self.function), sdk.final_values(history, self.function)
         if not acked.any():
-            return sdk.Finding(self.name, sdk.Verdict.INVALID, "nothing was acknowledged")
+            return sdk.Finding(self.name, sdk.Verdict.INVALID, "no write was acknowledged")
         if survivors is None:
-            return sdk.Finding(self.name, sdk.Verdict.UNKNOWN, "there is no final read")
+            return sdk.Finding(self.name, sdk.Verdict.UNKNOWN, "the history has no final read")
         lost_ns = history.ops.complete_ns[acked & ~sdk.found_in(survivors, history.ops.value)]
         window_s = round(int(lost_ns.max() - lost_ns.min()) / 1e9, 3) if len(lost_ns) else 0.0
         verdict = sdk.Verdict.PASS if window_s <= self.limit_s else sdk.Verdict.FAIL
@@ -38,5 +38,5 @@ CHECK = sdk.CheckDefinition(
     ),
     suits=lambda workload: workload.is_read_back and workload.has_unique_writes,
     own_ops=True,
-    title="For how long were acknowledged writes lost?",
+    title="Duration of the data loss",
 )

@@ -16,7 +16,7 @@ GROUP = "outlast"
 
 
 def client(host: str, port: int, password: str, timeout_s: float | None) -> Redis:
-    """Return a client of one connection. It never retries, because a retry would hide what a drill measures."""
+    """Return a single-connection client. It never retries, because a retry would hide what a drill measures."""
     return Redis(
         host=host,
         port=port,
@@ -32,7 +32,7 @@ def client(host: str, port: int, password: str, timeout_s: float | None) -> Redi
 
 @contextmanager
 def as_os_error() -> Iterator[None]:
-    """Turn the library's errors into OSError, which Outlast takes to mean that there was no answer."""
+    """Turn the library's errors into OSError, which Outlast treats as an unreachable server."""
     try:
         yield
     except RedisError as error:

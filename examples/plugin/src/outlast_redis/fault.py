@@ -27,17 +27,17 @@ class OutOfMemory(Fault):
     """Lowers ``maxmemory``. Sentinel does not fail over for this, because the server still answers."""
 
     name = "redis_oom"
-    about = "Redis reaches maxmemory and refuses writes"
+    about = "lower maxmemory so that Redis refuses writes"
     mechanism = Mechanism.MANAGER
-    params = (Param("limit_bytes", 1, "bytes", "what maxmemory is set to"),)
+    params = (Param("limit_bytes", 1, "bytes", "the value to set maxmemory to"),)
     scope = Scope.PRIMARY
 
     def unavailable_reason(self, cluster: Cluster) -> str | None:
         """Refuse other systems before a lab starts."""
-        return None if isinstance(cluster, RedisCluster) else "it needs the system redis"
+        return None if isinstance(cluster, RedisCluster) else "it requires a Redis cluster"
 
     def check_params(self, params: Mapping[str, JSON]) -> None:
-        """Refuse 0 too, which Redis takes for no limit."""
+        """Also refuse 0, which Redis treats as no limit."""
         limit = params["limit_bytes"]
         if type(limit) is not int or limit < 1:
             raise ConfigError(f"limit_bytes must be an integer of at least 1, got {limit!r}")
@@ -45,7 +45,7 @@ class OutOfMemory(Fault):
     async def prepare(
         self, cluster: Cluster, targets: tuple[str, ...], params: Mapping[str, JSON], rng: random.Random
     ) -> Injection:
-        """Record the present limits, so that any process can restore them."""
+        """Record the current limits, so that any process can restore them."""
         before: dict[str, JSON] = {}
         for target in targets:
             async with _server(cluster, target) as redis:
@@ -66,7 +66,7 @@ class OutOfMemory(Fault):
                     await redis.set("outlast-probe", "", xx=True)
                 except OutOfMemoryError:
                     continue
-            return Effect(False, f"{target} takes writes")
+            return Effect(False, f"{target} still accepts writes")
         return Effect(True, f"{', '.join(injection.targets)}: a write was refused with OOM")
 
     async def heal(self, cluster: Cluster, injection: Injection) -> None:

@@ -1,4 +1,4 @@
-"""Redis with Sentinel: how a cluster comes up, and how its nodes are probed."""
+"""Redis with Sentinel: how a cluster starts, and how its nodes are probed."""
 
 from collections.abc import Mapping
 from contextlib import AbstractAsyncContextManager
@@ -27,7 +27,9 @@ from outlast_redis.settings import SECTION, timeouts_s
 SERVER, SENTINEL = "redis-server", "redis-sentinel"
 REJOIN_S = 15.0
 """Sentinel waits 8 s before it demotes a former primary, which then copies the new primary's data."""
-LOST_WRITES = Expected(("lost_writes", "loss_window"), "Redis acknowledges before it replicates", must=True)
+LOST_WRITES = Expected(
+    ("lost_writes", "loss_window"), "Redis acknowledges writes before it replicates them", must=True
+)
 
 
 class RedisCluster(MemberCluster):
@@ -76,9 +78,9 @@ class RedisCluster(MemberCluster):
             async with self.client(f"{node.name}/sentinel") as sentinel:
                 group = await group_state(sentinel)
         except OSError:
-            return 0, "its Sentinel does not answer"
+            return 0, "its Sentinel is unreachable"
         if group["ip"] != primary:
-            return 0, f"its Sentinel has {group['ip']} as the primary"
+            return 0, f"its Sentinel reports {group['ip']} as the primary"
         if min(group["num-slaves"], group["num-other-sentinels"]) < len(self.spec.nodes) - 1:
             return group["config-epoch"], "its Sentinel has not found all nodes"
         return group["config-epoch"], "" if group[
@@ -89,7 +91,7 @@ class RedisCluster(MemberCluster):
         """Return the primary's offset. With ``content``, this lets Outlast compare the replicas."""
         view = await self.view()
         if view.primary is None:
-            raise ClusterError("no node is the primary")
+            raise ClusterError("the cluster has no primary")
         return view.node(view.primary).lsn or 0
 
     async def content(self, node: str, position: int) -> NodeContent | None:
@@ -113,15 +115,17 @@ class RedisSystem(MemberSystem[RedisCluster]):
     weaknesses = (Weakness("redis-partition", LOST_WRITES),)
 
     def illegal(self, spec: ClusterSpec) -> str | None:
-        """Refuse what Redis cannot honour."""
+        """Refuse settings that Redis does not support."""
         if spec.sync != "off":
-            return "Redis replicates asynchronously: set sync=off, and wait_replicas in the workload"
+            return (
+                "Redis replicates asynchronously; set sync=off, and use the workload's wait_replicas instead"
+            )
         if SECTION.of(spec).min_replicas_to_write >= len(spec.nodes):
-            return f"redis.min_replicas_to_write must be less than the {len(spec.nodes)} nodes"
+            return f"redis.min_replicas_to_write must be less than the number of nodes ({len(spec.nodes)})"
         return super().illegal(spec)
 
     def unavailable_reason(self, spec: ClusterSpec) -> str | None:
-        """Name a missing program."""
+        """Report a missing program or an unsupported setting."""
         return missing(SERVER, SENTINEL, image=spec.image) or self.illegal(spec)
 
     def ports(self, spec: ClusterSpec) -> Mapping[str, int]:

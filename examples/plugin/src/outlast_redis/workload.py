@@ -43,14 +43,16 @@ class ListWorkload(RoutedWorkload):
     has_uniform_ops = True
     is_read_back = True
     parameters = (
-        Parameter("wait_replicas", "int", 0, "replicas that must have a write before it counts", minimum=0),
-        Parameter("wait_timeout", "duration", "1s", "how long to wait for them", minimum=0.001, maximum=4),
+        Parameter("wait_replicas", "int", 0, "number of replicas that must confirm each write", minimum=0),
+        Parameter(
+            "wait_timeout", "duration", "1s", "how long to wait for the replicas", minimum=0.001, maximum=4
+        ),
     )
 
     def check_system(self, spec: ClusterSpec, params: Mapping[str, Any]) -> None:
         """Refuse to wait for more replicas than there are."""
         if params["wait_replicas"] >= len(spec.nodes):
-            raise UnavailableError(f"wait_replicas must be less than the {len(spec.nodes)} nodes")
+            raise UnavailableError(f"wait_replicas must be less than the number of nodes ({len(spec.nodes)})")
 
     def generator(self, process: int, rng: Random, options: Options) -> Iterator[Invocation]:
         """Use each number once, so that the final read shows which writes survived."""
@@ -67,7 +69,7 @@ class ListClient:
         self._redis = client("", REDIS_PORT, self._password, None)
 
     async def connect(self) -> None:
-        """Connect. The worker bounds this and every call, so the connection has no timeout of its own."""
+        """Connect. The worker applies a timeout to every call, so the connection does not need one."""
         config = self._config
         host = addresses_of(config.dsn)[0][0] if config.pinned else await find_primary(config)
         self._node, self._redis = config.nodes[host], client(host, REDIS_PORT, self._password, None)
@@ -83,7 +85,7 @@ class ListClient:
             except ResponseError as error:
                 return Reply(Outcome.FAIL, node=self._node, error=str(error), keep=False)
             if wanted and await self._redis.wait(wanted, round(timeout_s * 1000)) < wanted:
-                return Reply(Outcome.INFO, node=self._node, error="too few replicas confirmed it")
+                return Reply(Outcome.INFO, node=self._node, error="too few replicas confirmed the write")
         return Reply(Outcome.OK, node=self._node)
 
     async def close(self) -> None:
@@ -98,7 +100,7 @@ async def find_primary(config: WorkerConfig) -> str:
         with suppress(OSError):
             async with connected(host, SENTINEL_PORT, config.password(USER), 0.5) as sentinel:
                 return str((await group_state(sentinel))["ip"])
-    raise ConnectionError("no Sentinel answers")
+    raise ConnectionError("no Sentinel is reachable")
 
 
 async def read_list(config: WorkerConfig) -> Contents:

@@ -35,7 +35,7 @@ async def require_traffic(lab: Lab, name: str, address: str) -> None:
         except OSError as error:
             dropping = await asyncio.to_thread(dropping_programs)
             cause = (
-                "the iptables FORWARD chain has the policy DROP, and no rule accepts their packets"
+                "the policy of the iptables FORWARD chain is DROP, and no rule accepts their packets"
                 if dropping
                 else "a firewall on this machine may block packets that cross Docker's bridge"
             )

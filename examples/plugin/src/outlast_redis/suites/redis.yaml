@@ -1,3 +1,3 @@
-title: A cut-off Redis primary loses writes, unless its clients wait for every replica
+title: An isolated Redis primary loses writes, unless its clients wait for every replica
 system: redis
 settings: [profile=fast]

@@ -1,6 +1,7 @@
-# Goal: the control of redis-partition. Nothing is lost if a write counts only once every replica has it.
-# Method: the same partition, with WAIT after each write. One replica is too few: Sentinel may promote the other.
-title: With WAIT, a cut-off Redis primary loses nothing
+# Goal: show that nothing is lost if a write is acknowledged only after every replica has it.
+# Method: the same as redis-partition, with WAIT after each write. Waiting for one replica is not enough, because
+# Sentinel may promote the other one.
+title: With WAIT, an isolated Redis primary loses no writes
 cluster: {system: redis, profile: fast}
 workload: {redis-list: {clients: 4, rate: 50/s, wait_replicas: 2}}
 timeline:

@@ -1,6 +1,6 @@
-# Goal: find the writes that a cut-off primary acknowledges, and loses when it rejoins as a replica.
+# Goal: find the writes that an isolated primary acknowledges and then loses when it rejoins as a replica.
 # Method: the primary is cut off from the other nodes, but not from its clients, until Sentinel has failed over.
-title: A cut-off Redis primary loses acknowledged writes
+title: An isolated Redis primary loses acknowledged writes
 cluster: {system: redis, profile: fast}
 workload: {redis-list: {clients: 4, rate: 50/s}}
 timeline:
