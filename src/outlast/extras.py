@@ -37,8 +37,10 @@ class MissingExtraError(UnavailableError):
 
     def __init__(self, extra: str, absent: list[str]) -> None:
         command = install_command(extra)
-        super().__init__(f"{extra} needs packages that are not installed: {', '.join(absent)}", hint=command)
-        self.reason = f"{self.message}; {command} installs them"
+        super().__init__(
+            f"{extra} requires packages that are not installed: {', '.join(absent)}", hint=command
+        )
+        self.reason = f"{self.message}; install them with: {command}"
 
 
 def missing(extra: str) -> MissingExtraError | None:

@@ -59,9 +59,9 @@ def describe() -> str:
     """Return the factor in words."""
     times = factor()
     if times == 1:
-        return "waits have their usual bounds"
-    why = f"by {VARIABLE}" if VARIABLE in os.environ else "because this machine is slow or busy"
-    return f"waits are bounded {times:g} times as long as usual, {why}"
+        return "timeouts are not extended"
+    why = f"set by {VARIABLE}" if VARIABLE in os.environ else "this machine is slow or busy"
+    return f"timeouts extended {times:g}× ({why})"
 
 
 def _clamped(raw: float) -> float:

@@ -31,42 +31,43 @@ SCOPES: Final = ("function", "class", "module", "package", "session")
 INI: Final[dict[str, tuple[Literal["string", "args", "bool"], str]]] = {
     "ha_cluster": (
         "args",
-        "cluster of tests without a marker: a preset or file, and KEY=VALUE settings of it",
+        "preset or cluster file for tests without a marker, followed by KEY=VALUE settings",
     ),
-    "ha_scope": ("string", f"how long a cluster is shared: {', '.join(SCOPES)}; module without"),
-    "ha_lab": ("string", "a lab that is up, instead of new ones: as --ha-lab"),
-    "ha_hosts": ("args", "hosts of a cluster that is not Outlast's: at it is only looked"),
-    "ha_ports": ("args", "their ports, one for all or one each; 5432 without"),
-    "ha_user": ("string", "the user to connect as there; postgres without"),
-    "ha_database": ("string", "the database there; postgres without"),
-    "ha_passfile": ("string", "the file that holds the password there, as libpq reads it; ~/.pgpass without"),
-    "ha_ready_timeout": ("string", "longest wait for a whole cluster; 120s without"),
+    "ha_scope": ("string", f"scope in which tests share a cluster: {', '.join(SCOPES)} (default: module)"),
+    "ha_lab": ("string", "running lab to use instead of new clusters; same as --ha-lab"),
+    "ha_hosts": ("args", "hosts of an existing cluster, which is used without injecting faults"),
+    "ha_ports": ("args", "ports for ha_hosts: one for all hosts, or one per host (default: 5432)"),
+    "ha_user": ("string", "user for ha_hosts (default: postgres)"),
+    "ha_database": ("string", "database for ha_hosts (default: postgres)"),
+    "ha_passfile": ("string", "libpq password file for ha_hosts (default: ~/.pgpass)"),
+    "ha_ready_timeout": ("string", "maximum time to wait for a healthy cluster (default: 120s)"),
     "ha_failover_timeout": (
         "string",
-        "longest wait for a new primary; what the system's settings promise without",
+        "maximum time to wait for a new primary (default: derived from the cluster's timeouts)",
     ),
-    "ha_lag_limit": ("string", "longest replay lag that assert_lag() takes; 5s without"),
+    "ha_lag_limit": ("string", "maximum replay lag that assert_lag() accepts (default: 5s)"),
     "ha_artifacts": (
         "string",
-        "folder that gets the logs and histories of failing tests, below the root folder",
+        "directory for the logs and histories of failed tests, relative to rootdir",
     ),
     "ha_required": (
         "bool",
-        "an unavailable cluster is an error, not a reason to skip: as --ha-required",
+        "fail instead of skipping when no cluster is available; same as --ha-required",
     ),
     "ha_destructive": (
         "bool",
-        "run destructive tests on clusters that are not made for them: as --ha-run-destructive",
+        "run destructive tests on existing clusters too; same as --ha-run-destructive",
     ),
 }
 """Its settings in pytest.ini, pyproject.toml or tox.ini, with type and meaning."""
 
 MARKERS: Final = (
-    "ha_cluster(what, *, scope, route, fast_forward, reuse, **settings): the cluster of a test, class or module",
-    'ha_slow: takes long; pytest -m "not ha_slow" leaves it out',
-    "ha_destructive: breaks the cluster; skipped on a cluster that was up already without --ha-run-destructive",
-    "slow: the name of ha_slow until 0.2",
-    "destructive: the name of ha_destructive until 0.2",
+    "ha_cluster(what, *, scope, route, fast_forward, reuse, **settings): choose the cluster for a test, class or "
+    "module",
+    'ha_slow: a slow test; deselect with -m "not ha_slow"',
+    "ha_destructive: the test injects faults; skipped on an existing cluster unless --ha-run-destructive is set",
+    "slow: deprecated alias of ha_slow",
+    "destructive: deprecated alias of ha_destructive",
 )
 
 _SHOWN: Final[WeakKeyDictionary[pytest.Item, tuple[int, int]]] = WeakKeyDictionary()
@@ -88,7 +89,7 @@ class ClusterRequest:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the options and settings."""
-    group = parser.getgroup("outlast", "clusters to break (outlast)")
+    group = parser.getgroup("outlast", "high-availability test clusters (outlast)")
     # Where Holdfast is installed too, pytest may have loaded its plugin first, and options cannot be taken back.
     taken = {name for option in parser.getgroup("holdfast").options for name in option.names()}
 
@@ -96,21 +97,25 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         if name not in taken:
             group.addoption(name, **settings)
 
-    addoption("--ha-lab", metavar="L", help="give ha_cluster the lab L, which is up, instead of new ones")
-    addoption("--ha-dsn", metavar="DSN", help="give ha_cluster a cluster of yours; nothing is broken in it")
+    addoption("--ha-lab", metavar="L", help="use the running lab L instead of starting new clusters")
+    addoption("--ha-dsn", metavar="DSN", help="use an existing cluster, without injecting faults")
     addoption(
         "--ha-attach",
         metavar="FILE",
-        help="give ha_cluster the cluster of a file of outlast attach, with what that allows, or of a k8s:// URL",
+        help="use the cluster in a file written by 'outlast attach', with that file's permissions, or at a k8s:// URL",
     )
     addoption("--ha-allow", metavar="ACTION", action="append", default=[],
               help="with --ha-attach, also allow load, switchover or faults=NAME")  # fmt: skip
     addoption("--ha-set", metavar="KEY=VALUE", action="append", default=[],
-              help="set a key of every new cluster, over its marker: --ha-set sync=off")  # fmt: skip
-    addoption("--ha-keep", action="store_true", help="leave the clusters of failing tests up for a look")
-    addoption("--ha-required", action="store_true", help="fail where no cluster is available; do not skip")
+              help="override a setting of every new cluster, such as sync=off")  # fmt: skip
+    addoption(
+        "--ha-keep", action="store_true", help="leave the clusters of failed tests running for inspection"
+    )
+    addoption(
+        "--ha-required", action="store_true", help="fail instead of skipping when no cluster is available"
+    )
     addoption("--ha-run-destructive", action="store_true",
-              help="run tests marked ha_destructive also on a lab or a cluster that was up already")  # fmt: skip
+              help="run tests marked ha_destructive on an existing lab or cluster too")  # fmt: skip
     addoption("--run-destructive", action="store_true", help=argparse.SUPPRESS)
     for name, (kind, about) in INI.items():
         parser.addini(name, about, type=kind, default={"args": [], "bool": False}.get(kind))
@@ -126,13 +131,13 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def _warn_of_old_name(old: str, new: str) -> None:
-    warnings.warn(pytest.PytestDeprecationWarning(f"{old} is called {new} now"), stacklevel=2)
+    warnings.warn(pytest.PytestDeprecationWarning(f"{old} is deprecated: use {new}"), stacklevel=2)
 
 
 def pytest_report_header(config: pytest.Config) -> str | None:
     """Say on which cluster the tests run when that is not one of their own."""
     lab, dsn = _lab(config), _dsn(config)
-    return f"outlast: on {f'the lab {lab}' if lab else dsn}" if lab or dsn else None
+    return f"outlast: using {f'lab {lab}' if lab else dsn}" if lab or dsn else None
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -146,11 +151,13 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     try:
         wanted = ClusterRequest.of(*marker.args, **marker.kwargs)
     except TypeError as error:
-        raise pytest.UsageError(f"{metafunc.definition.nodeid}: the marker ha_cluster: {error}") from error
+        raise pytest.UsageError(
+            f"{metafunc.definition.nodeid}: invalid ha_cluster marker: {error}"
+        ) from error
     scope = marker.kwargs.get("scope")
     if scope is not None and scope not in SCOPES:
         raise pytest.UsageError(
-            f"{metafunc.definition.nodeid}: scope={scope!r} is none of {', '.join(SCOPES)}"
+            f"{metafunc.definition.nodeid}: scope must be one of {', '.join(SCOPES)}, got {scope!r}"
         )
     if marker.kwargs.get("reuse") is True:
         scope = scope or "function"
@@ -169,7 +176,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         _warn_of_old_name("the marker destructive", "ha_destructive")
     allowed = config.getoption("ha_run_destructive") or config.getini("ha_destructive")
     if (_lab(config) or _dsn(config)) and not allowed:
-        pytest.skip("destructive, and the cluster was up already; --ha-run-destructive runs it all the same")
+        pytest.skip("destructive test on an existing cluster; pass --ha-run-destructive to run it")
 
 
 @pytest.fixture(scope=lambda fixture_name, config: _scope(config))
@@ -182,7 +189,7 @@ def ha_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     from outlast.errors import OutlastError, UnavailableError
 
     if pytest.__version__.startswith("6."):  # its import hook hides our presets from importlib.resources
-        pytest.fail(f"{FIXTURE} needs pytest 7 or newer, and this is {pytest.__version__}", pytrace=False)
+        pytest.fail(f"{FIXTURE} requires pytest 7 or newer, found {pytest.__version__}", pytrace=False)
     config = request.config
     wanted = _wanted(getattr(request, "param", None), config)
     with contextlib.ExitStack() as stack:
@@ -192,7 +199,7 @@ def ha_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
         except UnavailableError as error:
             _unavailable(error, config)
         except OutlastError as error:
-            pytest.fail(f"no cluster: {_words(error)}", pytrace=False)
+            pytest.fail(f"cannot start the cluster: {_words(error)}", pytrace=False)
         yield cluster
 
 
@@ -210,7 +217,9 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
         try:
             cluster.wait_until("whole")
         except OutlastError as error:
-            pytest.fail(f"the cluster is not whole before the test: {_words(error)}", pytrace=False)
+            pytest.fail(
+                f"the cluster is not healthy at the start of the test: {_words(error)}", pytrace=False
+            )
     try:
         return (yield)
     except UnavailableError as error:
@@ -249,8 +258,8 @@ def _again(item: pytest.Item, cluster: OwnCluster, keeps: bool) -> list[str]:
     """Return the commands that keep a failing test's cluster, or look at the one that was kept."""
     lab = shlex.quote(cluster.name)
     if _lab(item.config) or keeps:
-        return [f"look      outlast status --lab {lab}; outlast psql --lab {lab}; outlast down --lab {lab}"]
-    return [f"again     pytest {shlex.quote(item.nodeid)} --ha-keep    leaves its cluster up"]
+        return [f"inspect   outlast status --lab {lab}; outlast psql --lab {lab}; outlast down --lab {lab}"]
+    return [f"rerun     pytest {shlex.quote(item.nodeid)} --ha-keep    (leaves the cluster running)"]
 
 
 def _names(mark: pytest.Mark) -> bool:
@@ -270,7 +279,7 @@ def _lab(config: pytest.Config) -> str | None:
     if file := config.getoption("ha_attach"):
         return file.rpartition("/")[2] if "://" in file else _attached_name(file)
     if config.getoption("ha_allow"):
-        raise pytest.UsageError("--ha-allow needs --ha-attach")
+        raise pytest.UsageError("--ha-allow requires --ha-attach")
     if config.getoption("ha_dsn"):
         return None
     lab: str | None = config.getoption("ha_lab") or config.getini("ha_lab") or None
@@ -298,7 +307,7 @@ def _dsn(config: pytest.Config) -> str | None:
     ports = [item for word in config.getini("ha_ports") for item in word.split(",") if item] or ["5432"]
     if not all(item.isdigit() for item in ports) or len(ports) not in (1, len(hosts)):
         raise pytest.UsageError(
-            f"ha_ports = {' '.join(ports)}: must be one port, or one for each of ha_hosts"
+            f"ha_ports = {' '.join(ports)}: expected one port, or one port for each host in ha_hosts"
         )
     parts = {
         "host": ",".join(hosts),
@@ -326,7 +335,7 @@ def _wanted(given: object, config: pytest.Config) -> ClusterRequest:
         return ClusterRequest.of(**given)
     if given is not None:
         raise pytest.UsageError(
-            f"{FIXTURE} takes a preset's name or a dict of its marker's arguments, got {given!r}"
+            f"{FIXTURE} expects a preset name or a dict of marker arguments, got {given!r}"
         )
     settings = list(config.getini("ha_cluster"))
     what = settings.pop(0) if settings and "=" not in settings[0] else DEFAULT_SYSTEM
@@ -336,7 +345,7 @@ def _wanted(given: object, config: pytest.Config) -> ClusterRequest:
 def _setting(text: str, where: str) -> tuple[str, Any]:
     name, sign, value = text.partition("=")
     if not sign:
-        raise pytest.UsageError(f"{where}: {text!r} is not KEY=VALUE")
+        raise pytest.UsageError(f"{where}: expected KEY=VALUE, got {text!r}")
     from outlast.config.document import parse_value
 
     return name, parse_value(value, place=where)
@@ -369,7 +378,7 @@ def _make(wanted: ClusterRequest, request: pytest.FixtureRequest) -> Any:
     faults = {key: settings[key] for key in ("fast_forward",) if key in settings}
     if file := config.getoption("ha_attach"):
         if faults.get("fast_forward") not in (None, False, "off"):
-            raise ConfigError("fast-forward is never used on an attached cluster", key="--ha-attach")
+            raise ConfigError("fast-forward cannot be used on an attached cluster", key="--ha-attach")
         source = file if "://" in file else config.invocation_params.dir / file
         return api.attached(source, limits=limits, allow=config.getoption("ha_allow"))
     if (dsn := _dsn(config)) is not None:
@@ -380,7 +389,7 @@ def _make(wanted: ClusterRequest, request: pytest.FixtureRequest) -> Any:
     if not reuse:
         return made
     if request.scope != "function" or not isinstance(made, api.OwnCluster):
-        raise ConfigError('resets a lab of its own for each test, so it needs scope="function"', key="reuse")
+        raise ConfigError('requires scope="function", because the lab is reset for each test', key="reuse")
     from outlast.api.pytest_reuse import LabReuse
     from outlast.api.reused_cluster import ReusedCluster
 
@@ -425,7 +434,7 @@ def _cluster_of(item: pytest.Item) -> Cluster | None:
 
 
 def _unavailable(error: Any, config: pytest.Config) -> NoReturn:
-    reason = f"no cluster or fault for this test: {_words(error)}"
+    reason = f"the cluster or fault that this test needs is unavailable: {_words(error)}"
     if config.getoption("ha_required") or config.getini("ha_required"):
         pytest.fail(reason, pytrace=False)
     pytest.skip(reason)

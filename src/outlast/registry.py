@@ -201,9 +201,9 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
         if not _is_protocol(base) and not isinstance(part, base):
             return f"is not a {base.__name__}"
         if missing := missing_members(part, base):
-            return f"lacks {', '.join(missing)}"
+            return f"is missing {', '.join(missing)}"
         if not isinstance(part, Path) and (own_name := getattr(part, self._named_by, name)) != name:
-            return f"calls itself {own_name}"
+            return f"declares a different name, {own_name}"
         return None
 
     def _is_reserved(self, name: str) -> bool:
@@ -215,7 +215,8 @@ class Registry(MutableMapping[str, PartT], Generic[PartT]):
         for name, entry in _all_entries(self.kind).items():
             if name not in _built_in_entries(self.kind) and self._is_reserved(name):
                 warn_once(
-                    f"plugin {entry.owner.name}: its {self.kind[:-1]} {name} is skipped: Outlast has that name"
+                    f"plugin {entry.owner.name}: its {self.kind[:-1]} {name} is skipped: the name is reserved by "
+                    "Outlast"
                 )
                 del entries[name]
         return entries
@@ -302,7 +303,7 @@ def _merged(kind: str, known: Mapping[str, _Entry], plugins: tuple[LoadedPlugin,
             if name in entries:
                 first = entries[name].owner.name
                 warn_once(
-                    f"plugin {owner.name}: its {kind[:-1]} {name} is skipped: plugin {first} has that name"
+                    f"plugin {owner.name}: its {kind[:-1]} {name} is skipped: plugin {first} already uses that name"
                 )
             else:
                 entries[name] = _Entry(owner, reference)
@@ -335,12 +336,14 @@ def _load(kind: str, name: str, entry: _Entry) -> object:
         part = part() if isinstance(part, type) else part
     except (Exception, SystemExit) as error:
         abstract = sorted(getattr(part, "__abstractmethods__", ()))
-        problem = f"lacks {', '.join(abstract)}" if abstract else f"cannot be imported: {_one_line(error)}"
+        problem = (
+            f"is missing {', '.join(abstract)}" if abstract else f"cannot be imported: {_one_line(error)}"
+        )
         raise _broken(kind, name, entry, problem) from error
     if type(part) is tuple:
         part = next((member for member in part if getattr(member, "name", None) == name), None)
     if part is None:
-        raise _broken(kind, name, entry, f"is not in {entry.reference}")
+        raise _broken(kind, name, entry, f"was not found in {entry.reference}")
     return part
 
 

@@ -48,10 +48,10 @@ def parse_duration_s(text: str | int | float) -> float:
     A bare number is seconds. Raises ValueError, saying what is accepted, for anything else.
     """
     if isinstance(text, bool):
-        raise ValueError("a duration is a number of seconds or text like 5s, 150ms, 2m")
+        raise ValueError("expected a number of seconds, or a duration such as 5s, 150ms or 2m")
     if isinstance(text, int | float):
         if not 0 <= text < float("inf"):
-            raise ValueError(f"a duration is not negative and finite, got {text}")
+            raise ValueError(f"a duration must be finite and not negative, got {text}")
         return float(text)
     written = text.strip()
     if re.fullmatch(_NUMBER, written):
@@ -72,9 +72,9 @@ def _duration_advice(text: str) -> str:
     if clock := re.fullmatch(r"(\d{1,3}):(\d\d)", text):
         return f"write {clock[1]}m{clock[2]}s or {clock[1]}h{clock[2]}m"
     if re.search(r"\d,\d", text):
-        return "write a decimal point and no thousands separator, as in 1.5s or 1500ms"
+        return "use a decimal point and no thousands separator, as in 1.5s or 1500ms"
     if re.search(r"\d\s*M$", text):
-        return "M may mean months; write m for minutes"
+        return "M is ambiguous; use m for minutes"
     return "write 5s, 150ms, 2m, 1m30s or a number of seconds"
 
 
@@ -109,10 +109,10 @@ def parse_size_bytes(text: str) -> int:
 def parse_rate_per_s(text: str | int | float) -> float:
     """Return a rate per second from ``500``, ``"500/s"`` or ``"600/m"``. Raises ValueError otherwise."""
     if isinstance(text, bool):
-        raise ValueError("a rate is a number per second or text like 500/s")
+        raise ValueError("expected a number per second, or a rate such as 500/s")
     if isinstance(text, int | float):
         if not 0 < text < float("inf"):
-            raise ValueError(f"a rate is positive and finite, got {text}")
+            raise ValueError(f"a rate must be positive and finite, got {text}")
         return float(text)
     match = _RATE.fullmatch(text.strip())
     if match is None or float(match["number"]) <= 0:
@@ -124,7 +124,7 @@ def parse_lsn(text: str) -> Lsn:
     """Return the byte offset of an LSN as PostgreSQL prints it (``0/3000148``), else raise ValueError."""
     high, slash, low = text.partition("/")
     if not slash:
-        raise ValueError(f"{text!r} is no LSN; PostgreSQL prints one as 0/3000148")
+        raise ValueError(f"invalid LSN {text!r}; expected a value such as 0/3000148")
     return Lsn((int(high, 16) << 32) | int(low, 16))
 
 

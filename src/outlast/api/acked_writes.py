@@ -10,6 +10,7 @@ import psycopg
 from psycopg import sql
 
 from outlast.errors import ClusterError, ConfigError
+from outlast.history.wording import plural
 from outlast.plugins.postgres.servers.views import Connection
 
 NAMED_MAX: Final = 10
@@ -24,7 +25,8 @@ def values_query(query: str | None, table: str | None, column: str | None) -> sq
         columns = sql.SQL("*") if column is None else sql.Identifier(column)
         return sql.SQL("SELECT {} FROM {}").format(columns, sql.Identifier(*table.split(".")))
     raise ConfigError(
-        "say where the acknowledged values are", hint='table="orders", column="id"; or query="SELECT …"'
+        "specify where the committed values are stored",
+        hint='pass table="orders" and column="id", or query="SELECT ..."',
     )
 
 
@@ -33,7 +35,7 @@ async def read_values(connection: Connection, query: sql.SQL | sql.Composed) -> 
     try:
         rows = await (await connection.execute(query)).fetchall()
     except psycopg.Error as error:
-        raise ClusterError(f"the acknowledged values cannot be read back: {str(error).strip()}") from error
+        raise ClusterError(f"cannot read the committed values back: {str(error).strip()}") from error
     return [row[0] if len(row) == 1 else row for row in rows]
 
 
@@ -45,7 +47,7 @@ def describe_missing(acknowledged: Iterable[Any], held: Sequence[Any], *, exactl
     """
     wanted = list(acknowledged)
     if not wanted:
-        return "nothing was acknowledged, so nothing is proven"
+        return "no writes were acknowledged, so data loss cannot be checked"
     there = Counter(_text(value) for value in held)
     lost = [value for value in wanted if not there[_text(value)]]
     if lost:
@@ -53,7 +55,7 @@ def describe_missing(acknowledged: Iterable[Any], held: Sequence[Any], *, exactl
     if exactly_once:
         twice = [value for value, count in there.items() if count > 1]
         if twice:
-            return f"{len(twice)} values are there more than once: {_named(twice)}"
+            return f"{plural(len(twice), 'value appears', 'values appear')} more than once: {_named(twice)}"
     return ""
 
 

@@ -51,7 +51,7 @@ def assess(
     """
     started_ns = now_ns()
     if not sources:
-        raise ConfigError("name the cluster to assess", hint='for example: assess("patroni.yml")')
+        raise ConfigError("specify the cluster to assess", hint='for example: assess("patroni.yml")')
     if seed is not None and (type(seed) is not int or not 0 <= seed <= 2**62):
         raise ConfigError(f"must be a whole number from 0 to 2**62, got {seed!r}", key="seed")
     names = [str(source) for source in sources]

@@ -45,7 +45,9 @@ class AttachedHandle(OwnCluster):
         elif self._attached is not None and not self._attached.platform:
             attached = reached = self._attached
         else:
-            raise ConfigError(f"{self.name} cannot be reached now", hint="use it inside its with block")
+            raise ConfigError(
+                f"the cluster {self.name} is not open", hint="use the cluster inside its 'with' block"
+            )
         route = conninfo_to_dict(reached.clients) if reached.clients != attached.clients else {}
         return ConnectionInfo(
             {node.name: (node.host, node.port) for node in reached.nodes},

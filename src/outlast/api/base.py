@@ -75,7 +75,7 @@ class ClusterHandle(ABC):
         """The name of the node that takes writes now. Raises ClusterError while there is none."""
         view = self.view()
         if view.primary is None:
-            raise ClusterError(f"no node of {self.name} accepts writes now", hint='wait_until("writable")')
+            raise ClusterError(f"no node of {self.name} is accepting writes", hint='wait_until("writable")')
         return view.primary
 
     @property
@@ -122,11 +122,13 @@ class ClusterHandle(ABC):
         if callable(what):
             return self._wait_for(what, getattr(what, "__name__", "a condition"), timeout_s)
         if what not in STATES:
-            raise ConfigError(f"cannot wait until {what!r}", hint=f"{', '.join(STATES)}, or a callable")
+            raise ConfigError(
+                f"unknown condition {what!r}", hint=f"pass a callable or one of: {', '.join(STATES)}"
+            )
         limit = self.limits.ready_s if what == "whole" else self.failover_timeout_s
         old = self._before_fault if what == "failed-over" else None
         if what == "failed-over" and old is None:
-            raise ConfigError("no fault has been injected, so nothing can have failed over")
+            raise ConfigError("cannot wait for a failover, because no fault has been injected")
 
         def reached() -> str:
             view = self.view()
@@ -135,7 +137,7 @@ class ClusterHandle(ABC):
                     raise ClusterError(view.missing)
                 return view.primary or what
             if view.primary is None or view.primary == old:
-                raise ClusterError(f"{view.primary or 'no node'} accepts writes")
+                raise ClusterError(f"{view.primary or 'no node'} is accepting writes")
             return view.primary
 
         return self._wait_for(reached, f"{self.name} to be {what}", timeout_s or limit)
@@ -144,7 +146,7 @@ class ClusterHandle(ABC):
         limit = timeout_s if timeout_s is not None else self.limits.ready_s
         deadline = deadline_ns(limit)
         while True:
-            last = "not yet"
+            last = "the condition was false"
             try:
                 if value := condition():
                     return value
@@ -153,7 +155,7 @@ class ClusterHandle(ABC):
                     raise
                 last = " ".join(str(error).split())
             if now_ns() > deadline:
-                raise ClusterError(f"waited {limit:g} s for {name}; last seen: {last}")
+                raise ClusterError(f"timed out after {limit:g} s waiting for {name}; last state: {last}")
             time.sleep(POLL_S)
 
     # what it holds
@@ -174,7 +176,7 @@ class ClusterHandle(ABC):
         leaves it. Waits for a whole cluster first, so heal before. O(n) in acknowledged and in rows.
         """
         if acknowledged is None:
-            raise ConfigError("say which values the application believes are safe")
+            raise ConfigError("pass the values that your application committed")
         wanted = values_query(query, table, column)
         values = list(acknowledged)
         self.wait_until("whole")
@@ -197,7 +199,7 @@ class ClusterHandle(ABC):
         late = {node.name: node.replay_lag_s for node in self.nodes if (node.replay_lag_s or 0.0) > limit}
         if late:
             nodes = ", ".join(f"{name} by {lag:.3f} s" for name, lag in late.items())
-            raise AssertionError(f"lagging by more than {limit:g} s: {nodes}")
+            raise AssertionError(f"replay lag exceeds {limit:g} s: {nodes}")
 
 
 def _is_of_database(error: Exception) -> bool:

@@ -32,10 +32,14 @@ class DsnCluster(ClusterHandle):
             hosts = per_host(given)
         except (psycopg.Error, ValueError) as error:
             self._runner.close()
-            raise ConfigError(f"not a connection string: {error}", key="dsn") from error
+            raise ConfigError(f"invalid connection string: {error}", key="dsn") from error
         if "password" in given:
             self._runner.close()
-            raise ConfigError("contains a password", key="dsn", hint="put it into a passfile")
+            raise ConfigError(
+                "must not contain a password",
+                key="dsn",
+                hint="put the password in a password file such as ~/.pgpass",
+            )
         self._dsn = dsn
         self._endpoints = ConnectionInfo(
             {
@@ -78,12 +82,12 @@ class DsnCluster(ClusterHandle):
         try:
             return await psycopg.AsyncConnection.connect(text, autocommit=True)
         except psycopg.Error as error:
-            raise ClusterError(f"no primary can be reached: {str(error).strip()}") from error
+            raise ClusterError(f"cannot connect to a primary: {str(error).strip()}") from error
 
     def _refuse(self, *_: Any, **__: Any) -> NoReturn:
         raise UnavailableError(
-            "this cluster was not made by Outlast, which will not break, move or load anything in it",
-            hint="leave out hosts and DSN to get a new cluster, or name a lab that is up with --ha-lab",
+            "faults, switchovers and workloads are not allowed on a cluster that Outlast did not create",
+            hint="omit the hosts and the DSN to get a new cluster, or select a running lab with --ha-lab",
         )
 
     inject = switchover = failover = restart = history = logs = _refuse

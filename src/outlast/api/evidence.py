@@ -75,13 +75,13 @@ def keep(cluster: OwnCluster, test: str, where: Path | None, injected: int, reco
         for recording in cluster.recordings[recordings:]:
             lines.append(_recording(recording, folder if where is not None else None))
     except (OutlastError, OSError) as error:
-        lines.append(f"logs      could not be kept: {error}")
+        lines.append(f"logs      could not be saved: {error}")
     return lines
 
 
 def _recording(recording: Recording, copy_to: Path | None) -> str:
     if not recording.is_judged:
-        return f"history   {recording.folder} (not judged)"
+        return f"history   {recording.folder} (not checked)"
     store = recording.folder
     if copy_to is not None:
         store = copy_to / recording.folder.name
@@ -113,8 +113,8 @@ def exclusive_lab(lab: str, timeout_s: float) -> Iterator[None]:
             except OSError:
                 if now_ns() > deadline:
                     raise ClusterError(
-                        f"waited {timeout_s:g} s for the lab {lab}, which another test run is using",
-                        hint="set a longer ha_ready_timeout, or leave out --ha-lab: each run then makes its own",
+                        f"timed out after {timeout_s:g} s waiting for lab {lab}, which another test run is using",
+                        hint="increase ha_ready_timeout, or omit --ha-lab so that each run creates its own lab",
                     ) from None
                 time.sleep(POLL_S)
         yield

@@ -53,10 +53,13 @@ def cluster(
         refused = ", ".join(
             (*settings, *(["route"] if route else []), *(["lab and dsn"] if lab and dsn else []))
         )
-        raise ConfigError(f"{refused}: cannot be set for a cluster that is already up")
+        raise ConfigError(f"{refused}: cannot be set for a cluster that is already running")
     if dsn is not None:
         if fast_forward:
-            raise ConfigError("no fault is injected into a cluster given by dsn", key=FAST_FORWARD)
+            raise ConfigError(
+                "cannot be used with dsn, because no faults are injected into such a cluster",
+                key=FAST_FORWARD,
+            )
         return DsnCluster(dsn, limits)
     if lab is not None:
         return OwnCluster(None, lab, limits, keep=True, fast_forward=fast_forward)

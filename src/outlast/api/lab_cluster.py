@@ -157,13 +157,15 @@ class OwnCluster(ClusterHandle):
         removed = await take_down(lab.name)
         await lab.destroy()  # lets go of what this process held of it
         if removed.residue:
-            raise ClusterError(f"lab {lab.name} left something behind: {', '.join(removed.residue)}")
+            raise ClusterError(f"lab {lab.name} was not completely removed: {', '.join(removed.residue)}")
 
     @property
     def running(self) -> Cluster:
         """The asynchronous cluster beneath. Raises ConfigError outside the with block."""
         if self._running is None:
-            raise ConfigError(f"the cluster {self.name} is not up", hint="use it inside its with block")
+            raise ConfigError(
+                f"the cluster {self.name} is not running", hint="use the cluster inside its 'with' block"
+            )
         return self._running
 
     @property
@@ -199,7 +201,7 @@ class OwnCluster(ClusterHandle):
         """Return libpq's connection string through a balancer or pooler (``haproxy``, ``pgbouncer``, ``pgpool``)."""
         view = route_to(self.running, kind, Role(role))
         if view.published_port is None:
-            raise UnavailableError(f"the route {kind} to a {role} is not published")
+            raise UnavailableError(f"the {kind} route has no published port for role {role}")
         through = replace(self.endpoints, servers={kind: ("127.0.0.1", view.published_port)})
         return through.dsn(role)
 
@@ -264,7 +266,9 @@ class OwnCluster(ClusterHandle):
             held_s = seconds_between(record.started_ns, record.end_ns or now_ns())
             injected.evidence = f"{record.evidence}; held for {held_s:.1f} s; {note}"
         if record.healed_ns is None:
-            raise FaultError(f"{injected}: {record.evidence}", hint=f"outlast heal --lab {self.name}")
+            raise FaultError(
+                f"{injected}: {record.evidence}", hint=f"to retry, run: outlast heal --lab {self.name}"
+            )
 
     # moving and mending it
 
@@ -279,7 +283,7 @@ class OwnCluster(ClusterHandle):
     def _moved(self, *, planned: bool, to: str | None) -> str:
         running = self.running
         if not isinstance(running, Switchable):
-            raise UnavailableError(f"{running.spec.system} cannot move its primary on demand")
+            raise UnavailableError(f"{running.spec.system} does not support manual switchover or failover")
         if to is not None:
             operate.known(running, to)
 
@@ -302,7 +306,7 @@ class OwnCluster(ClusterHandle):
                 await self._injections.heal_all()
             _healed, failed = await journal.heal_all(self.running)
             if failed:
-                raise FaultError(f"not healed: {'; '.join(failed)}")
+                raise FaultError(f"could not heal: {'; '.join(failed)}")
             for member in self.spec.members():
                 host = self.running.lab.hosts.get(member.name)
                 if host is not None and host.is_on:
@@ -332,7 +336,9 @@ class OwnCluster(ClusterHandle):
         """
         flattered = [key for key in LIMITS if key in (limits or {}) and LIMITS[key].includes_detection]
         if self._fast_forward and flattered:
-            reason = f"{', '.join(flattered)} cannot be judged with fast-forward, which skips detection"
+            reason = (
+                f"{', '.join(flattered)} cannot be checked with fast-forward, which skips failure detection"
+            )
             raise ConfigError(
                 reason, key="limits", hint="remove the limit, or use a cluster without fast_forward"
             )
@@ -344,7 +350,7 @@ class OwnCluster(ClusterHandle):
         stem = re.sub(r"[^A-Za-z0-9]+", "-", name or f"test-{workload}").strip("-")[:60] or "test"
         drill = DrillSpec(
             name=stem,
-            title=f"A test with the load {workload}",
+            title=f"Test with the {workload} workload",
             workload={workload: spec},
             duration_s=LONGEST_S,
             route=route,
@@ -356,7 +362,7 @@ class OwnCluster(ClusterHandle):
         injections = self._injections
         assert injections is not None, "the cluster is up"
         if any(recording.is_running for recording in self.recordings):
-            raise ConfigError("a recorded load is already running", hint="stop it first")
+            raise ConfigError("a recording is already running", hint="stop it first")
         made = Recording(self._runner, running, injections, drill)
         self.recordings.append(made)
         return made
@@ -382,8 +388,8 @@ class OwnCluster(ClusterHandle):
             return
         if not self.recordings:
             raise ConfigError(
-                "there is no recorded load",
-                hint="with c.history(): …; or say which values are acknowledged: (ids, table=…, column=…)",
+                "no workload has been recorded",
+                hint="record one in a 'with c.history():' block, or pass the committed values with table= and column=",
             )
         recorded: Recorded = self.recordings[-1].stop()
         recorded.assert_no_lost_writes()
@@ -392,7 +398,7 @@ class OwnCluster(ClusterHandle):
         """Return the log files, by node and log. They go with the lab."""
         names = [member.name for member in self.spec.members()]
         if node is not None and node not in names:
-            raise ConfigError(f"there is no node {node}", hint=f"nodes: {', '.join(names)}")
+            raise ConfigError(f"unknown node {node}", hint=f"nodes: {', '.join(names)}")
         by_node = {name: dict(log_files(self.running, name)) for name in ([node] if node else names)}
         return {name: logs for name, logs in by_node.items() if logs}
 
@@ -407,11 +413,11 @@ class OwnCluster(ClusterHandle):
             raise UnavailableError(f"{running.spec.system} has no PostgreSQL servers")
         primary = (await running.view()).primary
         if primary is None:
-            raise ClusterError("no node accepts writes, so nothing can be read back")
+            raise ClusterError("cannot read the data back, because no node is accepting writes")
         try:
             return await running.connect(primary, database=running.spec.database, timeout_s=READ_TIMEOUT_S)
         except (psycopg.Error, OSError, TimeoutError) as error:
-            raise ClusterError(f"{primary} cannot be read back: {error}") from error
+            raise ClusterError(f"cannot read the data back from {primary}: {error}") from error
 
     def _say(self, message: str) -> None:
         LOG.info("%s: %s", self.name, message)

@@ -39,7 +39,7 @@ class LoopThread:
 
         def settle(task: asyncio.Task[T]) -> None:
             if task.cancelled():
-                outcome.set_exception(HarnessError("the work was cancelled"))
+                outcome.set_exception(HarnessError("the operation was cancelled"))
             elif (error := task.exception()) is not None:
                 outcome.set_exception(error)
             else:
@@ -51,14 +51,16 @@ class LoopThread:
 
         if threading.current_thread() is self._thread:
             work.close()
-            raise HarnessError("a cluster was asked to wait for itself, from a callback in its own thread")
+            raise HarnessError(
+                "a blocking cluster method cannot be called from a callback in the cluster's own thread"
+            )
 
         def interrupted() -> None:
             if not tasks and finish:
                 begin()
             elif not tasks:
                 work.close()
-                outcome.set_exception(HarnessError("the work was cancelled"))
+                outcome.set_exception(HarnessError("the operation was cancelled"))
             elif not finish:
                 tasks[0].cancel()
 

@@ -73,7 +73,10 @@ class Recorded:
     def assert_no_lost_writes(self) -> None:
         """Fail (AssertionError) when an acknowledged write is gone, or whether one is was not found out."""
         if not any(check.name in LOST for check in self.checks):
-            raise ConfigError("this workload does not tell its writes apart", hint='history("append") does')
+            raise ConfigError(
+                "this workload cannot detect lost writes, because its writes are not unique",
+                hint='use history("append")',
+            )
         if wrong := self.complaints(LOST):
             raise AssertionError("\n".join([*wrong, f"stored in {self.store}"]))
 
@@ -104,7 +107,8 @@ class Recording:
         it was stopped, and for a load that is no program."""
         if not (self.folder / OUTPUT).exists():
             raise ConfigError(
-                "there is no output", hint='only history("command", argv=[…]) has one, and only after stop()'
+                "this recording has no output",
+                hint='output is available only for history("command", argv=[...]), after stop()',
             )
         return (self.folder / OUTPUT).read_text(errors="replace").splitlines()
 
@@ -123,7 +127,8 @@ class Recording:
         """What came of it. Raises ConfigError before it was stopped."""
         if self._result is None:
             raise ConfigError(
-                "the load is still running, or never ran", hint="call stop(), or leave the with block"
+                "the recording is still running, or was never started",
+                hint="call stop(), or leave the with block",
             )
         return self._result
 
@@ -160,7 +165,7 @@ class Recording:
         except Exception as worse:
             if error is None:
                 raise
-            error.add_note(f"and its recorded load could not be judged: {worse}")
+            error.add_note(f"In addition, the recorded history could not be checked: {worse}")
 
     def operator_acts(self, action: str | None = None, *, words: str | None = None) -> None:
         """Note what an operator does while it runs, where a system has no manager. words: another name of action."""
@@ -214,7 +219,7 @@ class Recording:
 
     async def _end(self) -> RunResult:
         if self._hand is None or self._work is None:
-            raise ClusterError("the load was never started")
+            raise ClusterError("the recording was never started")
         self._hand.ending.set()
         outcome = await asyncio.shield(self._work)
         for name in self._drill.workload:

@@ -92,7 +92,11 @@ def manner_options(*, hidden: bool) -> list[click.Parameter]:
     return [
         option(["-v", "--verbose"], is_flag=True, help="Show where an error comes from."),
         option(["-q", "--quiet"], is_flag=True, help="Print results and errors only, no progress."),
-        option(["--log-format", "stderr_as_json"], type=formats, help="How stderr is written."),
+        option(
+            ["--log-format", "stderr_as_json"],
+            type=formats,
+            help="Format of progress and error messages on stderr.",
+        ),
     ]
 
 
@@ -108,7 +112,7 @@ def _fetch_option() -> click.Option:
             context.call_on_close(partial(os.environ.update, {FETCH_VARIABLE: before}))
         os.environ[FETCH_VARIABLE] = "yes" if value else "no"
 
-    about = "Download a missing PostgreSQL version without asking, or never ask."
+    about = "Download a missing PostgreSQL version without asking, or never download it."
     return click.Option(["--fetch/--no-fetch"], default=None, callback=take, expose_value=False, help=about)
 
 
@@ -153,11 +157,14 @@ def configured(is_command: Callable[[str], bool]) -> dict[str, Any]:
     try:
         sections = tomllib.loads(read_text(file))
     except ValueError as error:
-        raise ConfigError(f"cannot be read: {error}", file=str(file)) from error
+        raise ConfigError(f"cannot read the file: {error}", file=str(file)) from error
     for name, section in sections.items():
         if not isinstance(section, dict) or not is_command(name):
             raise ConfigError(
-                "is not a command", file=str(file), key=name, hint='write [up] and below it profile = "fast"'
+                "unknown command",
+                file=str(file),
+                key=name,
+                hint='put each option in the section of its command, for example profile = "fast" under [up]',
             )
     return sections
 
@@ -171,10 +178,10 @@ def parameters(command: click.Command, options: Mapping[str, object]) -> dict[st
     for option in options:
         if option not in known:
             raise ConfigError(
-                "is not an option of this command",
+                "unknown option for this command",
                 file=str(configuration_file()),
                 key=f"{command.name}.{option}",
-                hint=f"outlast {command.name} --help lists them",
+                hint=f"run 'outlast {command.name} --help' to list its options",
             )
     return {str(known[option]): value for option, value in options.items()}
 

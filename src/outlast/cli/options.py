@@ -57,14 +57,14 @@ class OutputFile(ValueType[str]):
         path = Path(str(value))
         try:
             if path.is_dir():
-                self.fail(f"{path} is a folder", param, context)
+                self.fail(f"{path} is a directory", param, context)
             there = next(place for place in (path, *path.absolute().parents) if place.exists())
             if not (path.exists() or there.is_dir()):
-                self.fail(f"{there} is not a folder", param, context)
+                self.fail(f"{there} is not a directory", param, context)
             if not os.access(there, os.W_OK):
-                self.fail(f"{there} may not be written to", param, context)
+                self.fail(f"{there} is not writable", param, context)
         except (OSError, ValueError) as error:  # a name too long, a NUL
-            self.fail(f"cannot be a file: {getattr(error, 'strerror', None) or error}", param, context)
+            self.fail(f"invalid file name: {getattr(error, 'strerror', None) or error}", param, context)
         return str(path)
 
 
@@ -195,12 +195,16 @@ def _runtimes() -> Iterable[str]:
     return iter(Registry("runtimes"))
 
 
-json_option = click.option("as_json", "--json", is_flag=True, help="Print one JSON document.")
-lab_option = click.option("--lab", metavar="L", help="The lab; not needed when there is only one.")
+json_option = click.option("as_json", "--json", is_flag=True, help="Print the result as JSON.")
+lab_option = click.option(
+    "--lab",
+    metavar="L",
+    help="Name of the running lab to use. Where a lab is required, the default is the only running lab.",
+)
 profile_option = click.option(
     "--profile",
     type=click.Choice(["default", "fast"]),
-    help="The manager's timeouts: its defaults, or its shortest.",
+    help="Timeouts of the cluster manager: its defaults (default), or the shortest that it allows (fast).",
 )
 with_option = click.option(
     "--with", "extras", multiple=True, type=click.Choice(["monitoring"]), help="Extra services to start."
@@ -212,7 +216,7 @@ runtime_option = click.option(
     help="Run hosts as namespaces or as Docker containers.",
 )
 image_option = click.option(
-    "--image", metavar="NAME", help="Run in containers of this Docker image, with its PostgreSQL."
+    "--image", metavar="NAME", help="Run the hosts as containers of this Docker image, using its PostgreSQL."
 )
 bin_option = click.option(
     "--bin",
@@ -225,25 +229,32 @@ bin_option = click.option(
 route_option = click.option(
     "--route",
     type=RegisteredChoice(_routes),
-    help="How clients find the primary; a fresh lab gets the proxies that this needs.",
+    help="How clients connect to the primary. A new lab starts any proxy that the route needs.",
 )
 set_option = click.option(
-    "sets", "--set", multiple=True, metavar="KEY=VALUE", help="Set a key of the cluster or drill."
+    "sets",
+    "--set",
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="Override a cluster or drill setting; can be repeated. See 'outlast ls settings'.",
 )
 junit_option = click.option(
     "--junit", "junit_file", type=OutputFile(), metavar="F", help="Also write the verdicts to F as JUnit XML."
 )
-duration_option = click.option("--duration", metavar="D", help="Length of each drill's load: 60s, 10m, 24h.")
+duration_option = click.option(
+    "--duration", metavar="D", help="How long each drill runs its workload, such as 60s, 10m or 24h."
+)
 fast_forward_option = click.option(
     "--fast-forward",
     is_flag=True,
-    help="Skip the wait until a powered-off node is detected. Outage and availability are then not judged.",
+    help="Skip the time that it takes to detect a powered-off node. Downtime and availability are not checked.",
 )
-keep_option = click.option("--keep", is_flag=True, help="Leave the lab up afterwards.")
+keep_option = click.option("--keep", is_flag=True, help="Leave the lab running afterwards.")
 
 
 def seed_option(
-    about: str = "Repeat the choices of an earlier run.", top: int = SEED_MAX
+    about: str = "Random seed. Use the seed of an earlier run to repeat its random choices.",
+    top: int = SEED_MAX,
 ) -> Callable[[F], F]:
     """Return --seed: from what all choices of a run follow. The command is given one in any case: drawn if none is."""
 
@@ -265,7 +276,7 @@ def webhook_option(command: F) -> F:
 
     option = click.option(
         "--webhook", metavar="URL", expose_value=False, callback=chosen,
-        help="Post failovers, alerts and verdicts to this URL; OUTLAST_WEBHOOK_SECRET signs them.",
+        help="Send failovers, alerts and verdicts to this URL. Set OUTLAST_WEBHOOK_SECRET to sign the requests.",
     )  # fmt: skip
     return option(command)
 
@@ -274,7 +285,8 @@ def as_it_is(lab: str | None, *changes: object) -> None:
     """Raise UsageError when a lab that is up is named and what would make another of it too."""
     if lab is not None and any(changes):
         raise click.UsageError(
-            "--lab takes the lab as it is: no --system or --profile with it, and --set may set keys of the drill only"
+            "--lab uses a running cluster, so it cannot be combined with --system, --profile or --set for a cluster "
+            "setting"
         )
 
 

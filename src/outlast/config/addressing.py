@@ -43,7 +43,7 @@ def check_addresses(subnet: str, located: Sequence[tuple[Path, Member]]) -> None
             continue
         check_address(subnet, member.address, (*path, "address"))
         if member.address in seen:
-            raise problem(f"{member.address} is taken by {seen[member.address]}", *path, "address")
+            raise problem(f"{member.address} is already used by {seen[member.address]}", *path, "address")
         seen[member.address] = member.name
 
 
@@ -54,7 +54,7 @@ def check_address(subnet: str, address: str, path: Path) -> None:
     if host not in network:
         raise problem(f"{address} is outside the subnet {subnet}", *path)
     if host in (network[0], network[1], network[-1]):
-        raise problem(f"{address} is kept for the network, the lab or broadcast", *path)
+        raise problem(f"{address} is reserved as the network, gateway or broadcast address", *path)
 
 
 def virtual_address(subnet: str, given: object, members: Sequence[Member], path: Path) -> str:
@@ -65,7 +65,7 @@ def virtual_address(subnet: str, given: object, members: Sequence[Member], path:
         raise problem(f"{given} is not an IPv4 address", *path) from None
     check_address(subnet, address, path)
     if owner := next((member.name for member in members if member.address == address), None):
-        raise problem(f"the virtual address {address} is taken by {owner}", *path)
+        raise problem(f"the virtual address {address} is already used by {owner}", *path)
     return address
 
 
@@ -76,7 +76,9 @@ def place_members(subnet: str, members: Sequence[Member], reserved: str | None) 
     for member in members:
         address = member.address or next(spare, None)
         if address is None:
-            raise problem(f"has no room for {len(members)} members", "subnet", hint="take a shorter prefix")
+            raise problem(
+                f"the subnet is too small for {len(members)} members", "subnet", hint="use a shorter prefix"
+            )
         placed[member.name] = address
     return placed
 
@@ -103,15 +105,18 @@ def collect_ports(asked: Mapping[str, int], located: Sequence[tuple[Path, Member
 
     def pin(name: str, port: int, *path: str | int) -> None:
         if taken.setdefault(port, name) != name:
-            raise problem(f"port {port} is taken by {taken[port]}", *path)
+            raise problem(f"port {port} is already used by {taken[port]}", *path)
         if ports.setdefault(name, port) != port:
-            raise problem(f"port {port} is not the {ports[name]} that ports gives {name}", *path)
+            raise problem(
+                f"port {port} conflicts with port {ports[name]}, which the ports setting assigns to {name}",
+                *path,
+            )
 
     for name, port in asked.items():
         member = _PORT_NAME.fullmatch(name)
         if member is None or member["member"] not in names:
-            hint = f"{did_you_mean(name, names)}; ports={{}} takes free ports for all"
-            raise problem(f"no node or service is called {name!r}", "ports", name, hint=hint)
+            hint = f"{did_you_mean(name, names)} (or set ports={{}} to use free ports)"
+            raise problem(f"unknown node or service {name!r}", "ports", name, hint=hint)
         if port:
             pin(name, port, "ports", name)
     for path, owner in located:

@@ -99,12 +99,12 @@ def _members(value: object, prefix: str, most: int) -> tuple[object, ...]:
     value = as_number(value)
     if isinstance(value, int) and not isinstance(value, bool):
         if not 0 <= value <= most:
-            raise ValueError(f"must be a number of nodes from 0 to {most}, got {value}")
+            raise ValueError(f"the number of nodes must be between 0 and {most}, got {value}")
         value = [{} for _ in range(value)]
     if not isinstance(value, list | tuple):
-        raise ValueError(f"must be a number of nodes or a list of them, got {kind_of(value)}")
+        raise ValueError(f"must be a number or a list of nodes, got {kind_of(value)}")
     if len(value) > most:
-        raise ValueError(f"must be at most {most} nodes, got {len(value)}")
+        raise ValueError(f"must have at most {most} nodes, got {len(value)}")
     entries = [{"name": entry} if isinstance(entry, str) else entry for entry in value]
     return tuple(
         {"name": f"{prefix}-{number}", **entry} if isinstance(entry, dict) else entry
@@ -120,7 +120,7 @@ def _traits(info: ValidationInfo) -> SystemTraits:
 def _nodes(value: object, info: ValidationInfo) -> tuple[object, ...]:
     entries = _members(value, _traits(info).node_prefix, NODES_MAX)
     if not entries:
-        raise ValueError("a cluster has at least one node")
+        raise ValueError("a cluster needs at least one node")
     first = entries[0]
     roles = [
         entry.get("role") if isinstance(entry, dict) else getattr(entry, "role", None) for entry in entries
@@ -136,11 +136,9 @@ def _dcs(value: object, info: ValidationInfo) -> tuple[object, ...]:
         value = 1 if store else 0
     entries = _members(value, traits_of(store).node_prefix if store else "dcs", DCS_MAX)
     if store and len(entries) % 2 == 0 and not info.data.get("standby_cluster"):
-        raise ValueError(
-            f"must be 1, 3, 5 or 7 members, so that a majority is more than half; got {len(entries)}"
-        )
+        raise ValueError(f"must have 1, 3, 5 or 7 members, got {len(entries)}")
     if entries and not store and "system" in info.data:
-        raise ValueError(f"{info.data['system']} uses no DCS")
+        raise ValueError(f"{info.data['system']} does not use a DCS")
     return entries
 
 
@@ -163,116 +161,141 @@ class ClusterSpec(Sectioned):
     """
 
     name: Name = Field(default="lab", description="name of the lab")
-    system: System = Field(default=default_system(), description="what manages the cluster")
+    system: System = Field(
+        default=default_system(),
+        description="cluster manager or database system to run; see 'outlast ls systems'",
+    )
     nodes: Annotated[tuple[NodeSpec, ...], BeforeValidator(_nodes, json_schema_input_type=Members)] = Field(
         default=_NODES_DEFAULT,
         description="number of nodes, or a list of {name, address, role, port, priority, tags}",
     )
     standby_cluster: Name | None = Field(
-        default=None, description="the zone that is a Patroni standby cluster of the rest, with its own etcd"
+        default=None,
+        description="zone that runs as a Patroni standby cluster of the other zones, with its own etcd",
     )
     dcs: Annotated[tuple[NodeSpec, ...], BeforeValidator(_dcs, json_schema_input_type=Members)] = Field(
         default=_DCS_DEFAULT,
-        description="etcd members that hold the leader lock: 1, 3, 5 or 7, or a list; 1 for patroni",
+        description="number of etcd members (1, 3, 5 or 7), or a list of them; defaults to 1 for Patroni",
     )
     services: Annotated[tuple[ServiceSpec, ...], BeforeValidator(_services)] = Field(
         default=(),
         validate_default=True,
-        description="monitors, balancers and exporters: a list of {name, kind, address, port}",
+        description="monitors, balancers and exporters, as a list of {name, kind, address, port}",
     )
     zones: Mapping[Name, tuple[Name, ...]] = Field(
-        default_factory=dict, description="members by zone or site: {a: [pg-node-1, etcd-node-1], b: […]}"
+        default_factory=dict,
+        description="members of each zone or site, such as {a: [pg-node-1, etcd-node-1], b: [pg-node-2]}",
     )
     links: Mapping[Line, LinkSpec] = Field(
         default_factory=dict,
-        description="the network between zones, each way: {a-b: {delay: 20ms, jitter: 2ms, loss: 0.1%, rate: 1gbit}}",
+        description="network conditions between zones, applied in each direction, such as {a-b: {delay: 20ms, "
+        "jitter: 2ms, loss: 0.1%, rate: 1gbit}}",
     )
     prefer_zone: Name | None = Field(
-        default=None, description="the zone whose standbys serve reads for as long as one of them can"
+        default=None,
+        description="zone whose standbys serve reads, as long as at least one of them is available",
     )
     sync: Annotated[Sync, OffAndOn] = Field(
-        default="off", description="synchronous replication: off, on, strict or quorum; presets say on"
+        default="off",
+        description="synchronous replication mode: off, on, strict or quorum; the presets set it to on",
     )
     sync_strict: Switch | None = Field(
         default=None,
-        description="with sync=quorum, commits block when too few standbys are left; null is the manager's default",
+        description="with sync=quorum, block commits when too few standbys are available; null uses the cluster "
+        "manager's default",
     )
     sync_standbys: Annotated[int, PlainValidator(whole(1, 64))] = Field(
-        default=1, description="how many standbys must confirm each commit"
+        default=1, description="number of standbys that must confirm each commit"
     )
     profile: Profile = Field(
-        default="default", description="timing: the manager's default, or its fast legal minimum"
+        default="default",
+        description="timeouts of the cluster manager: default for its defaults, or fast for the shortest that it "
+        "allows",
     )
-    watchdog: Switch = Field(default=False, description="a watchdog fences a primary whose manager has died")
+    watchdog: Switch = Field(
+        default=False, description="use a watchdog to fence a primary whose cluster manager has died"
+    )
     fsync: Switch = Field(
-        default=True, description="off is faster and loses acknowledged writes on power loss"
+        default=True,
+        description="PostgreSQL's fsync setting; off is faster, but committed writes can be lost in a power failure",
     )
     disks: Switch = Field(
         default=False,
-        description="each node on a disk of its own, which can lose power or fill up; needs root",
+        description="give each node its own disk, which faults can fill up or power off; requires root",
     )
     wal_disks: Switch = Field(
-        default=False, description="with disks=on, a second disk for each node's pg_wal"
+        default=False, description="give each node a second disk for pg_wal; requires disks=on"
     )
     hostnames: Annotated[Literal["off", "files", "dns"], OffAndOn] = Field(
         default="off",
-        description="Patroni's members advertise names, found by DNS (dns) or first in /etc/hosts (files)",
+        description="make Patroni members advertise host names, resolved through DNS (dns) or through /etc/hosts first "
+        "(files); off uses IP addresses",
     )
     clocks: Switch = Field(
         default=False,
-        description="each node's programs follow a wall clock of its own, which can jump and drift",
+        description="give each node its own wall clock, so that faults can make it jump or drift",
     )
-    checksums: Switch = Field(default=True, description="data checksums")
+    checksums: Switch = Field(default=True, description="enable PostgreSQL data checksums")
     backup: Switch = Field(
         default=False,
-        description="pgBackRest archives all WAL beside the nodes, so that outlast backup and restore work",
+        description="archive WAL with pgBackRest; required by 'outlast backup' and 'outlast restore'",
     )
-    tls: Switch = Field(default=False, description="TLS between members and to clients")
+    tls: Switch = Field(default=False, description="use TLS between members and for client connections")
     version: Annotated[int, PlainValidator(whole(12, 40))] | None = Field(
-        default=None, description="PostgreSQL major version; null takes the newest found"
+        default=None, description="PostgreSQL major version; null uses the newest installed version"
     )
     shards: Annotated[int, PlainValidator(whole(1, 64))] = Field(
-        default=1, description="raftlog's Raft groups, each with a leader of its own"
+        default=1, description="number of Raft groups in raftlog, each with its own leader"
     )
     ports: Mapping[str, PortOrFree] = Field(
         default_factory=dict,
-        description="pinned published ports: {NAME or NAME/PURPOSE: port}; others, and those with 0, are free ones",
+        description="fixed ports on 127.0.0.1, as {NAME: port} or {NAME/PURPOSE: port}; a port that is omitted or 0 is "
+        "chosen automatically",
     )
     ports_if_free: tuple[str, ...] = Field(
         default=(),
-        description="names in ports that get a free one while theirs is in use: a preset's, unless you set them",
+        description="entries of ports that fall back to a free port if theirs is in use; by default, those that "
+        "come from the preset",
     )
-    subnet: Subnet = Field(default="172.28.0.0/24", description="network of the lab")
+    subnet: Subnet = Field(default="172.28.0.0/24", description="IPv4 subnet of the lab's network")
     network: Name = Field(default="outlast", description="name of the lab's network")
     runtime: Runtime = Field(
-        default="netns", description="what hosts are: namespaces (netns) or containers (docker)"
+        default="netns", description="run hosts as Linux namespaces (netns) or as Docker containers (docker)"
     )
     image: ImageName | None = Field(
         default=None,
-        description="Docker image that PostgreSQL and other programs come from; null takes this machine's",
+        description="Docker image that provides PostgreSQL and the other programs; null uses the programs on "
+        "this machine",
     )
     bin: Mapping[Buildable, BuildPath] = Field(
         default_factory=dict,
-        description="your own builds, each a program, its folder or its prefix",
+        description="paths to your own builds, each an executable, its directory or its installation prefix; supported "
+        "programs",
     )
     container_names: Mapping[Name, Name] = Field(
         default_factory=dict,
-        description="by member, the name of its container if that is not the member's own",
+        description="container name for each member, if it differs from the member's name",
     )
-    database: DatabaseName = Field(default="appdb", description="database for the application")
-    user: RoleName = Field(default="appuser", description="role for the application")
-    sample_rows: Switch = Field(default=True, description="fill the dataset's schema with its sample rows")
+    database: DatabaseName = Field(default="appdb", description="name of the application database")
+    user: RoleName = Field(default="appuser", description="name of the application role")
+    sample_rows: Switch = Field(
+        default=True, description="load the dataset's sample rows as well as its schema"
+    )
     dataset_rows: Annotated[int, PlainValidator(whole(0, DATASET_ROWS_MAX))] = Field(
         default=0,
-        description="further rows made for the dataset in all, the same ones always; healthcare alone",
+        description="total number of additional rows to generate, identical in every run; only for the "
+        "healthcare dataset",
     )
     sections: SectionsField = Field(default_factory=dict, exclude=True)
     environment: Mapping[str, Line] = Field(
-        default_factory=dict, repr=False, description="environment variables of the manager's processes"
+        default_factory=dict,
+        repr=False,
+        description="environment variables for the cluster manager's processes",
     )
     production_version: PostgresVersion | None = Field(
         default=None,
-        description='your real PostgreSQL version, such as "17.4"; a verdict warns if another ran',
+        description='PostgreSQL version that you run in production, such as "17.4"; the report warns if the lab used a '
+        "different one",
     )
 
     def __post_init__(self) -> None:
@@ -282,31 +305,34 @@ class ClusterSpec(Sectioned):
         _check_sync(self)
         check_zones(self.zones, self.links, [member.name for member in self.members()])
         if self.prefer_zone and not preferred_nodes(self):
-            hint = "name one of zones that has a node"
-            raise problem(f"no node is in a zone called {self.prefer_zone!r}", "prefer_zone", hint=hint)
+            hint = "choose a zone that contains at least one node"
+            raise problem(
+                f"zone {self.prefer_zone!r} does not exist or has no nodes", "prefer_zone", hint=hint
+            )
         if self.standby_cluster and not self.traits.has_standby_clusters:
             able = " or ".join(systems_with(lambda traits: traits.has_standby_clusters))
-            raise problem(f"only {able} has standby clusters", "standby_cluster")
+            raise problem(f"only {able} supports standby clusters", "standby_cluster")
         if self.shards > 1 and not self.traits.has_shards:
             raise problem(
-                f"only {' or '.join(systems_with(lambda traits: traits.has_shards))} has shards", "shards"
+                f"only {' or '.join(systems_with(lambda traits: traits.has_shards))} supports shards",
+                "shards",
             )
         if self.image and self.runtime != "docker":
-            raise problem("only containers have an image", "image", hint="set runtime: docker")
+            raise problem("an image requires the docker runtime", "image", hint="set runtime: docker")
         if self.bin and self.runtime == "docker":
             raise problem(
-                "containers cannot run builds of this machine", "bin", hint="put them in an --image"
+                "builds on this machine cannot be used with the docker runtime",
+                "bin",
+                hint="put the builds in a Docker image and pass it with --image",
             )
         if self.wal_disks and (not self.disks or not self.traits.has_servers or self.runtime != "netns"):
-            raise problem("needs disks=on, PostgreSQL servers and the runtime netns", "wal_disks")
+            raise problem("requires disks=on, a PostgreSQL cluster and the netns runtime", "wal_disks")
         if self.hostnames != "off" and not (self.traits.has_hostnames and self.runtime == "netns"):
             able = " or ".join(systems_with(lambda traits: traits.has_hostnames))
-            raise problem(f"needs {able} and the runtime netns", "hostnames")
+            raise problem(f"requires {able} and the netns runtime", "hostnames")
         for key in self.sections:
             if key in self.__dataclass_fields__:
-                raise PluginError(
-                    f"the section {key} of {self.system} has the name of one of Outlast's settings"
-                )
+                raise PluginError(f"the section {key} of {self.system} conflicts with a built-in setting")
             if check := SECTIONS[key].check:
                 check(self)
         if is_adopted(self.system):
@@ -381,7 +407,7 @@ def _check_names(located: Sequence[tuple[Path, NodeSpec | ServiceSpec]]) -> None
     seen: set[str] = set()
     for path, member in located:
         if member.name in seen:
-            raise problem(f"the name {member.name!r} is taken", *path, "name")
+            raise problem(f"the name {member.name!r} is already in use", *path, "name")
         seen.add(member.name)
 
 
@@ -391,19 +417,21 @@ def _check_sync(spec: ClusterSpec) -> None:
         return
     key = "sync_standbys" if count > 1 else "sync_strict"
     if not spec.traits.has_servers and not is_adopted(spec.system):
-        raise problem(f"{spec.system} has no synchronous standbys", key)
+        raise problem(f"{spec.system} does not support synchronous standbys", key)
     if spec.sync == "off":
-        raise problem("has no effect with sync=off", key, hint="set sync, or remove this setting")
+        raise problem("has no effect with sync=off", key, hint="turn sync on, or remove this setting")
     if spec.sync != "quorum" and spec.sync_strict not in (None, spec.sync == "strict"):
-        raise problem(f"contradicts sync={spec.sync}", "sync_strict", hint="it belongs with sync=quorum")
+        raise problem(
+            f"conflicts with sync={spec.sync}", "sync_strict", hint="use this setting only with sync=quorum"
+        )
     if adapts or is_adopted(spec.system):
         return
     if spec.sync == "quorum" and spec.sync_strict is False:
-        raise problem(f"the quorum of {spec.system} is always strict", "sync_strict")
+        raise problem(f"quorum commit is always strict with {spec.system}", "sync_strict")
     standbys = sum(node.role != "read-only" for node in spec.nodes) - 1
     if count > max(standbys, 1):
         raise problem(
-            f"commits cannot wait for {count} standbys in a cluster that has {standbys}",
+            f"commits cannot wait for {count} standbys, because the cluster has only {standbys}",
             "sync_standbys",
             hint="add nodes; read-only nodes do not count",
         )
@@ -412,9 +440,9 @@ def _check_sync(spec: ClusterSpec) -> None:
 def _check_roles(nodes: Sequence[NodeSpec]) -> None:
     primaries = [index for index, node in enumerate(nodes) if node.role == "primary"]
     if not primaries:
-        raise problem("no node has the role primary", "nodes")
+        raise problem("no node has the primary role", "nodes")
     if len(primaries) > 1:
-        raise problem("a cluster starts with one primary, this is a second", "nodes", primaries[1], "role")
+        raise problem("only one node can have the primary role", "nodes", primaries[1], "role")
 
 
 if not TYPE_CHECKING:

@@ -31,10 +31,10 @@ BYTES_MAX = 256 * 1024
 Parser = Callable[[str], tuple[object, Lines]]
 _BY_SUFFIX = {".yaml": "yaml", ".yml": "yaml", ".json": "json", ".toml": "toml"}
 _SLIPS = (
-    (r"^```", "remove the ``` lines of Markdown"),
-    (r"\u00a0", "a no-break space (U+00A0) is on this line or the one before; type a plain space instead"),
+    (r"^```", "remove the Markdown code fences (```)"),
+    (r"\u00a0", "replace the no-break space (U+00A0) on this line or the previous one with a plain space"),
     (r"[\u201c\u201d]", 'use straight quotes (") instead of curly ones'),
-    (r"^\s*+(//|/\*)", "JSON has no comments; in YAML and TOML they begin with #"),
+    (r"^\s*+(//|/\*)", "JSON does not allow comments; in YAML and TOML, comments start with #"),
     (r'["\d\]}el],\s*+[}\]]', "remove the comma before the closing bracket"),
     (r"^ *+\t[\w-]", "indent with spaces, not tabs"),
 )
@@ -108,7 +108,7 @@ def did_you_mean(word: str, known: Collection[str]) -> str | None:
 
     if close := get_close_matches(word, known, n=1, cutoff=0.6):
         return f"did you mean {close[0]!r}?"
-    return f"known: {', '.join(known)}" if known else None
+    return f"choose one of: {', '.join(known)}" if known else None
 
 
 def read_document(path: FilePath) -> Document:
@@ -133,7 +133,9 @@ def parse_document(text: str, *, file: str, suffix: str = "", parser: Parser | N
     except ReadError as error:
         raise ConfigError(error.message, file=file, line=error.line) from error
     if plain is None:
-        raise ConfigError("is empty", file=file, hint="outlast ls presets lists what to start from")
+        raise ConfigError(
+            "the file is empty", file=file, hint="run 'outlast ls presets' to find a starting point"
+        )
     if not isinstance(plain, dict):
         raise ConfigError(f"must be a mapping of settings, got {kind_of(plain)}", file=file, line=1)
     return Document(plain, {(): Place(file), **{path: Place(file, line) for path, line in lines.items()}})
@@ -158,7 +160,9 @@ def parse_value(text: str, *, place: str) -> JsonValue:
         if placeholder := placeholder_on_line(text, 1, quoted=False):
             raise unfilled(placeholder, file=place, line=None) from error
         raise ConfigError(
-            error.message, file=place, hint="quote a value that contains characters special to YAML"
+            error.message,
+            file=place,
+            hint="quote the value if it contains characters that are special in YAML",
         ) from error
 
 
@@ -170,14 +174,16 @@ def read_text(path: FilePath) -> str:
             return decode(known, file=file)
         if not stat.S_ISREG(path.stat().st_mode):  # a FIFO would block, a device may never end
             kind = "a directory" if path.is_dir() else "not a regular file"
-            raise ConfigError(f"is {kind}", file=file, hint="name a text file")
+            raise ConfigError(f"the path is {kind}", file=file, hint="specify a text file")
         with path.open("rb") as opened:
             content = opened.read(BYTES_MAX + 1)
     except (OSError, ValueError) as error:  # ValueError: a NUL in the path
         reason = error.strerror if isinstance(error, OSError) and error.strerror else str(error)
-        raise ConfigError(f"cannot be read: {reason}", file=repr(file) if "\0" in file else file) from error
+        raise ConfigError(
+            f"cannot read the file: {reason}", file=repr(file) if "\0" in file else file
+        ) from error
     if len(content) > BYTES_MAX:
-        raise ConfigError(f"is larger than {BYTES_MAX // 1024} KiB", file=file)
+        raise ConfigError(f"the file is larger than {BYTES_MAX // 1024} KiB", file=file)
     if snapshot is not None:
         snapshot.add(file, content)
     return decode(content, file=file)
@@ -193,7 +199,7 @@ def kind_of(value: object) -> str:
         case int() | float():
             return f"the number {value}"
         case str():
-            return f"the text {value[:40]!r}" + ("…" if len(value) > 40 else "")
+            return f"the string {value[:40]!r}" + ("…" if len(value) > 40 else "")
         case dict():
             return "a mapping"
         case list() | tuple():
@@ -231,14 +237,14 @@ class _Plain:
         if self._left < 0:
             raise ReadError(TOO_MANY)
         if len(path) > DEPTH_MAX:
-            raise self._error(f"is nested deeper than {DEPTH_MAX} levels", path)
+            raise self._error(f"nested more than {DEPTH_MAX} levels deep", path)
         match value:
             case None | bool():
                 return value
             case int() if not -(2**63) <= value < 2**64:
                 raise self._error(TOO_LARGE, path)
             case float() if not math.isfinite(value):
-                raise self._error("is not a finite number", path)
+                raise self._error("not a finite number", path)
             case int() | float():
                 return value
             case str():
@@ -249,11 +255,11 @@ class _Plain:
                 return [self.value(item, (*path, index)) for index, item in enumerate(value)]
             case dict():
                 return {self._text(key, path): self.value(item, (*path, key)) for key, item in value.items()}
-        raise self._error(f"a {type(value).__name__} has no place here", path)
+        raise self._error(f"unsupported value of type {type(value).__name__}", path)
 
     def _text(self, text: str, path: Path) -> str:
         if "\0" in text or any("\ud800" <= character <= "\udfff" for character in text):
-            raise self._error("holds a character that is no text", path)
+            raise self._error("contains an invalid character", path)
         if UNDECODED in text and not self._allow_undecoded:
             raise self._error(f"{NOT_UTF8}; {SAVE_AS_UTF8}", path)
         return text
@@ -278,9 +284,9 @@ def _put(
         return {**current, str(part): inner}
     if isinstance(current, list):
         if not str(part).isdecimal() or not int(part) < len(current):
-            message = f"is a list of {len(current)}; {part} is not an index of it"
+            message = f"invalid index {part} for a list of length {len(current)}"
             raise ConfigError(message, file=place.file, key=dotted(path[:depth]))
         inner = _put(document, current[int(part)], path, depth + 1, value, place)
         return [*current[: int(part)], inner, *current[int(part) + 1 :]]
-    message = f"is {kind_of(current)}, so it has no {part}"
+    message = f"cannot set {part} on {kind_of(current)}"
     raise ConfigError(message, file=place.file, key=dotted(path[:depth]))

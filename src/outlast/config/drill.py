@@ -82,10 +82,11 @@ class ClientsSpec:
     """Who drives a workload. follow: clients that follow the primary. pinned: one more on each node."""
 
     follow: Annotated[int, PlainValidator(whole(0, CLIENTS_MAX))] = Field(
-        default=8, description="clients that follow the primary"
+        default=8, description="number of clients that connect to the current primary"
     )
     pinned: Switch = Field(
-        default=False, description="also one client pinned to each node, whatever its role"
+        default=False,
+        description="add one client per node, which stays connected to that node whatever its role",
     )
     states_pinned: Annotated[SkipJsonSchema[bool], Field(exclude=True)] = dataclasses.field(
         default=False, init=False, compare=False, repr=False
@@ -121,20 +122,20 @@ class WorkloadSpec:
     clients: Annotated[ClientsSpec, BeforeValidator(_clients, json_schema_input_type=int | ClientsSpec)] = (
         Field(
             default_factory=ClientsSpec,
-            description="a number of clients, or {follow: number, pinned: on|off}",
+            description="number of clients, or {follow: N, pinned: on} to add one client pinned to each node",
         )
     )
     rate_per_s: RatePerS | None = Field(
         default=None,
         validation_alias="rate",
         serialization_alias="rate",
-        description="ops started per second, all clients together; null for as fast as answers come",
+        description="total operations per second across all clients; null means no rate limit",
     )
     params: Mapping[str, JsonValue] = Field(default_factory=dict)
     timeouts: TimeoutsSetting = Field(
         default_factory=dict,
-        description="of the clients: none, or {connect, query, tcp_user_timeout, keepalives_idle, …}, each a "
-        "duration or none",
+        description="client timeouts: none, or a mapping of connect, query, tcp_user_timeout, keepalives_idle, "
+        "keepalives_interval and keepalives_count",
     )
 
 
@@ -143,7 +144,7 @@ def _workloads(value: object) -> object:
     if isinstance(value, str):
         value = {value: {}}
     if not isinstance(value, dict):
-        raise ValueError(f"must be a workload's name or {{name: settings}}, got {kind_of(value)}")
+        raise ValueError(f"must be a workload name or {{name: settings}}, got {kind_of(value)}")
     return {name: _workload(name, settings) for name, settings in value.items()}
 
 
@@ -201,9 +202,9 @@ class TimelineEntry:
 
     def __post_init__(self) -> None:
         if (self.fault is None) == (self.action is None):
-            raise problem("needs either a fault or an action")
+            raise problem("a timeline entry needs either a fault or an action")
         if self.fault is not None and self.on is None:
-            hint = f"targets: {', '.join(SYMBOLIC_TARGETS)}, zone:NAME, link:ZONE-ZONE, or a node's name"
+            hint = f"targets: {', '.join(SYMBOLIC_TARGETS)}, zone:NAME, link:ZONE-ZONE, or a node name"
             raise problem("a fault needs a target", "on", hint=hint)
         if self.every_s is not None and self.every_s < EVERY_S_MIN:
             raise problem(f"must be at least {EVERY_S_MIN} s", "every")
@@ -236,7 +237,7 @@ def _needs(value: object, info: ValidationInfo) -> object:
     for key in settings:
         if info.context != OFFLINE and not ClusterSpec.has_setting(key):
             hint = did_you_mean(key, ClusterSpec.all_settings())
-            raise problem(f"{key!r} is not a setting of a cluster", key, hint=hint)
+            raise problem(f"unknown cluster setting {key!r}", key, hint=hint)
     # A system's name is also a preset.
     return {"preset": value.get("preset") or value.get("system"), "settings": settings}
 
@@ -259,63 +260,77 @@ class DrillSpec:
     """
 
     name: Name = Field(default="drill", description="name of the drill")
-    title: Line = Field(default="", description="one line: what the drill proves")
-    description: Prose = Field(default="", description="goal, method and source")
+    title: Line = Field(default="", description="one-line summary of what the drill tests")
+    description: Prose = Field(
+        default="", description="longer description of the drill, shown by 'outlast show'"
+    )
     workload: Annotated[
         Mapping[Identifier, WorkloadSpec],
         BeforeValidator(_workloads, json_schema_input_type=str | dict[str, dict[str, JsonValue] | None]),
         PlainSerializer(_workloads_document),
-    ] = Field(default_factory=dict, description="load: {NAME: {clients, rate, …}}")
+    ] = Field(
+        default_factory=dict,
+        description="workloads to run, such as {append: {clients: 8, rate: 100/s}}; see 'outlast ls workloads'",
+    )
     timeline: tuple[TimelineEntry, ...] = Field(
         default=(),
         max_length=ENTRIES_MAX,
-        description="faults and actions: {at, fault|action, on, heal, every, params}",
+        description="faults and actions to perform, as a list of {at, fault or action, on, heal, every, params}",
     )
     duration_s: DurationS = Field(
         default=30.0,
         validation_alias="duration",
         serialization_alias="duration",
-        description="from the start of the load to its end; with until: recovered, the upper bound",
+        description="how long the workload runs; with until: recovered, the maximum time",
     )
     until: Literal["duration", "recovered"] = Field(
         default="duration",
-        description="when the load ends: after its duration, or as soon as the cluster has recovered from the timeline",
+        description="when the workload stops: after the full duration (duration), or as soon as the cluster has "
+        "recovered from all faults (recovered)",
     )
     checks: Annotated[Mapping[str, Limit], PlainValidator(_checks)] = Field(
-        default_factory=dict, description="limits that decide the verdict: {acked_lost: 0, outage_s: 30, …}"
+        default_factory=dict,
+        description="limits that decide the verdict, such as {acked_lost: 0, outage_s: 30}. Most are maximums, but "
+        "leader_changes, availability, success and throughput are minimums; see 'outlast ls checks'",
     )
-    needs: tuple[Identifier, ...] = Field(default=(), description="capabilities without which it is skipped")
+    needs: tuple[Identifier, ...] = Field(
+        default=(), description="capabilities that the system must have; without them, the drill is skipped"
+    )
     cluster: Annotated[
         ClusterNeeds,
         BeforeValidator(_needs, json_schema_input_type=str | dict[str, JsonValue]),
         PlainSerializer(_needs_document),
     ] = Field(
-        default_factory=ClusterNeeds, description="a preset, or settings that the drill needs of its cluster"
+        default_factory=ClusterNeeds,
+        description="preset to run on, or a mapping of the cluster settings that the drill requires",
     )
     level: Level = Field(default="read-committed", description="isolation level of the clients' transactions")
     route: RouteName | None = Field(
         default=None,
-        description="how clients find the primary: libpq, haproxy, pgbouncer or pgpool; null takes the system's own",
+        description="how clients connect to the primary: libpq, haproxy, pgbouncer or pgpool; null uses the "
+        "system's default",
     )
     settle_s: DurationS = Field(
         default=60.0,
         validation_alias="settle",
         serialization_alias="settle",
-        description="longest wait for a healthy cluster before the load starts",
+        description="maximum time to wait for a healthy cluster before the workload starts",
     )
     recovery_s: DurationS = Field(
         default=120.0,
         validation_alias="recovery",
         serialization_alias="recovery",
-        description="longest wait, once all is healed, until every node is back and has replayed",
+        description="maximum time to wait for all nodes to rejoin and catch up after the faults are healed",
     )
     operator: OperatorSwitches = Field(
         default_factory=dict,
-        description="Outlast's own help to the cluster: off, or by name, as {attach: off}",
+        description="recovery actions that Outlast performs in place of an operator; off disables all of them, "
+        "and {attach: off} disables one",
     )
     fast_forward: Switch = Field(
         default=False,
-        description="skip the wait until a powered-off node is detected; outage and availability are not judged",
+        description="skip the time that it takes to detect a powered-off node; downtime and availability are not "
+        "checked",
     )
 
     def __post_init__(self) -> None:
@@ -324,11 +339,11 @@ class DrillSpec:
         for index, entry in enumerate(self.timeline):
             if entry.at_s >= self.duration_s:
                 raise problem(
-                    f"{entry.at_s:g} s is not before the drill's end at {self.duration_s:g} s",
+                    f"{entry.at_s:g} s is not before the end of the drill at {self.duration_s:g} s",
                     "timeline",
                     index,
                     "at",
-                    hint="a longer duration: --set duration=…",
+                    hint="move this entry earlier, or increase the duration with --set duration=TIME",
                 )
             if entry.every_s and (self.duration_s - entry.at_s) / entry.every_s > OCCURRENCES_MAX:
                 raise problem(f"repeats more than {OCCURRENCES_MAX} times", "timeline", index, "every")
@@ -345,7 +360,7 @@ def check_targets(drill: DrillSpec, cluster: ClusterSpec) -> None:
         for target in split_targets(entry.on or "primary"):
             if target not in known:
                 raise UnsuitableError(
-                    f"{target!r} is neither a symbolic target nor a member of {cluster.name}",
+                    f"unknown target {target!r} for cluster {cluster.name}",
                     file=f"drill {drill.name}",
                     key=f"timeline.{index}.on",
                     hint=did_you_mean(target, known),

@@ -43,7 +43,9 @@ def problem(message: str, *path: str | int, hint: str | None = None) -> Pydantic
 
 def _name(value: object) -> str:
     if not isinstance(value, str) or not _NAME.fullmatch(value):
-        raise ValueError(f"a name is up to 63 letters, digits, - and _, got {kind_of(value)}")
+        raise ValueError(
+            f"a name must have 1 to 63 letters, digits, hyphens or underscores, got {kind_of(value)}"
+        )
     return value
 
 
@@ -66,20 +68,22 @@ def _target(value: object) -> str:
 def _database(value: object) -> str:
     name = _name(value)
     if name in ("template0", "template1"):
-        raise ValueError(f"{name} belongs to PostgreSQL itself; choose another name")
+        raise ValueError(f"the name {name} is reserved by PostgreSQL; choose another name")
     return name
 
 
 def _role(value: object) -> str:
     name = _name(value)
     if name in _ROLES or name.startswith("pg_"):
-        raise ValueError(f"{name} is a role of the cluster itself; choose another name")
+        raise ValueError(f"the role {name} is reserved for the cluster; choose another name")
     return name
 
 
 def _identifier(value: object) -> str:
     if not isinstance(value, str) or not _IDENTIFIER.fullmatch(value):
-        raise ValueError(f"must be lower-case letters, digits, - and _, got {kind_of(value)}")
+        raise ValueError(
+            f"must contain only lowercase letters, digits, hyphens and underscores, got {kind_of(value)}"
+        )
     return value
 
 
@@ -104,19 +108,23 @@ def _switch(value: object) -> bool:
 
 def _duration_s(value: object) -> float:
     if not isinstance(value, str | int | float):
-        raise ValueError(f"a duration is 5s, 150ms, 2m or a number of seconds, got {kind_of(value)}")
+        raise ValueError(
+            f"must be a duration such as 5s, 150ms or 2m, or a number of seconds, got {kind_of(value)}"
+        )
     seconds = parse_duration_s(value)
     if seconds > DURATION_S_MAX:
-        raise ValueError("a duration is at most 366 days")
+        raise ValueError("must be at most 366 days")
     return seconds
 
 
 def _rate_per_s(value: object) -> float:
     if not isinstance(value, str | int | float):
-        raise ValueError(f"a rate is 500/s, 600/m or a number per second, got {kind_of(value)}")
+        raise ValueError(
+            f"must be a rate such as 500/s or 600/m, or a number per second, got {kind_of(value)}"
+        )
     rate = parse_rate_per_s(value)
     if rate > RATE_PER_S_MAX:
-        raise ValueError("a rate is at most a million per second")
+        raise ValueError("must be at most 1,000,000 per second")
     return rate
 
 
@@ -143,7 +151,9 @@ def _subnet(value: object) -> str:
 
 def _parameter_name(value: object) -> str:
     if not isinstance(value, str) or not _PARAMETER.fullmatch(value):
-        raise ValueError(f"a parameter's name is letters, digits, _ and dots, got {kind_of(value)}")
+        raise ValueError(
+            f"a parameter name may contain only letters, digits, underscores and dots, got {kind_of(value)}"
+        )
     return value
 
 

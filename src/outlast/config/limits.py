@@ -21,6 +21,9 @@ def parse_limit(name: str, value: object) -> Limit:
     """
     definition = LIMITS.get(name)
     kind = definition.kind if definition is not None else None
+    meaning = None
+    if definition is not None and definition.direction:
+        meaning = f"{name}: N means {definition.meaning}"
     value = as_number(as_switch(value))
     if kind in (LimitKind.SHARE, None):
         value = as_share(value)
@@ -33,19 +36,21 @@ def parse_limit(name: str, value: object) -> Limit:
         with contextlib.suppress(ValueError):
             value = parse_duration_s(value)
     if not isinstance(value, bool | int | float):
-        hint = "write a share such as 0.999 or 99.9%" if kind is LimitKind.SHARE else None
-        raise problem(f"a limit is a number, true or false, got {kind_of(value)}", name, hint=hint)
+        hint = (
+            "write a fraction or a percentage, such as 0.999 or 99.9%" if kind is LimitKind.SHARE else meaning
+        )
+        raise problem(f"a limit must be a number, true or false, got {kind_of(value)}", name, hint=hint)
     if kind is LimitKind.FACT:
         if not isinstance(value, bool):
             raise problem(f"must be true or false, got {kind_of(value)}", name)
         return value
     if kind is not None and isinstance(value, bool):  # true would count as 1, and let a lost write pass
-        raise problem(f"must be a number, got {kind_of(value)}", name)
+        raise problem(f"must be a number, got {kind_of(value)}", name, hint=meaning)
     if not 0 <= value < math.inf:
-        raise problem(f"a limit is not negative and finite, got {value}", name)
+        raise problem(f"a limit must be finite and not negative, got {value}", name, hint=meaning)
     if kind is LimitKind.COUNT and value != int(value):
-        raise problem(f"is a whole number, got {value}", name)
+        raise problem(f"must be a whole number, got {value}", name, hint=meaning)
     if kind is LimitKind.SHARE and value > 1:
-        hint = f"for a percentage write {value}%" if value <= 100 else "the most is 1, or 100%"
-        raise problem(f"is a share of 1, got {value}", name, hint=hint)
+        hint = f"if you mean a percentage, write {value}%" if value <= 100 else "the maximum is 1, or 100%"
+        raise problem(f"must be a fraction between 0 and 1, got {value}", name, hint=hint)
     return value

@@ -51,7 +51,9 @@ def load_cluster(
     if len(specs) > 1:
         names = ", ".join(spec.name for spec in specs)
         key = _format_of(_find(source, "preset", PRESETS))
-        raise ConfigError(f"describes {len(specs)} clusters: {names}", file=str(source), key=key)
+        raise ConfigError(
+            f"expected one cluster, but the file describes {len(specs)}: {names}", file=str(source), key=key
+        )
     return specs[0]
 
 
@@ -171,7 +173,7 @@ def _find(source: str | FilePath, kind: str, shipped: Mapping[str, FilePath]) ->
         names = sorted(shipped)
         close = "".join(f"did you mean {name!r}? " for name in get_close_matches(str(source), names, n=1))
         hint = f"{close}{kind}s: {', '.join(names)}"
-        raise ConfigError(f"there is no {kind} and no file called {str(source)!r}", hint=hint)
+        raise ConfigError(f"no {kind} or file named {str(source)!r}", hint=hint)
     return read_document(path)
 
 

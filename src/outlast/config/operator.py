@@ -35,7 +35,7 @@ def _by_name(value: object) -> object:
     for name in value:
         if name not in OPERATOR_ACTIONS:
             raise problem(
-                f"there is no operator action {name}",
+                f"unknown operator action {name}",
                 str(name),
                 hint=did_you_mean(str(name), OPERATOR_ACTIONS),
             )

@@ -39,11 +39,11 @@ def parse_override(text: str) -> Override:
     place = f"--set {text}"
     match = _OVERRIDE.fullmatch(text)
     if match is None:
-        raise ConfigError("must be key=value", file=place, hint="for example --set sync=off")
+        raise ConfigError("expected KEY=VALUE", file=place, hint="for example: --set sync=off")
     path = tuple(part.strip('"') for part in re.findall(_PART, match["key"]))
     if scope_of(path[0]) is None:
         raise ConfigError(
-            "is not a setting", file=place, key=path[0], hint=did_you_mean(path[0], known_keys())
+            "unknown setting", file=place, key=path[0], hint=did_you_mean(path[0], known_keys())
         )
     return Override(path, parse_value(match["value"], place=place), text)
 
@@ -65,7 +65,7 @@ def apply_overrides(
     """
     for override in map(parse_override, texts):
         if not has_setting(override.path[0]):
-            raise ConfigError(f"is not a setting of a {what}", file=override.place.file, key=override.path[0])
+            raise ConfigError(f"unknown {what} setting", file=override.place.file, key=override.path[0])
         document = _with_override(document, override)
     return document
 

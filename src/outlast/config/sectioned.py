@@ -94,7 +94,7 @@ class Sectioned:
             return data
         known = given.get(SECTIONS_FIELD, SectionValues())  # dataclasses.replace passes the field on
         if not isinstance(known, SectionValues):
-            raise problem("is not a setting", SECTIONS_FIELD)
+            raise problem("unknown setting", SECTIONS_FIELD)
         stated = {key: given[key] for key in given if key not in cls.__dataclass_fields__ and key in SECTIONS}
         fields = {key: given[key] for key in given if key not in stated} | {
             SECTIONS_FIELD: _Gathered(known, stated)

@@ -49,7 +49,7 @@ def _is_taken(section: str) -> bool:
     """Return whether a plugin's section has the name of one of Outlast's own settings, and warn if so."""
     is_taken = section in ClusterSpec.__dataclass_fields__ or section in settings_of(DrillSpec)
     if is_taken and (owner := SECTIONS.plugin_of(section)):
-        warn_once(f"plugin {owner.name}: its section {section} has the name of one of Outlast's settings")
+        warn_once(f"plugin {owner.name}: its section {section} conflicts with a built-in setting")
     return is_taken
 
 

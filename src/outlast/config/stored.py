@@ -49,7 +49,9 @@ def read_stored_cluster(path: Path) -> ClusterSpec:
     document = read_document(path)
     system = document.data.get("system")
     if isinstance(system, str) and not is_adopted(system) and system not in Registry("systems"):
-        raise PluginError(f"the system {system} is not installed", hint="install its plugin again")
+        raise PluginError(
+            f"the system {system} is not installed", hint="reinstall the plugin that provides it"
+        )
     return validate(ClusterSpec, document)
 
 

@@ -19,11 +19,19 @@ def split_targets(on: str) -> tuple[str, ...]:
     targets = [target.strip() for target in on.split(",")]
     for place, target in enumerate(targets):
         if not target:
-            raise ConfigError("a target is empty", key="on", hint="name a node, or primary, one-standby, …")
+            raise ConfigError(
+                "the target is empty",
+                key="on",
+                hint="specify a node name, or a target such as primary or one-standby",
+            )
         if target in targets[:place] and target not in DRAWN:
-            raise ConfigError(f"{target} is listed twice", key="on", hint="list it once")
+            raise ConfigError(f"{target} is listed twice", key="on", hint="remove the duplicate")
         if target.startswith("link:") and len(targets) > 1:
-            raise ConfigError(f"{target} cannot be in a list", key="on", hint="give it an entry of its own")
+            raise ConfigError(
+                f"{target} cannot be combined with other targets",
+                key="on",
+                hint="use a separate timeline entry for it",
+            )
     return tuple(sorted(targets, key=lambda target: DRAWN.index(target) if target in DRAWN else -1))
 
 

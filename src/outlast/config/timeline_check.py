@@ -23,15 +23,15 @@ def check_timeline(drill: DrillSpec, document: Document) -> None:
         path = ("timeline", index, "heal")
         if entry.action is not None and entry.heal != "end":
             raise document.error(
-                f"the action {entry.action} has nothing to heal", path, hint="leave heal out"
+                f"the action {entry.action} cannot be healed", path, hint="remove the heal key"
             )
         if not _heals_late(entry, drill):
             continue
         # A duration from the command line is a request to cut the file's timeline short.
         if ends_where == document.place(()).file or document.place(path).file != document.place(()).file:
             raise document.error(
-                f"the fault would be healed at {entry.at_s + float(entry.heal):g} s, "
-                f"after the drill's end at {drill.duration_s:g} s",
+                f"the fault would be healed at {entry.at_s + float(entry.heal):g} s, after the drill ends at "
+                f"{drill.duration_s:g} s",
                 path,
                 hint="use a longer duration, or heal: end",
             )

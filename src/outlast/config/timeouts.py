@@ -42,7 +42,7 @@ def _timeout(name: str, value: object) -> float | None:
     if not _LEAST_S <= seconds <= _MOST_S:
         raise problem(f"must be none or a duration from 10ms to {_MOST_S}s, got {kind_of(value)}", name)
     if name in KEEPALIVES and not seconds.is_integer():
-        raise problem(f"must be whole seconds, as the kernel counts them, got {kind_of(value)}", name)
+        raise problem(f"must be a whole number of seconds, got {kind_of(value)}", name)
     return seconds
 
 
@@ -53,7 +53,7 @@ def _timeouts(value: object) -> Timeouts:
         raise ValueError(f"must be none or {{{', '.join(TIMEOUTS)}}}, got {kind_of(value)}")
     for name in value:
         if name not in TIMEOUTS:
-            raise problem("is not a timeout of a client", name, hint=did_you_mean(str(name), TIMEOUTS))
+            raise problem("unknown client timeout", name, hint=did_you_mean(str(name), TIMEOUTS))
     return {name: _timeout(name, given) for name, given in value.items()}
 
 

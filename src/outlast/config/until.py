@@ -29,20 +29,21 @@ def until_conflict(drill: DrillSpec) -> UntilConflict | None:
     if not drill.timeline:
         return UntilConflict(("until",), "the timeline is empty, so there is nothing to recover from", remove)
     if not drill.workload:
-        return UntilConflict(("until",), "without a workload, no write can show recovery", remove)
+        return UntilConflict(("until",), "recovery cannot be detected without a workload", remove)
     for index, entry in enumerate(drill.timeline):
         if entry.every_s is not None:
-            reason = "repeats for the whole duration, so the load cannot end at recovery"
+            reason = "this entry repeats for the full duration, which conflicts with until: recovered"
             return UntilConflict(("timeline", index, "every"), reason, f"list each occurrence, or {remove}")
         if entry.fault is not None and entry.heal in ("end", "never"):
             reason = (
-                f"with heal: {entry.heal} the fault outlasts the load, so the load cannot end at recovery"
+                f"with heal: {entry.heal} the fault outlasts the workload, so the drill cannot stop early with "
+                "until: recovered"
             )
             hint = f"set heal to after_failover or a duration, or {remove}"
             return UntilConflict(("timeline", index, "heal"), reason, hint)
     for limit, value in drill.checks.items():
         if value is not False and _is_on_whole_run(limit):
-            reason = "is measured over the whole duration, so the load cannot end at recovery"
+            reason = "this limit is measured over the full duration, which conflicts with until: recovered"
             return UntilConflict(("checks", limit), reason, f"remove this limit, or {remove}")
     return None
 

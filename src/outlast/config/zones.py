@@ -57,9 +57,9 @@ class LinkSpec:
     def __post_init__(self) -> None:
         if self.delay_s + self.jitter_s > DELAY_S_MAX:
             raise problem(
-                f"delay and jitter may add up to {DELAY_S_MAX * 1000:g}ms at most",
+                f"delay plus jitter must be at most {DELAY_S_MAX * 1000:g}ms",
                 "delay" if self.delay_s > DELAY_S_MAX else "jitter",
-                hint="a number without a unit is seconds; for longer delays use the fault net_delay",
+                hint="a number without a unit means seconds; for longer delays, use the net_delay fault",
             )
 
 
@@ -76,9 +76,7 @@ def check_zones(zones: Zones, links: Mapping[str, LinkSpec], members: Sequence[s
             raise problem("a zone needs at least one member", "zones", zone)
         for at, name in enumerate(names):
             if name not in members:
-                raise problem(
-                    f"no member is called {name!r}", "zones", zone, at, hint=did_you_mean(name, members)
-                )
+                raise problem(f"unknown member {name!r}", "zones", zone, at, hint=did_you_mean(name, members))
             if name in placed:
                 raise problem(f"{name} is already in zone {placed[name]}", "zones", zone, at)
             placed[name] = zone
@@ -88,7 +86,7 @@ def check_zones(zones: Zones, links: Mapping[str, LinkSpec], members: Sequence[s
     for name in links:
         if name not in ends:
             hint = did_you_mean(name, list(ends)) if ends else "define two or more zones first"
-            raise problem(f"{name!r} does not name two zones", "links", name, hint=hint)
+            raise problem(f"{name!r} is not a pair of zones", "links", name, hint=hint)
         if (back := "-".join(reversed(ends[name]))) in links:
             raise problem(f"{back} is the same link", "links", name, hint="a link applies in both directions")
 
@@ -106,5 +104,5 @@ def zones_of(target: str, zones: Zones) -> tuple[str, ...]:
     known = zone_targets(zones)
     if target not in known:
         hint = did_you_mean(target, list(known)) if known else "set zones, or use the preset three-zones"
-        raise ConfigError(f"the cluster has no {target}", hint=hint)
+        raise ConfigError(f"{target} does not exist in this cluster", hint=hint)
     return known[target]

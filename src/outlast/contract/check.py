@@ -68,12 +68,12 @@ class CheckContract:
         finding = self._judge(self.failing)
         assert finding.verdict is Verdict.FAIL, f"{finding.verdict}: {finding.summary}"
         assert finding.summary, "the finding has no summary"
-        assert finding == self._judge(self.failing), "a second check of the same history differs"
+        assert finding == self._judge(self.failing), "checking the same history twice gave different results"
 
     def test_it_does_not_pass_an_empty_history(self) -> None:
         """A run without operations proves nothing."""
         finding = self._judge(sketch_history(""))
-        assert finding.verdict is not Verdict.PASS, f"it passes without operations: {finding.summary}"
+        assert finding.verdict is not Verdict.PASS, f"the check passes an empty history: {finding.summary}"
 
     def test_it_holds_the_stated_limit(self) -> None:
         """A stated limit appears in the finding, and a malformed one is refused."""

@@ -81,7 +81,9 @@ class FaultContract(LabContract):
             cluster, targets, with_defaults(fault, self.params), random.Random(_SEED)
         )
         effect = await self._effect(fault, cluster, injection, (True, False))
-        assert effect.bit is False, f"{fault.name} has not acted, but does not report that: {effect.words}"
+        assert effect.bit is False, (
+            f"{fault.name} was not injected, but does not report that it has no effect: {effect.words}"
+        )
 
     async def _inject_and_heal(self, fault: Fault, cluster: Cluster) -> None:
         targets = await self._targets(fault, cluster)
@@ -94,7 +96,7 @@ class FaultContract(LabContract):
         finally:
             healed, failed = await journal.heal_all(cluster)
         assert during.bit, f"{fault.name} did not take effect: {during.words}"
-        assert not failed, f"it cannot be healed from the journal: {failed}"
+        assert not failed, f"the fault cannot be healed from the journal: {failed}"
         (injection,) = healed
         assert not journal.entries(cluster.lab), "healing left an entry in the journal"
         for times in ("once", "twice"):
@@ -102,7 +104,9 @@ class FaultContract(LabContract):
                 await fault.heal(cluster, injection)
             if fault.lasts:
                 after = await self._effect(fault, cluster, injection, (False,))
-                assert not after.bit, f"{fault.name} still holds after it was healed {times}: {after.words}"
+                assert not after.bit, (
+                    f"{fault.name} is still in effect after it was healed {times}: {after.words}"
+                )
         await wait_until_ready(cluster, self.healthy_timeout_s)
 
     async def _targets(self, fault: Fault, cluster: Cluster) -> tuple[str, ...]:

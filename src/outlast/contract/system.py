@@ -57,7 +57,10 @@ class SystemContract(LabContract):
                 continue
             for name, wanted in inspect.getmembers(protocol, inspect.isfunction):
                 if not name.startswith("_") and not _accepts_calls_of(getattr(cluster, name), wanted):
-                    pytest.fail(f"{name} claims {capability}: rename it, or take {inspect.signature(wanted)}")
+                    pytest.fail(
+                        f"{name} matches the capability {capability}, but has the wrong signature: rename it, or "
+                        f"accept {inspect.signature(wanted)}"
+                    )
 
     def test_it_comes_up_healthy(self, contract_cluster: Cluster) -> None:
         """The view is ready and shows every node as healthy."""
@@ -65,7 +68,7 @@ class SystemContract(LabContract):
         assert view.ready and not view.missing, f"not healthy after bring-up: {view.missing}"
         healthy = {node.name for node in view.nodes if node.healthy}
         absent = [node.name for node in contract_cluster.spec.nodes if node.name not in healthy]
-        assert not absent, f"the view is ready, but does not show {absent} as healthy"
+        assert not absent, f"the cluster is reported as ready, but {absent} is not reported as healthy"
         assert len(view.primaries) <= 1, f"several primaries: {view.primaries}"
 
     def test_another_process_finds_it(self, contract_cluster: Cluster) -> None:
@@ -75,7 +78,9 @@ class SystemContract(LabContract):
         done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(2 * timeout_s))
         assert done.returncode == 0, done.stderr
         primary = asyncio.run(contract_cluster.view()).primary
-        assert done.stdout.strip() == str(primary), f"it sees {done.stdout.strip()} as primary, not {primary}"
+        assert done.stdout.strip() == str(primary), (
+            f"another process sees {done.stdout.strip()} as the primary, expected {primary}"
+        )
 
     def test_its_passwords_stay_private(self, contract_cluster: Cluster) -> None:
         """Passwords are only in private files: not in logs, data, arguments or environments."""
@@ -94,7 +99,7 @@ class SystemContract(LabContract):
         pids = [pid for pid, _started in take_census(folder).processes]
         of_processes = (Path(f"/proc/{pid}/{name}") for pid in pids for name in ("cmdline", "environ"))
         exposed += map(str, _holders(of_processes, secrets))
-        assert not exposed, f"a password can be read in {exposed}"
+        assert not exposed, f"a password is exposed in {exposed}"
 
     def test_a_node_restarts(self, contract_cluster: Cluster) -> None:
         """A node without power is shown as unhealthy, and comes back. It also comes back from ``outlast stop``."""
@@ -103,7 +108,7 @@ class SystemContract(LabContract):
     def test_it_leaves_nothing_behind(self, contract_cluster: Cluster) -> None:
         """No process, namespace, mount or file outlives the lab."""
         self.teardown_class()
-        assert not contract_cluster.lab.folder.exists(), f"{contract_cluster.lab.folder} is still there"
+        assert not contract_cluster.lab.folder.exists(), f"{contract_cluster.lab.folder} still exists"
 
     async def _power_cycle(self, cluster: Cluster) -> None:
         primary = (await cluster.view()).primary
@@ -114,7 +119,9 @@ class SystemContract(LabContract):
         async def still_healthy() -> str:
             view = await cluster.view()
             return (
-                "the view is ready, or shows it as healthy" if view.ready or view.node(name).healthy else ""
+                "the cluster is still reported as ready, or the node as healthy"
+                if view.ready or view.node(name).healthy
+                else ""
             )
 
         await wait_for(still_healthy, self.healthy_timeout_s, f"{name} to be shown as down")

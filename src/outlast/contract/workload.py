@@ -51,12 +51,12 @@ class WorkloadContract(LabContract):
         prepared = prepare_drill(self._plan({}), contract_cluster)
         result = asyncio.run(run_drill(contract_cluster, prepared, RunRequest(seed=7)))
         history = result.history
-        assert history.ops.outcome_is(Outcome.OK).any(), f"nothing was acknowledged; see {result.folder}"
+        assert history.ops.outcome_is(Outcome.OK).any(), f"no operation was acknowledged; see {result.folder}"
         if self.reads_back:
             values = history.final.values.get(self.workload, ()) if history.final else ()
-            assert len(values), f"the final read found nothing of {self.workload}; see {result.folder}"
+            assert len(values), f"the final read found no data from {self.workload}; see {result.folder}"
         assert result.verdict is Verdict.PASS, (
-            f"{result.verdict} without faults: outlast report {result.folder}"
+            f"the verdict is {result.verdict} although no fault was injected; see: outlast report {result.folder}"
         )
 
     def _plan(self, more: Mapping[str, JsonValue]) -> PlannedDrill:

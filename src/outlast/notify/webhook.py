@@ -52,7 +52,7 @@ class Receiver:
             port_is_good = False
         if parts.scheme not in ("http", "https") or not parts.hostname or not port_is_good:
             raise ConfigError(
-                f"{self.url!r} is not an address to post to", key="--webhook", hint="http://HOST:PORT/PATH"
+                f"invalid webhook URL {self.url!r}", key="--webhook", hint="http://HOST:PORT/PATH"
             )
 
     def headers(self, event: str, delivery: str, body: bytes) -> dict[str, str]:
@@ -77,7 +77,7 @@ class Receiver:
             status = asyncio.run(self._post(self.headers(event, delivery, body), body, timeout_s))
         except OSError as error:
             return str(error) or type(error).__name__
-        return "" if 200 <= status < 300 else f"it says {status}"
+        return "" if 200 <= status < 300 else f"the server returned HTTP {status}"
 
     async def _post(self, headers: Mapping[str, str], body: bytes, timeout_s: float) -> int:
         parts = urlsplit(self.url)
@@ -139,7 +139,7 @@ class Sender:
             self._waiting.put_nowait((event, json.dumps(document).encode()))
         except queue.Full:
             self.failed += 1
-            self.why = f"over {WAITING_MAX} events wait for it"
+            self.why = f"more than {WAITING_MAX} events are queued"
 
     def close(self, timeout_s: float = FLUSH_S) -> str:
         """Wait at most timeout_s for what still waits; returns "" or what was not delivered, in words."""
@@ -154,7 +154,7 @@ class Sender:
         lost = self.failed + left
         if not lost:
             return ""
-        return f"{lost} of {lost + self.delivered} events could not be delivered: {self.why or 'no answer in time'}"
+        return f"{lost} of {lost + self.delivered} events could not be delivered: {self.why or 'the request timed out'}"
 
     def _run(self) -> None:
         while not self._stop.is_set():

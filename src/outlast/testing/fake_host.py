@@ -151,7 +151,7 @@ class FakeHost:
     def _inside(self, path: str) -> Path:
         place = Path(os.path.normpath(self.folder / path))
         if not place.is_relative_to(self.folder):
-            raise HostError(f"{self.name}: {path} is not below the host's folder")
+            raise HostError(f"{self.name}: {path} is outside the host's directory")
         return place
 
 
@@ -174,14 +174,14 @@ class FakeLab:
 
     def lacks(self, ability: Ability) -> str | None:
         """Nothing but folders and processes is here."""
-        return f"a fake lab has no {ability}"
+        return f"a fake lab does not support {ability}"
 
     async def add_host(self, name: str, address: str, *, power: bool = True) -> FakeHost:
         """Make a host and switch it on unless told not to."""
         if name in self._hosts:
-            raise HostError(f"{self.name}: there is a host {name} already", errno=errno.EEXIST)
+            raise HostError(f"{self.name}: host {name} already exists", errno=errno.EEXIST)
         if any(host.address == address for host in self._hosts.values()):
-            raise HostError(f"{self.name}: a host has the address {address} already", errno=errno.EADDRINUSE)
+            raise HostError(f"{self.name}: address {address} is already in use", errno=errno.EADDRINUSE)
         host = self._hosts[name] = FakeHost(self.folder / "hosts" / name, name, address)
         (host.folder / "log").mkdir(parents=True)
         if power:

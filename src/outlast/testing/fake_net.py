@@ -50,7 +50,7 @@ class FakeNet:
         ids = {rule.id for rule in rules}
         known = range(1, self._last_id + 1)
         if len(ids) < len(rules) or any(given not in known or given in self._rules for given in ids):
-            raise HostError("rules need ids from plan that are not in force")
+            raise HostError("rule ids must come from plan() and must not be applied already")
         self._rules |= {rule.id: rule for rule in rules}
 
     async def heal(self, ids: Sequence[int] | None = None) -> tuple[int, ...]:

@@ -192,7 +192,7 @@ class SimulatedConnection:
         for part, answer in ANSWERS:
             if part in text:
                 return SimulatedCursor(answer(self.server, values or ()))
-        raise AssertionError(f"the simulated server does not know: {text}")
+        raise AssertionError(f"the simulated server does not support this statement: {text}")
 
     def send_query(self, query: bytes) -> None:
         """Start a statement that goes on until its session is ended: the one that pauses replay."""

@@ -40,14 +40,14 @@ LOG: Final = logging.getLogger(__name__)
 
 SUFFIXES: Final = (".yaml", ".yml", ".json", ".toml")
 _KUBERNETES_OPTIONS: Final = {
-    "context": ("NAME", "the kubeconfig's context, instead of the current one"),
+    "context": ("NAME", "the kubeconfig context to use instead of the current one"),
     "selector": ("LABELS", "the label selector of the database pods"),
     "container": ("NAME", "the container that runs PostgreSQL"),
-    "service": ("NAME[:PORT]", "the Service that leads to the primary"),
+    "service": ("NAME[:PORT]", "the Service that routes to the primary"),
     "secret": ("NAME[/KEY]", "the Secret that holds the password"),
     "user": ("NAME", "the database user"),
-    "database": ("NAME", "the database"),
-    "relay-image": ("IMAGE", "the relay pod's image, which needs Python"),
+    "database": ("NAME", "the database to connect to"),
+    "relay-image": ("IMAGE", "the image for the relay pod; it must include Python"),
 }
 
 
@@ -62,15 +62,17 @@ def _kubernetes_options(command: Callable[..., Any]) -> Callable[..., Any]:
 @allow_option
 @click.option("--compose", metavar="PROJECT", help="Find the cluster in a running Docker Compose project.")
 @click.option(
-    "--ssh", metavar="USER", help="Reach each node's machine over SSH, with sudo unless USER is root."
+    "--ssh",
+    metavar="USER",
+    help="Connect to each node's machine over SSH as USER. Uses sudo unless USER is root.",
 )
 @click.option(
-    "--api-ca", metavar="FILE", help="The CA that signed the certificate of the manager's HTTPS API."
+    "--api-ca", metavar="FILE", help="CA certificate for verifying the cluster manager's HTTPS API."
 )
-@click.option("--api-cert", metavar="FILE", help="The client certificate for the manager's API.")
-@click.option("--api-key", metavar="FILE", help="The private key of --api-cert, unless it is in that file.")
+@click.option("--api-cert", metavar="FILE", help="Client certificate for the cluster manager's API.")
+@click.option("--api-key", metavar="FILE", help="Private key for --api-cert, if it is in a separate file.")
 @_kubernetes_options
-@click.option("--name", metavar="L", help="The lab's name; the cluster's own by default.")
+@click.option("--name", metavar="L", help="Name of the lab. Defaults to the name of the cluster.")
 @click.option(
     "--out",
     "--output",
@@ -78,7 +80,7 @@ def _kubernetes_options(command: Callable[..., Any]) -> Callable[..., Any]:
     "output",
     metavar="F",
     type=OutputFile(),
-    help="Where to write what was found; NAME.yaml.",
+    help="File in which to save the discovered configuration. Defaults to NAME.yaml.",
 )
 @json_option
 @asynchronous
@@ -92,15 +94,17 @@ async def attach(
     as_json: bool,
     **flags: str | None,
 ) -> int:
-    """Attach a cluster that Outlast did not make, only looking: from then on --lab knows it.
+    """Attach an existing cluster, so that other commands can use it with --lab.
 
-    A DSN is libpq's, without a password; a URL is that of Patroni's REST API. Both may be given of one cluster.
-    k8s://NAMESPACE/CLUSTER names a cluster in Kubernetes. What is found is written to a file, which can be edited and
-    attached again.
+    Access is read-only unless you grant more with --allow.
+
+    DSN is a libpq connection string without a password. URL is the address of Patroni's REST API. You can pass both
+    for the same cluster. For a cluster in Kubernetes, use k8s://NAMESPACE/CLUSTER. The discovered configuration is
+    saved to a file, which you can edit and attach again.
     """
     allow = parse_grants(allow)
     if bool(sources) == bool(compose):
-        raise click.UsageError("name the cluster by a DSN, URL, file or lab, or else by --compose")
+        raise click.UsageError("specify the cluster either as a DSN, URL, file or lab, or with --compose")
     tls = ApiTls(*(flags[key] or "" for key in TLS_KEYS)).relative_to(Path.cwd())
     options = _platform_options(sources, flags, ssh)
     known = None if compose else _known(sources)
@@ -121,7 +125,7 @@ async def attach(
         known = await _stored(file, known, StatedOptions(sources, bool(name), bool(ssh)), quiet=as_json)
     elif name is not None or output is not None or ssh is not None:
         raise ConfigError(
-            "goes with a DSN or URL: a file says it itself",
+            "can be used only with a DSN or URL, not with a file or a lab",
             key="--name" if name else "--ssh" if ssh else "--out",
         )
     known = amended(known, **tls.keys_given())
@@ -130,14 +134,18 @@ async def attach(
     except ClusterError as error:
         if file is None:
             raise
-        raise ClusterError(error.message, hint=f"mend {file}, then: outlast attach {file}") from error
+        raise ClusterError(error.message, hint=f"correct {file}, then run: outlast attach {file}") from error
     differs = UNKNOWN not in (known.sync, cluster.sync.mode) and known.sync != cluster.sync.mode
     if (
         file is None
         and differs
         and (not _is_file(sources[0]) or "sync" in read_document(Path(sources[0])).data)
     ):
-        LOG.warning("warning: sync is recorded as %s, but the cluster shows: %s", known.sync, cluster.sync)
+        LOG.warning(
+            "warning: the saved configuration has sync=%s, but the cluster reports: %s",
+            known.sync,
+            cluster.sync,
+        )
     await _report(cluster, file, as_json=as_json)
     return 0
 
@@ -150,12 +158,14 @@ def _platform_options(
     options = {name: value for name, value in stated.items() if value is not None}
     if any(map(platform_of, sources)):
         if ssh is not None:
-            raise ConfigError("does not go with k8s://, whose pods are reached with kubectl", key="--ssh")
+            raise ConfigError(
+                "cannot be used with k8s://, because pods are accessed with kubectl", key="--ssh"
+            )
     elif options:
         raise ConfigError(
-            "goes only with k8s://NAMESPACE/CLUSTER",
+            "can be used only with k8s://NAMESPACE/CLUSTER",
             key=f"--{next(iter(options))}",
-            hint="a DSN names its own user and database; for a file or a lab, edit the file and attach that",
+            hint="set the user and the database in the DSN, or edit the cluster's file and attach it again",
         )
     return options
 
@@ -203,7 +213,7 @@ async def _report(cluster: AttachedCluster, file: Path | None, *, as_json: bool)
     say(f"version: {version}")
     say(f"sync: {cluster.sync}")
     say(
-        f"manager: {cluster.attached.manager_name}; allowed: looking"
+        f"manager: {cluster.attached.manager_name}; allowed: reading"
         + "".join(f", {act}" for act in cluster.attached.allow)
     )
 
@@ -224,30 +234,40 @@ def _known(sources: Sequence[str]) -> AttachedSpec | None:
     if not is_file and not is_lab:
         return None
     if more:
-        raise ConfigError(f"{first} says all there is to attach", hint="name it alone")
+        raise ConfigError(
+            f"{first} cannot be combined with other arguments", hint="pass only the file or the lab"
+        )
     return read_file(Path(first)) if is_file else attached_spec(lookup.open_lab(first, lookup.LOOK))
 
 
 @click.command()
 @click.argument("source", required=False, metavar="[LAB|FILE]")
 @lab_option
-@click.option("--force", is_flag=True, help="Forget the cluster even if it cannot be cleaned up.")
+@click.option("--force", is_flag=True, help="Detach the cluster even if the cleanup fails.")
 @json_option
 @asynchronous
 async def detach(source: str | None, lab: str | None, force: bool, as_json: bool) -> int:
-    """Remove whatever a run left on an attached cluster, and forget the cluster. Its file stays."""
+    """Detach an attached cluster, and clean up anything that a run left on it.
+
+    The cluster keeps running, and its configuration file is not deleted.
+    """
     of_file = read_file(Path(source)) if source and source not in lookup.labs() and _is_file(source) else None
     named = of_file.name if of_file else source
     if None not in (named, lab) and named != lab:
-        raise click.UsageError(f"{source} and --lab {lab} name different labs")
+        raise click.UsageError(f"{source} and --lab {lab} refer to different labs")
     name = lookup.the_lab(lab if named is None else named)
     if not lookup.is_attached(name):
-        raise ConfigError(f"{name} is a lab of Outlast's own", hint=f"outlast down --lab {name} removes it")
+        raise ConfigError(
+            f"lab {name} was created by Outlast and cannot be detached",
+            hint=f"to remove it, run: outlast down --lab {name}",
+        )
     opened = lookup.open_lab(name, lookup.LOOK)
     attached = attached_spec(opened)
     if of_file and of_file.system_id not in ("", attached.system_id):
         raise ConfigError(
-            f"describes another cluster than the lab {name}", file=source, hint=f"outlast detach {name}"
+            f"the file describes a different cluster than lab {name}",
+            file=source,
+            hint=f"to detach that lab, run: outlast detach {name}",
         )
     removed, unchecked = await forget(attached_cluster(opened, attached.cluster(), attached), force=force)
     if as_json:

@@ -25,14 +25,15 @@ if TYPE_CHECKING:
 @json_option
 @asynchronous
 async def down(lab: str | None, everything: bool, as_json: bool) -> int:
-    """Remove a lab and prove that nothing of it is left."""
+    """Stop and remove a lab, and verify that nothing is left behind."""
     if everything:
         names = tuple(name for name in lookup.labs() if _is_ours(name))
     else:
         names = (lookup.the_lab(lab),)
         if not _is_ours(names[0]):
             raise ConfigError(
-                f"{names[0]} is attached, not ours", hint=f"outlast detach --lab {names[0]} forgets it"
+                f"lab {names[0]} is an attached cluster, which Outlast does not remove",
+                hint=f"to detach it, run: outlast detach --lab {names[0]}",
             )
     done = []
     for name in names:

@@ -24,17 +24,17 @@ from outlast.hosts.base import Program
 @json_option
 @asynchronous
 async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bool) -> int:
-    """Run a program on a host of the lab. With --json, its output is captured in the document.
+    """Run a command on one of the lab's hosts.
 
-    Put -- before the program, so that its options are passed on to it.
+    Put -- before the command, so that its options are passed to it. With --json, the result includes its output.
     """
     hosts = lookup.open_lab(lab).hosts
     machine = hosts.get(host)
     if machine is None:
-        raise ConfigError(f"there is no host {host}", hint=f"hosts: {', '.join(hosts)}")
+        raise ConfigError(f"unknown host {host}", hint=f"hosts: {', '.join(hosts)}")
     command = list(argv[1:] if argv[0] == "--" else argv)
     if not command:
-        raise click.UsageError("name a program after --")
+        raise click.UsageError("missing the command to run: put it after --")
     streams = _terminal()
     if as_json:
         streams[1:] = [syscalls.memfd_create("stdout"), syscalls.memfd_create("stderr")]
@@ -42,7 +42,9 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
         program = Program(command[0], command, "log/exec.log", env=psql_env(machine.folder))
         process = await machine.attach(program, streams)
     except HostError as error:  # no such program, a host that is off
-        raise UnavailableError(error.message, hint=f"outlast exec {host} ls /usr/bin") from error
+        raise UnavailableError(
+            error.message, hint=f"to list the available programs, run: outlast exec {host} ls /usr/bin"
+        ) from error
     code = await process.wait(None)
     if as_json:
         said = [_written(stream) for stream in streams[1:]]

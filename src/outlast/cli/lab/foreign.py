@@ -65,7 +65,7 @@ def _loss(loss: ExpectedLoss) -> dict[str, JSON]:
 
 
 def _tell(cluster: ForeignCluster) -> None:
-    say(f"{', '.join(cluster.asked)}: {'well' if cluster.ready else cluster.missing}")
+    say(f"{', '.join(cluster.asked)}: {'healthy' if cluster.ready else f'not healthy: {cluster.missing}'}")
     nodes = table("node", "role", "state", "timeline", "lag", "sync", "address")
     for node in cluster.nodes:
         nodes.add_row(
@@ -73,23 +73,23 @@ def _tell(cluster: ForeignCluster) -> None:
             node.role,
             literal_text(node.state if node.healthy else f"{node.state} (!)"),
             str(node.timeline or ""),
-            "" if node.lag_bytes is None else f"{node.lag_bytes} B",
+            "" if node.lag_bytes is None else f"{node.lag_bytes:,} B",
             node.sync or "",
             literal_text(f"{node.address}:{node.port}" if node.port else node.address),
         )
     OUT.print(nodes)
     if cluster.slots:
-        slots = table("slot", "kind", "active", "holds back", "state")
+        slots = table("slot", "kind", "active", "retained WAL", "state")
         for slot in cluster.slots:
-            held = "" if slot.retained_bytes is None else f"{slot.retained_bytes} B"
+            held = "" if slot.retained_bytes is None else f"{slot.retained_bytes:,} B"
             slots.add_row(
                 literal_text(slot.name), slot.kind, str(slot.active).lower(), held, slot.wal_status or ""
             )
         OUT.print(slots)
     say("; ".join(f"{name} = {value}" for name, value in cluster.settings.items() if value))
-    say(f"a failover now: {_words(cluster.failover)}")
+    say(f"failover risk: {_words(cluster.failover)}")
     for loss in cluster.failovers[1:]:
-        say(f"           or: {_words(loss)}")
+        say(f"               {_words(loss)}")
     for remark in cluster.remarks:
         say(f"note: {remark}")
 
@@ -97,7 +97,7 @@ def _tell(cluster: ForeignCluster) -> None:
 def _words(loss: ExpectedLoss) -> str:
     if loss.to is None:
         return loss.why
-    amount = "an unknown amount" if loss.bytes is None else f"{loss.bytes} B when looked at"
-    age = "" if loss.seconds is None else f", {loss.seconds:g} s"
-    promise = "loses nothing acknowledged" if loss.acked_safe else f"may lose writes ({amount}{age})"
-    return f"to {loss.to} {promise}: {loss.why}"
+    amount = "an unknown amount" if loss.bytes is None else f"currently {loss.bytes:,} bytes"
+    age = "" if loss.seconds is None else f", {loss.seconds:.1f} s"
+    promise = "would lose no committed writes" if loss.acked_safe else f"could lose writes ({amount}{age})"
+    return f"a failover to {loss.to} {promise}: {loss.why}"

@@ -68,7 +68,9 @@ class Watched:
         if live is not None:
             self._rates.append(live.rate_per_s)
             parts += [Text(""), self._run(live)]
-            phrases.append(f"{live.drill}: {live.phase}" + (", NO ACK" if live.outage_s > NO_ACK_S else ""))
+            phrases.append(
+                f"{live.drill}: {live.phase}" + (", NO COMMITS" if live.outage_s > NO_ACK_S else "")
+            )
         if faults:
             parts += [Text.assemble(("faults    ", "bold"), literal_text("; ".join(faults)))]
             phrases.append(f"faults: {'; '.join(faults)}")
@@ -76,17 +78,17 @@ class Watched:
 
     def _run(self, live: Live) -> Text:
         out = live.outage_s > NO_ACK_S
-        counter = f"{live.outage_s:.1f} s without an ack" if out else "acknowledging"
+        counter = f"no commits for {live.outage_s:.1f} s" if out else "none"
         return Text.assemble(
             ("run       ", "bold"),
             literal_text(f"{live.drill}: {live.phase}, {live.elapsed_s:.0f} of {live.duration_s:.0f} s\n"),
-            ("acks      ", "bold"),
+            ("commits   ", "bold"),
             f"{sparkline(list(self._rates))} {live.rate_per_s:.0f}/s",
-            "" if live.p99_ms is None else f", 99 % within {live.p99_ms:.1f} ms",
-            f"; {live.ok} ok, {live.fail} refused, {live.info} unknown\n",
-            ("outage    ", "bold"),
+            "" if live.p99_ms is None else f", p99 latency {live.p99_ms:.1f} ms",
+            f"; {live.ok:,} succeeded, {live.fail:,} failed, {live.info:,} unknown\n",
+            ("downtime  ", "bold"),
             (counter, "bold red" if out else ""),
-            f", {live.outage_worst_s:.1f} s at most",
+            f" (longest so far: {live.outage_worst_s:.1f} s)",
         )
 
     def _faults(self) -> list[str]:

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     type=click.IntRange(1),
     default=20,
     show_default=True,
-    help="Number of lines from each log.",
+    help="Number of lines to show from each log.",
 )
 @click.option("-f", "--follow", is_flag=True, help="Keep printing new lines until Ctrl-C.")
 @json_option
@@ -38,11 +38,11 @@ if TYPE_CHECKING:
 async def logs(lab: str | None, node: str | None, lines: int, follow: bool, as_json: bool) -> None:
     """Print the last lines of a node's logs, or of every node's if NODE is omitted."""
     if follow and as_json:
-        raise ConfigError("--follow and --json do not go together")
+        raise ConfigError("--follow cannot be combined with --json")
     cluster = lookup.attach(lab)
     names = [member.name for member in cluster.spec.members()]
     if node is not None and node not in names:
-        raise ConfigError(f"there is no node {node}", hint=f"nodes: {', '.join(names)}")
+        raise ConfigError(f"unknown node {node}", hint=f"nodes: {', '.join(names)}")
     chosen = [node] if node else names
     following = FollowedLogs(cluster, chosen)
     if follow:

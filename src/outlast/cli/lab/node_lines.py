@@ -28,9 +28,9 @@ COLUMNS: Final = (
 
 def headline(view: ClusterView, cluster: Cluster) -> str:
     """Return a lab's state in a line."""
-    state = "whole" if view.ready else view.missing
+    state = "healthy" if view.ready else f"not healthy: {view.missing}"
     if view.paused:
-        state += ", paused: its manager does nothing by itself (outlast resume)"
+        state += "; automatic failover is paused (run 'outlast resume' to turn it back on)"
     pace = "" if is_external(cluster.spec) else f"profile {cluster.spec.profile}, "
     return f"{cluster.lab.name}: {cluster.spec.system}, {pace}{state}"
 
@@ -48,7 +48,7 @@ def _cells(node: NodeView) -> tuple[str, ...]:
         node.role,
         literal(node.state if node.healthy else f"{node.state} (!)"),
         str(node.timeline or ""),
-        "" if node.lag_bytes is None else f"{node.lag_bytes} B",
+        "" if node.lag_bytes is None else f"{node.lag_bytes:,} B",
         _lags(node),
         node.sync or "",
         "" if node.slot_active is None else "active" if node.slot_active else "inactive",

@@ -39,9 +39,9 @@ class PsqlCommand(ProgramCommand):
 
 @click.command(cls=PsqlCommand)
 @lab_option
-@click.option("--node", metavar="N", help="The node; the primary by default.")
-@click.option("--database", metavar="D", help="The database; the cluster's own by default.")
-@click.option("--superuser", is_flag=True, help="Connect as postgres instead of the application's user.")
+@click.option("--node", metavar="N", help="Node to connect to. Defaults to the primary.")
+@click.option("--database", metavar="D", help="Database to connect to. Defaults to the application database.")
+@click.option("--superuser", is_flag=True, help="Connect as postgres instead of the application user.")
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @json_option
 @asynchronous
@@ -53,7 +53,7 @@ async def psql(
     arguments: tuple[str, ...],
     as_json: bool,
 ) -> int:
-    """Open psql on a node or the monitor, through its published port.
+    """Open psql on the primary, another node or the monitor.
 
     ARGUMENTS after -- are passed to psql unchanged.
     """
@@ -61,7 +61,9 @@ async def psql(
     if as_json and node is None:  # the document names it
         node = (await lookup.attach(opened.name, lookup.LOOK).view()).primary
         if node is None:
-            raise ClusterError("no node accepts writes now", hint="outlast status; or name one with --node")
+            raise ClusterError(
+                "no node is accepting writes", hint="check 'outlast status', or choose a node with --node"
+            )
     is_attached = lookup.is_attached(opened.name)
     if is_attached:
         # here: a lab's psql waits for no driver
@@ -90,10 +92,10 @@ async def _way_into_lab(opened: OwnLab, node: str | None, *, superuser: bool) ->
         node not in opened.published
         or not (node in nodes or monitor_database or lookup.is_restored(opened, node))
     ):
-        raise ConfigError(f"there is no node {node}", hint=f"nodes: {', '.join(nodes)}")
+        raise ConfigError(f"unknown node {node}", hint=f"nodes: {', '.join(nodes)}")
     targets = await _answering(opened, nodes) if node is None else [node]
     if not targets:
-        raise ClusterError(f"no server of {opened.name} answers", hint="outlast status")
+        raise ClusterError(f"no server in lab {opened.name} is responding", hint="check 'outlast status'")
     user = "postgres" if superuser or monitor_database else spec["user"]  # the application has no role there
     usual = monitor_database or spec["database"]
     return {name: value for name, value in os.environ.items() if name not in ELSEWHERE} | {
@@ -132,7 +134,9 @@ async def _run(
     if as_json:
         print_json({"node": node, "code": done.returncode, "stdout": done.stdout, "stderr": done.stderr})
     elif done.returncode == NO_SESSION and node is None:
-        click.echo("hint: outlast status says who accepts writes; --node reads from any", err=True)
+        click.echo(
+            "hint: run 'outlast status' to find the primary, or use --node to connect to a standby", err=True
+        )
     return done.returncode if done.returncode >= 0 else 128 - done.returncode
 
 

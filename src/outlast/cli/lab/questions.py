@@ -52,20 +52,24 @@ def ask(what: str, overrides: Sequence[str], name: str | None, extras: Sequence[
     gives up.
     """
     if not sys.stdin.isatty():
-        raise ConfigError("asks on a terminal, and stdin is none", key="-i", hint="give options or a file")
+        raise ConfigError(
+            "interactive mode requires a terminal", key="-i", hint="use options or a cluster file instead"
+        )
     if len(load_clusters(what, overrides)) > 1:
-        raise ConfigError(f"{what} describes several clusters", key="-i", hint="without -i all come up")
+        raise ConfigError(
+            f"{what} describes several clusters", key="-i", hint="remove -i to start all of them"
+        )
     asked = _Asked(what, list(overrides))
     asked.system()
     asked.members()
     for key, question in (
-        ("sync", "Commits wait for a standby: off, on, strict or quorum"),
-        ("profile", "Timing: default (the manager's own) or fast (its fastest)"),
+        ("sync", "Synchronous replication (off, on, strict or quorum)"),
+        ("profile", "Timeouts (default for the cluster manager's defaults, fast for its minimums)"),
     ):
         asked.setting(key, question)
     if _has_servers(asked.spec()):
-        asked.setting("dataset", "Data to start with: null, healthcare, shop or ha-test")
-        asked.setting("backup", "Archive with pgBackRest, for backups: off or on")
+        asked.setting("dataset", "Sample dataset (null, healthcare, shop or ha-test)")
+        asked.setting("backup", "Backups and WAL archiving with pgBackRest (off or on)")
         asked.route()
     asked.monitoring(wanted="monitoring" in extras)
     asked.ports()
@@ -73,10 +77,10 @@ def ask(what: str, overrides: Sequence[str], name: str | None, extras: Sequence[
     lab = name or _valid("Name of the lab", free_name(spec.name), _check_name)
     text = written(spec)
     ERR.print(literal_text(f"\n{text}"))
-    file = _valid("Keep this as a file (.yaml); empty: no", "", _check_file)
+    file = _valid("Save as a .yaml file (leave empty to skip)", "", _check_file)
     if file:
         write_file(file, text)
-    return Answers(spec, lab, click.confirm("Bring it up now", default=True, err=True))
+    return Answers(spec, lab, click.confirm("Start the cluster now?", default=True, err=True))
 
 
 class _Asked:
@@ -109,7 +113,7 @@ class _Asked:
 
         def check(answer: str) -> None:
             if answer not in system_names():
-                raise ConfigError(f"there is no system {answer}", hint=did_you_mean(answer, system_names()))
+                raise ConfigError(f"unknown system {answer}", hint=did_you_mean(answer, system_names()))
             source = self._source
             self._source = source if answer == own else answer
             try:
@@ -118,7 +122,7 @@ class _Asked:
                 self._source = source
                 raise
 
-        _valid(f"System: {', '.join(system_names())}", own, check)
+        _valid(f"System ({', '.join(system_names())})", own, check)
 
     def members(self) -> None:
         """Ask how many nodes there are, how many of these only serve reads, and how many members of the DCS."""
@@ -138,17 +142,17 @@ class _Asked:
             if _has_servers(spec) and count > 1:
                 self._readers(count, readers)
         if spec.dcs:
-            self.setting("dcs", "Members of etcd: 1, 3 or 5", now=str(len(self.spec().dcs)))
+            self.setting("dcs", "Number of etcd members (1, 3 or 5)", now=str(len(self.spec().dcs)))
 
     def _readers(self, count: int, now: int) -> None:
         def nodes(text: str) -> str:
             many = int(_number(text))
             if many >= count:
-                raise ConfigError(f"at most {count - 1}: one node is the primary")
+                raise ConfigError(f"must be at most {count - 1}, because one node is the primary")
             roles = ["primary", *["standby"] * (count - 1 - many), *["read-only"] * many]
             return f"nodes=[{', '.join(f'{{role: {role}}}' for role in roles)}]"
 
-        question = "How many of these only serve reads"
+        question = "Number of those nodes that are read-only"
         answer = _valid(question, str(now), lambda text: self._check(nodes(text)), accept=str(now))
         if answer != str(now):
             self._answers.append(nodes(answer))
@@ -181,17 +185,20 @@ class _Asked:
 
         def check(answer: str) -> None:
             if answer not in ("none", *proxies):
-                raise ConfigError(f"is {choices}, not {answer}")
+                raise ConfigError(f"expected {choices}, got {answer}")
             self.spec(route=None if answer == "none" else answer)
 
-        answer = _valid(f"Before the nodes: {choices}", "none", check)
+        answer = _valid(f"Proxy in front of the nodes ({choices})", "none", check)
         self._route = None if answer == "none" else answer
 
     def monitoring(self, *, wanted: bool) -> None:
         """Ask for Prometheus, Alertmanager and an exporter, unless they are wanted or there already."""
         there = any(service.kind == "prometheus" for service in self.spec().services)
         self._monitored = wanted or (
-            not there and click.confirm("Prometheus, Alertmanager and an exporter", default=False, err=True)
+            not there
+            and click.confirm(
+                "Add monitoring (Prometheus, Alertmanager and an exporter)?", default=False, err=True
+            )
         )
 
     def ports(self) -> None:
@@ -206,8 +213,8 @@ class _Asked:
             first = int(_number(text))
             return f"ports={{{', '.join(f'{name}: {first + place}' for place, name in enumerate(names))}}}"
 
-        now = "as it says" if self.spec().ports else "free"
-        question = "Published on 127.0.0.1: the first node's port, or free"
+        now = "as configured" if self.spec().ports else "free"
+        question = "Port of the first node on 127.0.0.1 (a number, or free)"
         answer = _valid(question, now, lambda text: self._check(pinned(text)), accept=now)
         if answer != now:
             self._answers.append(pinned(answer))
@@ -236,7 +243,7 @@ def _valid(question: str, default: str, check: Callable[[str], None], accept: st
 
 def _check_name(name: str) -> None:
     if lab_folder(name).exists():
-        raise ConfigError(f"there is a lab {name} already")
+        raise ConfigError(f"lab {name} already exists")
 
 
 def _check_file(name: str) -> None:
@@ -244,11 +251,11 @@ def _check_file(name: str) -> None:
         return
     path = Path(name)
     if path.suffix not in SUFFIXES:
-        raise ConfigError(f"a cluster file ends with {' or '.join(SUFFIXES)}")
+        raise ConfigError(f"the file name must end with {' or '.join(SUFFIXES)}")
     if path.exists():
-        raise ConfigError(f"{name} is there already")
+        raise ConfigError(f"{name} already exists")
     if not path.absolute().parent.is_dir():
-        raise ConfigError(f"there is no folder {path.absolute().parent}")
+        raise ConfigError(f"directory {path.absolute().parent} does not exist")
 
 
 def _number(text: str) -> str:

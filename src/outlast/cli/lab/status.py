@@ -30,7 +30,7 @@ SERVERS: Final = {Role.PRIMARY: "primary", Role.STANDBY: "secondary", Role.READ_
 @click.command()
 @lab_option
 @click.option(
-    "--dsn", metavar="DSN", help="libpq connection string of an external cluster, without a password."
+    "--dsn", metavar="DSN", help="libpq connection string of an existing cluster, without a password."
 )
 @click.option("--watch", is_flag=True, help="Refresh every second, until Ctrl-C.")
 @click.option(
@@ -42,14 +42,14 @@ async def status(lab: str | None, dsn: str | None, watch: bool, for_s: float | N
     """Show each node's role and lag. With --dsn, inspect any PostgreSQL cluster without changing it."""
     if dsn is not None:
         if lab is not None or watch:
-            raise ConfigError("does not go together with --lab and --watch", key="--dsn")
+            raise ConfigError("cannot be combined with --lab or --watch", key="--dsn")
         from outlast.cli.lab.foreign import status_of
 
         return await status_of(dsn, as_json=as_json)
     cluster = lookup.attach(lab, lookup.LOOK)
     if watch:
         if as_json:
-            raise ConfigError("--watch and --json do not go together")
+            raise ConfigError("--watch cannot be combined with --json")
         end_ns = deadline_ns(for_s) if for_s is not None else None
         from outlast.cli.console import Watcher  # here, with the next: a single look does without Rich
         from outlast.cli.lab.live_view import watch as watch_lab

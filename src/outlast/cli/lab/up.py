@@ -61,25 +61,34 @@ class UpOptions:
 @click.argument("what", default=default_system(), metavar="[PRESET|FILE]")
 @collect(
     UpOptions,
-    click.option("--config", metavar="FILE", help="The same as FILE."),
+    click.option(
+        "--config", metavar="FILE", help="Cluster file to start; an alternative to the FILE argument."
+    ),
     click.option(
         "--compose",
         type=click.Path(dir_okay=False, path_type=Path),
-        help="Start this Docker Compose file instead, and attach the cluster in it.",
+        help="Start a Docker Compose file and attach the cluster that it contains.",
     ),
-    click.option("--name", metavar="L", help="Name of the lab; the preset's name by default."),
+    click.option(
+        "--name", metavar="L", help="Name of the lab. Defaults to the name of the preset or cluster."
+    ),
     profile_option,
     runtime_option,
     image_option,
     bin_option,
     with_option,
-    click.option("--env-file", metavar="F", help="Settings and passwords from a file of KEY=value lines."),
+    click.option(
+        "--env-file", metavar="F", help="Read settings and passwords from a file of KEY=value lines."
+    ),
     click.option("-i", "interactive", is_flag=True, help="Choose the settings interactively."),
     set_option,
     json_option,
 )
 def up(what: str, options: UpOptions) -> None:
-    """Start a cluster in a new lab: a private network of hosts on this machine."""
+    """Start a cluster in a new lab: a private network of hosts on this machine.
+
+    Pass a preset (see 'outlast ls presets') or a cluster file. The lab runs until you remove it with 'outlast down'.
+    """
     source = options.config or what
     overrides = [
         *options.sets,
@@ -93,7 +102,7 @@ def up(what: str, options: UpOptions) -> None:
             or options.env_file
             or options.interactive
         ):
-            raise click.UsageError("--compose takes the project as it is: only --name and --json go with it")
+            raise click.UsageError("--compose can be combined only with --name and --json")
         run_async(_up_project(options.compose, options.name, options.as_json))
         return
     if options.interactive:
@@ -106,8 +115,8 @@ def up(what: str, options: UpOptions) -> None:
     specs = load_clusters(source, overrides)
     if options.name is not None and len(specs) > 1:
         raise ConfigError(
-            f"--name names one lab, and {source} describes {len(specs)} clusters",
-            hint="without it each lab is named after its cluster",
+            f"--name cannot be used, because {source} describes {len(specs)} clusters",
+            hint="remove --name; each lab is then named after its cluster",
         )
     run_async(_up_all(specs, options.name, options.extras, options.env_file, options.as_json))
 
@@ -137,7 +146,9 @@ async def _up_project(file: Path, name: str | None, as_json: bool) -> None:
         brought_up = await bring_up_project(file, name, progress)
     _show([(brought_up, await brought_up.cluster.view())], as_json)
     if not as_json:
-        say(f"to do more than look: outlast attach {brought_up.cluster.lab.name} --allow WHAT")
+        say(
+            f"attached read-only; to allow more, run: outlast attach {brought_up.cluster.lab.name} --allow ACTION"
+        )
 
 
 def _show(made: Sequence[tuple[lifecycle.BringUp, ClusterView]], as_json: bool) -> None:
@@ -148,8 +159,8 @@ def _show(made: Sequence[tuple[lifecycle.BringUp, ClusterView]], as_json: bool) 
     for brought_up, view in made:
         cluster = brought_up.cluster
         say(
-            f"{cluster.lab.name}: {cluster.spec.system}, writable after {brought_up.writable_s:.1f} s, "
-            f"whole after {brought_up.ready_s:.1f} s"
+            f"{cluster.lab.name}: {cluster.spec.system}, writable after {brought_up.writable_s:.1f} s, healthy after "
+            f"{brought_up.ready_s:.1f} s"
         )
         OUT.print(live_view.node_table(view))
         for line in (*watcher_addresses(cluster), *connection_lines(cluster, view)):

@@ -24,7 +24,9 @@ if TYPE_CHECKING:
     from outlast.plugins.postgres.backups.backup import Backup
 
 lab_argument = click.argument("lab", required=False)
-also_lab_option = click.option("--lab", "lab_too", metavar="L", help="The same as LAB.")
+also_lab_option = click.option(
+    "--lab", "lab_too", metavar="L", help="Name of the lab; an alternative to the LAB argument."
+)
 
 
 class Moment(ValueType[datetime]):
@@ -41,7 +43,11 @@ class Moment(ValueType[datetime]):
         try:
             return datetime.fromisoformat(str(value)).astimezone()
         except (ValueError, OverflowError):
-            return self.fail(f"{value!r} is not a time; write 2026-01-02T03:04:05.678+00:00", param, context)
+            return self.fail(
+                f"{value!r} is not a valid timestamp; use ISO 8601, such as 2026-01-02T03:04:05.678+00:00",
+                param,
+                context,
+            )
 
 
 @click.command()
@@ -53,12 +59,12 @@ class Moment(ValueType[datetime]):
     type=click.Choice(get_args(Kind)),
     default="full",
     show_default=True,
-    help="Everything, or the changes since the last full backup (diff) or the last backup (incr).",
+    help="Back up everything (full), or the changes since the last full backup (diff) or the last backup (incr).",
 )
 @json_option
 @asynchronous
 async def backup(lab: str | None, lab_too: str | None, kind: Kind, as_json: bool) -> None:
-    """Take an online backup of the primary. LAB must have backup=on."""
+    """Take an online backup of the primary. The lab must have been started with backup=on."""
     cluster = lookup.attach(_one(lab, lab_too))
     start = now_ns()
     with Reporter("backup") as progress:
@@ -67,7 +73,9 @@ async def backup(lab: str | None, lab_too: str | None, kind: Kind, as_json: bool
     if as_json:
         print_json({"lab": cluster.lab.name, **_document(made), "took_s": took_s})
     else:
-        say(f"{made.label}: {_mb(made.size_bytes)} in {took_s} s, {_mb(made.stored_bytes)} stored")
+        say(
+            f"{made.label}: backed up {_mb(made.size_bytes)} in {took_s:.1f} s ({_mb(made.stored_bytes)} stored)"
+        )
 
 
 @click.command()
@@ -76,7 +84,7 @@ async def backup(lab: str | None, lab_too: str | None, kind: Kind, as_json: bool
 @json_option
 @asynchronous
 async def backups(lab: str | None, lab_too: str | None, as_json: bool) -> None:
-    """List the backups of LAB, and the WAL that its archive holds."""
+    """List a lab's backups and its range of archived WAL."""
     cluster = lookup.attach(_one(lab, lab_too))
     there, archive = await cluster_backups.backups(cluster)
     if as_json:
@@ -84,7 +92,7 @@ async def backups(lab: str | None, lab_too: str | None, as_json: bool) -> None:
         held: JSON = None if archive is None else {"first": archive[0], "last": archive[1]}
         print_json({"lab": cluster.lab.name, "backups": documents, "archive": held})
         return
-    table = Table("backup", "type", "ended", "size", "stored", "WAL from", "to", box=None)
+    table = Table("backup", "type", "ended", "size", "stored", "first WAL", "to", box=None)
     for backup in there:
         table.add_row(
             backup.label,
@@ -114,7 +122,7 @@ class RestoreOptions:
     def target(self) -> RecoveryTarget:
         """Return where to stop. Raises UsageError for two of them."""
         if sum((self.to is not None, self.point is not None, self.latest)) > 1:
-            raise click.UsageError("--to, --name and --latest exclude each other")
+            raise click.UsageError("specify only one of --to, --name and --latest")
         if self.to is not None:
             return RecoveryTarget("time", self.to.astimezone(UTC).isoformat())
         return RecoveryTarget("latest") if self.point is None else RecoveryTarget("name", self.point)
@@ -130,13 +138,17 @@ class RestoreOptions:
         "--name", "point", metavar="POINT", help="Recover to a restore point (pg_create_restore_point)."
     ),
     click.option("--latest", is_flag=True, help="Recover to the end of the archive (the default)."),
-    click.option("--node", metavar="N", help="Name of the new server; restored-1, -2, … by default."),
-    click.option("--port", type=click.IntRange(1, 65535), help="Port on 127.0.0.1; a free one by default."),
+    click.option(
+        "--node", metavar="N", help="Name of the new server. Defaults to restored-1, restored-2 and so on."
+    ),
+    click.option(
+        "--port", type=click.IntRange(1, 65535), help="Port to publish on 127.0.0.1. Defaults to a free port."
+    ),
     json_option,
 )
 @asynchronous
 async def restore(lab: str | None, options: RestoreOptions) -> None:
-    """Restore LAB's backup and WAL archive to a new server. The cluster is not touched."""
+    """Restore a backup to a new server and replay the archived WAL. The cluster is not changed."""
     target = options.target()
     cluster = lookup.attach(_one(lab, options.lab_too))
     with Reporter("restore") as progress:
@@ -160,17 +172,21 @@ async def restore(lab: str | None, options: RestoreOptions) -> None:
         )
         return
     say(
-        f"{restored.name}: {restored.backup} and the archive up to {restored.target}, after {restored.took_s} s"
+        f"{restored.name}: restored {restored.backup} and replayed WAL up to {restored.target} in "
+        f"{restored.took_s:.1f} s"
     )
-    say(f"it takes writes on timeline {restored.timeline}, which begins at {format_lsn(restored.lsn)}")
     say(
-        f"127.0.0.1:{restored.published_port}; outlast psql --node {restored.name}; outlast remove-node {restored.name}"
+        f"the server accepts writes on timeline {restored.timeline}, which starts at {format_lsn(restored.lsn)}"
+    )
+    say(
+        f"address: 127.0.0.1:{restored.published_port}\nconnect: outlast psql --node {restored.name}\nremove:  "
+        f"outlast remove-node {restored.name}"
     )
 
 
 def _one(lab: str | None, lab_too: str | None) -> str | None:
     if lab is not None and lab_too is not None and lab != lab_too:
-        raise click.UsageError(f"LAB says {lab} and --lab {lab_too}")
+        raise click.UsageError(f"{lab} and --lab {lab_too} refer to different labs")
     return lab or lab_too
 
 

@@ -67,25 +67,33 @@ def spelled(arguments: Sequence[str]) -> list[str]:
 
 @click.command(
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110},
-    epilog="Each ACTION may be written as an option too: --init, --status, --destroy, …",
+    epilog="Each ACTION can also be written as an option, such as --init, --status or --destroy.",
 )
 @click.version_option(outlast.__version__, prog_name="pgbalancer-cluster")
 @click.argument("action", type=click.Choice(ACTIONS), metavar="ACTION")
 @click.argument("replica", required=False)
-@click.option("--config", metavar="FILE", help="The cluster's JSON; the last one used without.")
+@click.option(
+    "--config", metavar="FILE", help="JSON file that describes the cluster. Defaults to the file used last."
+)
 @collect(
     ActionOptions,
-    click.option("--balancer", metavar="NAME", help="Which balancer's replicas, where the file has several."),
-    click.option("--port", type=click.IntRange(1, 65535), help="Where add-replica publishes the new one."),
+    click.option(
+        "--balancer", metavar="NAME", help="Balancer whose replicas to change, if the file defines several."
+    ),
+    click.option(
+        "--port",
+        type=click.IntRange(1, 65535),
+        help="For add-replica: the port on which to publish the new replica.",
+    ),
     click.option(
         "--runtime",
         type=click.Choice(RUNTIMES),
         envvar="PGBALANCER_CLUSTER_RUNTIME",
         show_envvar=True,
-        help="What init makes: containers where a Docker daemon can be used, else namespaces.",
+        help="For init: the runtime. Defaults to containers if Docker is available, and to namespaces otherwise.",
     ),
 )
-@click.option("-v", "--verbose", is_flag=True, help="Say what the work is at.")
+@click.option("-v", "--verbose", is_flag=True, help="Show progress messages.")
 @json_option
 @asynchronous
 async def balancers(
@@ -117,16 +125,19 @@ async def balancers(
                 if as_json:
                     print_json({"lab": spec.name, "node": node_document(added)})
                 else:
-                    say(f"{added.name} streams at {added.address}, port {added.published_port}")
+                    say(f"{added.name} is streaming at {added.address}, port {added.published_port}")
             elif replica is None:
-                raise ConfigError("remove-replica needs the name of a replica", hint="status lists them")
+                raise ConfigError(
+                    "remove-replica requires the name of a replica",
+                    hint="run 'pgbalancer-cluster status' to list the replicas",
+                )
             else:
                 await operate.remove_node(cluster, replica, _teller(verbose))
                 left: list[JSON] = [node.name for node in cluster.spec.nodes]
                 if as_json:
                     print_json({"lab": spec.name, "removed": replica, "nodes": left})
                 else:
-                    say(f"Removed: {replica}; {', '.join(map(str, left))} stay")
+                    say(f"Removed: {replica}; remaining: {', '.join(map(str, left))}")
     return 0
 
 
@@ -178,7 +189,7 @@ async def _healthy(cluster: Cluster, node: str) -> int:
         if (await cluster.view()).node(node).healthy:
             return checks
         await asyncio.sleep(HEALTH_POLL_S)
-    raise ConfigError(f"{node} does not become healthy", hint=f"outlast logs {node}")
+    raise ConfigError(f"{node} did not become healthy", hint=f"check its logs with: outlast logs {node}")
 
 
 async def _status(described: BalancerCluster, specs: Sequence[ClusterSpec], as_json: bool) -> int:
@@ -196,7 +207,7 @@ async def _status(described: BalancerCluster, specs: Sequence[ClusterSpec], as_j
             documents.append({"balancer": balancer.name, "lab": spec.name, "up": False, "nodes": []})
             well = False
             if not as_json:
-                say(f"\npgBalancer: {balancer.name}: not up; pgbalancer-cluster init brings it up")
+                say(f"\npgBalancer: {balancer.name}: not running; start it with 'pgbalancer-cluster init'")
             continue
         cluster = lookup.attach(spec.name)
         view = await with_services(cluster)
@@ -227,7 +238,7 @@ async def _status(described: BalancerCluster, specs: Sequence[ClusterSpec], as_j
 def _show(name: str, views: Sequence[BalancerView], view: ClusterView) -> None:
     balancer = next((each for each in views if each.name == name), None)
     if balancer is None:
-        say(f"\npgBalancer: {name}: left out, its program is not installed (see outlast doctor)")
+        say(f"\npgBalancer: {name}: skipped, because its program is not installed (see 'outlast doctor')")
     else:
         say(f"\npgBalancer: {name} - {'healthy' if balancer.healthy else 'unhealthy'}")
         say(
@@ -273,7 +284,7 @@ async def _destroy(described: BalancerCluster, specs: Sequence[ClusterSpec], as_
     if as_json:
         print_json({"cluster": described.cluster_name, "labs": documents, "residue": residue})
     elif not there:
-        say(f"Nothing of {described.cluster_name} is up")
+        say(f"Cluster {described.cluster_name} is not running")
     else:
         say(
             f"Cluster destroyed: {described.cluster_name}; left behind: {', '.join(map(str, residue)) or 'nothing'}"
@@ -284,9 +295,11 @@ async def _destroy(described: BalancerCluster, specs: Sequence[ClusterSpec], as_
 def _which(described: BalancerCluster, specs: Sequence[ClusterSpec], balancer: str | None) -> ClusterSpec:
     names = [member.name for member in described.balancers]
     if balancer is None and len(names) > 1:
-        raise ConfigError("the file has several balancers", hint=f"--balancer {' or '.join(names)}")
+        raise ConfigError(
+            "the file defines several balancers", hint=f"choose one with --balancer {' or '.join(names)}"
+        )
     if balancer is not None and balancer not in names:
-        raise ConfigError(f"there is no balancer {balancer}", hint=f"balancers: {', '.join(names)}")
+        raise ConfigError(f"unknown balancer {balancer}", hint=f"balancers: {', '.join(names)}")
     return specs[names.index(balancer) if balancer else 0]
 
 
@@ -305,7 +318,10 @@ def _config(given: str | None) -> str:
     try:
         return str(json.loads((state_folder() / REMEMBERED).read_text())["config"])
     except (OSError, ValueError, KeyError, TypeError):
-        raise ConfigError("no configuration was used before", hint="--config FILE names one") from None
+        raise ConfigError(
+            "no configuration file was specified, and none has been used before",
+            hint="specify one with --config FILE",
+        ) from None
 
 
 def _remember(file: str) -> None:

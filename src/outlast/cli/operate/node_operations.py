@@ -27,8 +27,14 @@ if TYPE_CHECKING:
 @click.argument("name", required=False)
 @lab_option
 @click.option("--role", type=click.Choice(["standby", "read-only"]), default="standby", show_default=True)
-@click.option("--port", type=click.IntRange(1, 65535), help="Port on 127.0.0.1; a free one by default.")
-@click.option("--priority", type=click.IntRange(0, 100), help="Higher is promoted first.")
+@click.option(
+    "--port", type=click.IntRange(1, 65535), help="Port to publish on 127.0.0.1. Defaults to a free port."
+)
+@click.option(
+    "--priority",
+    type=click.IntRange(0, 100),
+    help="Failover priority. The standby with the highest priority is promoted first.",
+)
 @json_option
 @asynchronous
 async def add_node(
@@ -44,7 +50,8 @@ async def add_node(
         print_json({"lab": cluster.lab.name, "node": node_document(node), "streaming_s": took_s})
     else:
         say(
-            f"{node.name} streams at {node.address}:{node.port}, 127.0.0.1:{node.published_port}, after {took_s} s"
+            f"added {node.name} in {took_s:.1f} s; it is streaming at {node.address}:{node.port} "
+            f"(127.0.0.1:{node.published_port})"
         )
 
 
@@ -54,9 +61,10 @@ async def add_node(
 @json_option
 @asynchronous
 async def remove_node(name: str, lab: str | None, as_json: bool) -> None:
-    """Remove a standby from a running cluster: its server, its slot, its entry with the manager, its host.
+    """Remove a standby from a running cluster.
 
-    This also removes a restored server, with all its data.
+    This removes its server, its replication slot, its registration with the cluster manager and its host. You can
+    also use this command to remove a restored server and all its data.
     """
     cluster = lookup.attach(lab)
     start = now_ns()
@@ -70,7 +78,7 @@ async def remove_node(name: str, lab: str | None, as_json: bool) -> None:
     if as_json:
         print_json({"lab": cluster.lab.name, "removed": name, "nodes": left, "took_s": took_s})
     else:
-        say(f"removed {name} in {took_s} s; {', '.join(map(str, left))} stay")
+        say(f"removed {name} in {took_s:.1f} s; remaining nodes: {', '.join(map(str, left))}")
 
 
 @click.command()
@@ -79,7 +87,7 @@ async def remove_node(name: str, lab: str | None, as_json: bool) -> None:
 @json_option
 @asynchronous
 async def reseed(node: str, lab: str | None, as_json: bool) -> None:
-    """Discard a standby's data and clone the primary again. The standby may be stopped."""
+    """Discard a standby's data and clone it from the primary again. This also works for a stopped standby."""
     cluster = lookup.attach(lab)
     start = now_ns()
     with Reporter("reseed") as progress:
@@ -88,7 +96,7 @@ async def reseed(node: str, lab: str | None, as_json: bool) -> None:
     if as_json:
         print_json({"lab": cluster.lab.name, "node": node, "took_s": took_s})
     else:
-        say(f"{node} streams from a new copy after {took_s} s")
+        say(f"rebuilt {node} in {took_s:.1f} s; it is streaming again")
 
 
 @click.command()
@@ -107,13 +115,18 @@ async def maintenance(node: str, switch: str, lab: str | None, as_json: bool) ->
     if as_json:
         print_json({"lab": cluster.lab.name, "node": node, "maintenance": switch == "on", "took_s": took_s})
     else:
-        say(f"{node} is {'in maintenance' if switch == 'on' else 'back and streams'} after {took_s} s")
+        say(f"{node} is {'in maintenance' if switch == 'on' else 'back in service'} (took {took_s:.1f} s)")
 
 
 @click.command(name="set")
 @click.argument("settings", nargs=-1, metavar="NAME=VALUE…")
 @click.option(
-    "-p", "--pg", "more", multiple=True, metavar="NAME=VALUE", help="A setting, in patronictl's syntax."
+    "-p",
+    "--pg",
+    "more",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Setting to change, as in patronictl edit-config.",
 )
 @lab_option
 @json_option
@@ -125,7 +138,7 @@ async def set_settings(settings: Sequence[str], more: Sequence[str], lab: str | 
     """
     parameters = dict(_setting(text) for text in (*settings, *more))
     if not parameters:
-        raise click.UsageError("name a setting: NAME=VALUE")
+        raise click.UsageError("specify at least one setting as NAME=VALUE")
     cluster = lookup.attach(lab)
     start = now_ns()
     with Reporter("set") as progress:
@@ -137,14 +150,14 @@ async def set_settings(settings: Sequence[str], more: Sequence[str], lab: str | 
             {"lab": cluster.lab.name, "settings": dict(parameters), "restarted": nodes, "took_s": took_s}
         )
     else:
-        consequence = f"restarted {', '.join(restarted)}" if restarted else "nothing had to restart"
-        say(f"set in {took_s} s; {consequence}")
+        consequence = f"restarted {', '.join(restarted)}" if restarted else "no restart was needed"
+        say(f"applied the settings in {took_s:.1f} s; {consequence}")
 
 
 def _setting(text: str) -> tuple[str, str]:
     name, equals, value = text.partition("=")
     if not equals:
-        raise ConfigError(f"{text!r} is not NAME=VALUE", hint="for example work_mem=8MB")
+        raise ConfigError(f"expected NAME=VALUE, got {text!r}", hint="for example: work_mem=8MB")
     return name.strip().removeprefix("postgresql.parameters."), value.strip()
 
 

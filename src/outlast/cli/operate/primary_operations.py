@@ -25,14 +25,16 @@ WHOLE_TIMEOUT_S: Final = 120.0
 
 @click.command()
 @lab_option
-@click.option("--to", "target", metavar="NODE", help="The node to promote; the manager's choice by default.")
+@click.option(
+    "--to", "target", metavar="NODE", help="Node to promote. By default, the cluster manager chooses."
+)
 @json_option
 @asynchronous
 async def switchover(lab: str | None, target: str | None, as_json: bool) -> None:
-    """Hand the role of a healthy primary over to a standby."""
+    """Perform a planned switchover from a healthy primary to a standby."""
     cluster = lookup.attach(lab, "switchover")
     if not isinstance(cluster, Switchable):
-        raise UnavailableError(f"{cluster.spec.system} cannot switch over")
+        raise UnavailableError(f"{cluster.spec.system} does not support switchover")
     if target is not None:
         operate.known(cluster, target)
     await _move(cluster, "switchover", lambda: cluster.switchover(target), as_json)
@@ -40,14 +42,14 @@ async def switchover(lab: str | None, target: str | None, as_json: bool) -> None
 
 @click.command()
 @lab_option
-@click.option("--to", "target", metavar="NODE", help="The node to promote; any healthy standby by default.")
+@click.option("--to", "target", metavar="NODE", help="Node to promote. Defaults to any healthy standby.")
 @json_option
 @asynchronous
 async def failover(lab: str | None, target: str | None, as_json: bool) -> None:
-    """Have the manager promote a standby, whether or not there is a primary."""
+    """Ask the cluster manager to promote a standby, even if the primary is down."""
     cluster = lookup.attach(lab)
     if not isinstance(cluster, Switchable):
-        raise UnavailableError(f"{cluster.spec.system} cannot fail over on demand")
+        raise UnavailableError(f"{cluster.spec.system} does not support manual failover")
     if target is not None:
         operate.known(cluster, target)
     await _move(cluster, "failover", lambda: cluster.failover(target), as_json)
@@ -71,23 +73,25 @@ async def restart(lab: str | None, nodes: tuple[str, ...], as_json: bool) -> Non
         done: list[JSON] = list(order)
         print_json({"lab": cluster.lab.name, "restarted": done, "took_s": took_s})
     else:
-        say(f"restarted {', '.join(order)} in {took_s} s")
+        say(f"restarted {', '.join(order)} in {took_s:.1f} s")
 
 
 async def _move(cluster: Cluster, what: str, move: Callable[[], Awaitable[str]], as_json: bool) -> None:
     """Move the primary, wait until all is whole again, and say how long both took."""
     start = now_ns()
     with Reporter(what, quiet=as_json) as progress:
-        progress("asking the manager")
+        progress("sending the request to the cluster manager")
         primary = await move()
         moved_s = round(seconds_between(start, now_ns()), 3)
-        progress(f"{primary} leads; waiting for the others")
+        progress(f"{primary} is the new primary; waiting for the other nodes")
         await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
     whole_s = round(seconds_between(start, now_ns()), 3)
     if as_json:
         print_json({"lab": cluster.lab.name, "primary": primary, "moved_s": moved_s, "whole_s": whole_s})
     else:
-        say(f"{primary} leads after {moved_s} s; whole after {whole_s} s")
+        say(
+            f"{primary} became the primary after {moved_s:.1f} s; the cluster was healthy after {whole_s:.1f} s"
+        )
 
 
 COMMANDS: Final = (switchover, failover, restart)

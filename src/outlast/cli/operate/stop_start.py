@@ -40,7 +40,10 @@ HEALTHY_TIMEOUT_S: Final = 120.0
 @json_option
 @asynchronous
 async def stop(nodes: tuple[str, ...], lab: str | None, as_json: bool) -> None:
-    """Stop nodes or services, even the primary. They stay stopped until start or heal."""
+    """Stop nodes or services, including the primary.
+
+    They stay stopped until you run 'outlast start' or 'outlast heal'.
+    """
     cluster = lookup.attach(lab)
     for node in nodes:
         operate.known_member(cluster, node)
@@ -68,9 +71,11 @@ async def start_nodes(nodes: tuple[str, ...], lab: str | None, as_json: bool) ->
     for node in nodes:
         operate.known_member(cluster, node)
         if node in out:
-            raise ClusterError(f"{node} is in maintenance", hint=f"outlast maintenance {node} off")
+            raise ClusterError(
+                f"{node} is in maintenance", hint=f"to end maintenance, run: outlast maintenance {node} off"
+            )
         if not cluster.lab.hosts[node].is_on:
-            raise ClusterError(f"the host of {node} is off", hint="outlast heal gives it back its power")
+            raise ClusterError(f"the host of {node} is powered off", hint="run 'outlast heal' to power it on")
     start_ns = now_ns()
     with Reporter("start", quiet=as_json) as progress:
         for node in nodes:
@@ -90,7 +95,7 @@ async def start_nodes(nodes: tuple[str, ...], lab: str | None, as_json: bool) ->
 @json_option
 @asynchronous
 async def pause(lab: str | None, as_json: bool) -> None:
-    """Suspend automatic failovers and restarts until resume (Patroni's maintenance mode)."""
+    """Pause automatic failover and restarts (Patroni's maintenance mode) until you run 'outlast resume'."""
     await _pause(lab, True, as_json)
 
 
@@ -99,7 +104,7 @@ async def pause(lab: str | None, as_json: bool) -> None:
 @json_option
 @asynchronous
 async def resume(lab: str | None, as_json: bool) -> None:
-    """Resume automatic failovers and restarts."""
+    """Resume automatic failover and restarts."""
     await _pause(lab, False, as_json)
 
 
@@ -112,8 +117,8 @@ async def _pause(lab: str | None, on: bool, as_json: bool) -> None:
     if as_json:
         print_json({"lab": cluster.lab.name, "paused": on, "took_s": took_s})
     else:
-        state = "paused: nobody fails over" if on else "no longer paused"
-        say(f"{cluster.lab.name} is {state}, after {took_s} s")
+        state = "paused" if on else "resumed"
+        say(f"{cluster.lab.name}: automatic failover {state} (took {took_s:.1f} s)")
 
 
 def _stops(cluster: Cluster, node: str) -> list[journal.Entry]:
@@ -128,7 +133,7 @@ def _stops(cluster: Cluster, node: str) -> list[journal.Entry]:
 async def _unhealthy(cluster: Cluster, nodes: tuple[str, ...]) -> str:
     view = await with_services(cluster)
     ill = [node for node in map(view.node, nodes) if not node.healthy]
-    return ", ".join(f"{node.name} is {node.state}" for node in ill)
+    return ", ".join(f"{node.name} is not healthy yet (state: {node.state})" for node in ill)
 
 
 def _print_done(cluster: Cluster, act: str, nodes: tuple[str, ...], start_ns: int, as_json: bool) -> None:
@@ -137,7 +142,7 @@ def _print_done(cluster: Cluster, act: str, nodes: tuple[str, ...], start_ns: in
         done: list[JSON] = list(nodes)
         print_json({"lab": cluster.lab.name, act: done, "took_s": took_s})
     else:
-        say(f"{act} {', '.join(nodes)} in {took_s} s")
+        say(f"{act} {', '.join(nodes)} in {took_s:.1f} s")
 
 
 COMMANDS: Final = (stop, start_nodes, pause, resume)

@@ -40,27 +40,27 @@ class ExportGroup(click.Group):
 
 @click.group(cls=ExportGroup)
 def export() -> None:
-    """Write a history for another checker, or a cluster's configuration for its own programs.
+    """Export a run's history, a cluster's configuration or a JSON schema.
 
-    Without a word before it, RUN is a run: outlast export RUN --format jepsen-edn.
+    The default subcommand is run, so 'outlast export last --format jepsen-edn' exports the latest run.
     """
 
 
-@export.command("run", short_help="Write a history for another checker")
+@export.command("run", short_help="Export a history for another checker")
 @click.argument("source", metavar="RUN|FILE")
 @click.option("--format", "format_", type=click.Choice(EXPORTS), required=True, help="Output format.")
-@click.option("--from", "read_as", metavar="F", help="Input format; detected by default.")
+@click.option("--from", "read_as", metavar="F", help="Input format. Detected automatically by default.")
 @click.option(
-    "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write here instead of to stdout."
+    "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write to this file instead of stdout."
 )
 @max_size_option
 def export_run(
     source: str, format_: str, read_as: str | None, out_file: str | None, max_size: str | None = None
 ) -> int:
-    """Write the history of a stored run, or of any file, for another tool."""
+    """Convert the history of a stored run, or a history file, to another tool's format."""
     if read_as is not None and read_as not in FORMAT_DEFINITIONS:
         raise ConfigError(
-            f"there is no format {read_as}", key="--from", hint=f"formats: {', '.join(format_names())}"
+            f"unknown format {read_as}", key="--from", hint=f"formats: {', '.join(format_names())}"
         )
     ours = stored(source, read_as)
     place = Path(source) if ours is None else ours
@@ -87,7 +87,7 @@ def export_run(
     return 0
 
 
-@export.command("config", short_help="Write a cluster as patroni.yml, haproxy.cfg, …")
+@export.command("config", short_help="Export patroni.yml, haproxy.cfg and other configuration files")
 @click.argument("source", metavar="[FILE|PRESET]", required=False)
 @click.option("--lab", metavar="L", help="Export this running lab.")
 @click.option(
@@ -95,15 +95,18 @@ def export_run(
     "-o",
     "folder",
     type=click.Path(file_okay=False),
-    metavar="FOLDER",
-    help="Write here instead of to stdout.",
+    metavar="DIRECTORY",
+    help="Write the files to this directory instead of stdout.",
 )
 @set_option
 @json_option
 def export_config(
     source: str | None, lab: str | None, folder: str | None, sets: Sequence[str], *, as_json: bool
 ) -> None:
-    """Write a patroni.yml of each node, haproxy.cfg, pgbouncer.ini or pgpool.conf of a cluster, without passwords."""
+    """Export a cluster's configuration files, without passwords.
+
+    Depending on the cluster, these are a patroni.yml for each node, haproxy.cfg, pgbouncer.ini and pgpool.conf.
+    """
     from outlast.clusters.exports import config_files, config_omissions  # a history needs no cluster
 
     spec = _cluster_of(source, lab, sets)
@@ -119,10 +122,10 @@ def export_config(
             sys.stdout.write(f"# file: {name}\n{text}\n")
 
 
-@export.command("schema", short_help="Write the JSON schema of cluster or drill files")
+@export.command("schema", short_help="Export the JSON schema of cluster or drill files")
 @click.argument("kind", type=click.Choice(["cluster", "drill"]))
 @click.option(
-    "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write here instead of to stdout."
+    "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write to this file instead of stdout."
 )
 def export_schema(kind: str, out_file: str | None) -> None:
     """Write the JSON schema that editors use to complete and check cluster or drill files."""
@@ -136,7 +139,7 @@ def export_schema(kind: str, out_file: str | None) -> None:
         ERR.print(literal_text(f"written: {out_file}"))
 
 
-@export.command("compose", short_help="Write a cluster as a Docker Compose project")
+@export.command("compose", short_help="Export a cluster as a Docker Compose project")
 @click.argument("source", metavar="[FILE|PRESET]", required=False)
 @click.option("--lab", metavar="L", help="Export this running lab.")
 @click.option(
@@ -145,8 +148,8 @@ def export_schema(kind: str, out_file: str | None) -> None:
     "folder",
     type=click.Path(file_okay=False),
     required=True,
-    metavar="FOLDER",
-    help="Folder for the project.",
+    metavar="DIRECTORY",
+    help="Directory in which to create the project.",
 )
 @with_option
 @set_option
@@ -160,10 +163,10 @@ def export_compose(
     *,
     as_json: bool,
 ) -> None:
-    """Write a project that `docker compose up` brings up without Outlast: Compose file, Dockerfile, configurations.
+    """Export a cluster as a Docker Compose project that runs without Outlast.
 
-    With monitoring, Grafana has our dashboards. Passwords are new ones, in FOLDER/.env; a project that is there
-    keeps its own.
+    The project contains a Compose file, a Dockerfile and the configuration files. With monitoring, it includes the
+    Grafana dashboards. New passwords are generated in its .env file; an existing project keeps its passwords.
     """
     # Here, as with the next: a history needs no cluster.
     from outlast.plugins.compose.export.project import SECRET_FILE, kept_passwords, project_of
@@ -182,7 +185,7 @@ def export_compose(
     else:
         ERR.print(
             literal_text(
-                f"written: {folder}; up with: cd {shlex.quote(folder)} && docker compose up --detach"
+                f"written: {folder}; start it with: cd {shlex.quote(folder)} && docker compose up --detach"
             )
         )
 
@@ -210,9 +213,13 @@ def _cluster_of(source: str | None, lab: str | None, sets: Sequence[str]) -> Clu
     from outlast.config import load_cluster
 
     if (source is None) == (lab is None):
-        raise ConfigError("give a FILE, a PRESET or --lab L", key="export")
+        raise ConfigError("specify a cluster file, a preset or --lab", key="export")
     if lab is not None and sets:
-        raise ConfigError("a lab is exported as it runs", key="--set", hint="outlast set changes it")
+        raise ConfigError(
+            "cannot be used when exporting a running lab",
+            key="--set",
+            hint="change the lab with 'outlast set' first",
+        )
     return attach(lab).spec if source is None else load_cluster(source, sets)
 
 

@@ -56,7 +56,7 @@ class _Listed(click.Option):
 max_size_option: Final = click.option(
     "--max-size",
     metavar="SIZE",
-    help=f"Refuse a history file that is larger, uncompressed; {DEFAULT_MAX_BYTES >> 30}GiB by default.",
+    help=f"Maximum uncompressed size of a history file. Defaults to {DEFAULT_MAX_BYTES >> 30}GiB.",
 )
 
 
@@ -66,7 +66,9 @@ def size_limit(max_size: str | None, run: Path | None = None) -> int:
         return DEFAULT_MAX_BYTES
     if run is not None:
         raise ConfigError(
-            "is for history files, and a stored run has no limit", key="--max-size", hint="leave it out"
+            "applies only to history files; stored runs have no size limit",
+            key="--max-size",
+            hint="remove this option",
         )
     try:
         return parse_size_bytes(max_size)
@@ -104,7 +106,7 @@ class _JudgeOptions:
             value: JSON = None if self.initial is None else json.loads(self.initial)
         except ValueError:
             raise ConfigError(
-                f"{self.initial} is no JSON", key="--initial", hint="a string is written in quotes"
+                f"{self.initial} is not valid JSON", key="--initial", hint="put strings in double quotes"
             ) from None
         return value
 
@@ -117,7 +119,7 @@ class _JudgeOptions:
     "format_",
     metavar="F",
     cls=_Listed,
-    text=lambda: f"{', '.join(format_names())}; detected by default.",
+    text=lambda: f"Input format: {', '.join(format_names())}. Detected automatically by default.",
 )
 @click.option(
     "--model",
@@ -131,17 +133,15 @@ class _JudgeOptions:
     "--consistency-models",
     "-c",
     metavar="C",
-    help=f"For transactions: {', '.join(CONSISTENCIES)}; the first by default.",
+    help=f"Consistency level for transactions: {', '.join(CONSISTENCIES)}. Defaults to the first.",
 )
 @click.option(
     "--initial",
     metavar="V",
     cls=_Listed,
-    text=lambda: f"Initial value, as JSON; for {', '.join(model_names(with_initial=True))}.",
+    text=lambda: f"Initial value as JSON, for these models: {', '.join(model_names(with_initial=True))}.",
 )
-@click.option(
-    "--deadline", metavar="T", help="Time limit for reading and checking together; 600s by default."
-)
+@click.option("--deadline", metavar="T", help="Total time limit for reading and checking. Defaults to 600s.")
 @max_size_option
 @click.option(
     "--html", "html_file", type=OutputFile(), metavar="FILE", help="Write the findings as an HTML page."
@@ -150,7 +150,8 @@ class _JudgeOptions:
     "--elle-cli",
     "as_elle",
     is_flag=True,
-    help="Answer as elle-cli does: a line FILE<TAB>true|false|unknown each; exit 1 where one is false, 255 on error.",
+    help="Print results like elle-cli: one line per file, FILE<TAB>true|false|unknown. Exit with 1 if any is false, "
+    "and with 255 on error.",
 )
 @json_option
 def check(
@@ -161,7 +162,11 @@ def check(
     as_json: bool,
     **asked: str | None,
 ) -> int:
-    """Judge a history offline: a stored run by its own drill's checks, or any history by a model."""
+    """Check a recorded history without starting a cluster.
+
+    A stored run is checked against the limits of its drill; use 'last' for the latest run. Any other history file is
+    checked against a consistency model.
+    """
     if asked["format_"] == FORMER_NAME:
         warn("--format holdfast is deprecated: use --format outlast")
         asked["format_"] = "outlast"
@@ -169,7 +174,10 @@ def check(
     if as_elle:
         return _answer_as_elle(sources, asked_for)
     if len(sources) > 1:
-        raise ConfigError(f"{len(sources)} files", hint="one at a time, or --elle-cli for a line each")
+        raise ConfigError(
+            f"expected one history, got {len(sources)}",
+            hint="check them one at a time, or use --elle-cli to print one line per file",
+        )
     (source,) = sources
     ours = stored(source, asked_for.format_)
     max_bytes = size_limit(asked_for.max_size, ours)
@@ -187,7 +195,7 @@ def check(
     if checked.guessed and not as_json and ours is None:
         ERR.print(
             literal_text(
-                f"read as {checked.format}, judged as {checked.model} (--format, --model say otherwise)"
+                f"using format {checked.format} and model {checked.model} (override with --format and --model)"
             )
         )
     if html_file is not None:
@@ -249,7 +257,7 @@ def _check_run(folder: Path, asked: _JudgeOptions, html_file: str | None, as_jso
         drill = stored_drill(document.drill, str(folder / "run.json"), offline=True)
         again = judge_again(history, document, drill, deadline, warn)
         if deadline is not None and any(finding["verdict"] == Verdict.UNKNOWN for finding in again.findings):
-            warn("not every check was decided, so the stored verdict stays as it was")
+            warn("some checks were inconclusive, so the stored verdict was not updated")
         elif again is not document:
             save_document(folder, again)
     if html_file is not None:

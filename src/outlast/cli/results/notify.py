@@ -29,9 +29,10 @@ FOR_EVER_S: Final = 10 * 365 * 86400.0
 @json_option
 @asynchronous
 async def notify(url: str, lab: str | None, for_s: float | None, as_json: bool) -> None:
-    """Post failovers and alerts of a lab to URL until Ctrl-C; OUTLAST_WEBHOOK_SECRET signs them.
+    """Send a lab's failovers and alerts to a webhook URL until Ctrl-C.
 
-    Keep this command running: a lab's hosts cannot reach the outside themselves.
+    Keep this command running, because the lab's hosts cannot reach external networks. Set OUTLAST_WEBHOOK_SECRET to
+    sign the requests.
     """
     choose(url)
     cluster = lookup.attach(lab, lookup.LOOK)
@@ -46,7 +47,7 @@ async def notify(url: str, lab: str | None, for_s: float | None, as_json: bool) 
         ) as tell:
             tell("watching", {"system": cluster.spec.system})
             if not as_json:
-                say(f"{cluster.lab.name}: failovers and alerts go to {url}")
+                say(f"{cluster.lab.name}: sending failovers and alerts to {url}")
             await asyncio.sleep(FOR_EVER_S if for_s is None else for_s)
     if as_json:
         print_json({**about, "events": events})

@@ -57,7 +57,7 @@ BENCHES: Final = (
 @runtime_option
 @json_option
 def bench(name: str, runtime: str | None, as_json: bool) -> None:
-    """Measure Outlast, beside a peer that does the same work where there is one.
+    """Benchmark Outlast, and compare it with a similar tool if one exists.
 
     NAME: bringup, campaign, check, commands, dask-workers, destroy, drill, failover, faults, healthcare, idle,
     kubernetes, linearizable, list-append, load, monitoring, outage, pgaf, raftlog, raftlog-shards, recorder, report,
@@ -69,7 +69,7 @@ def bench(name: str, runtime: str | None, as_json: bool) -> None:
     if as_json:
         print_json({"bench": name, "cases": [_document(case) for case in cases]})
         return
-    shown = table("case", "ours", "peer", "unit", "ratio", "peer is")
+    shown = table("case", "outlast", "other", "unit", "ratio", "compared with")
     for case in cases:
         shown.add_row(
             case.case, _figure(case.ours), _figure(case.peer), case.unit, _figure(case.ratio), case.peer_name
@@ -86,18 +86,22 @@ def _cases(name: str, runtime: str) -> list[Case]:
     if runtime != NETNS:
         module = f"{module}_{runtime}"
         if (CHECKOUT / "benchmarks").is_dir() and not (CHECKOUT / "benchmarks" / f"{module}.py").is_file():
-            raise UnavailableError(f"bench {name} measures no labs of {runtime}", hint="bench bringup does")
+            raise UnavailableError(
+                f"benchmark {name} does not support the {runtime} runtime",
+                hint="use 'outlast bench bringup' to measure this runtime",
+            )
     if not (CHECKOUT / "benchmarks" / f"{module}.py").is_file():
         raise UnavailableError(
-            "the benches are not part of the installed package",
-            hint="run it from a checkout of the source: pip install -e . there brings this command with them",
+            "the benchmarks are not included in the installed package",
+            hint="install Outlast from a source checkout with 'pip install -e .', then run this command again",
         )
     sys.path.insert(0, str(CHECKOUT))
     try:
         cases: list[Case] = importlib.import_module(f"benchmarks.{module}").cases()
     except ModuleNotFoundError as error:  # a peer's client, or a part of ours that is optional
         raise UnavailableError(
-            f"bench {name} needs a package that is not installed: {error.name}", hint=install_command("dev")
+            f"benchmark {name} requires a package that is not installed: {error.name}",
+            hint=install_command("dev"),
         ) from None
     return cases
 

@@ -17,6 +17,7 @@ from outlast.clusters import lookup
 from outlast.errors import HistoryError
 from outlast.history.assessment_store import is_in_use, load_assessment
 from outlast.history.store import is_stored
+from outlast.history.wording import plural
 from outlast.hosts.state import cache_folder, runs_folder
 from outlast.plugins.postgres.builds.install import fetched_folder
 
@@ -39,16 +40,23 @@ class Kept:
 
 
 @click.command()
-@click.option("--runs", is_flag=True, help="Remove stored runs, their reports included.")
-@click.option("--cache", is_flag=True, help="Remove the cache; also fetched PostgreSQL, if no lab is up.")
+@click.option("--runs", is_flag=True, help="Remove stored runs, including their reports.")
 @click.option(
-    "--older-than", type=Duration(), metavar="D", help="Remove only items older than this: 12h, 30d."
+    "--cache",
+    is_flag=True,
+    help="Remove the cache. If no lab is running, this includes downloaded PostgreSQL versions.",
+)
+@click.option(
+    "--older-than",
+    type=Duration(),
+    metavar="D",
+    help="Remove only items older than this, such as 12h or 30d.",
 )
 @json_option
 def clean(runs: bool, cache: bool, older_than: float | None, as_json: bool) -> None:
     """Show the disk space that stored runs and the cache use, and optionally free it.
 
-    Labs that are up are left alone: outlast down removes them.
+    Running labs are not affected. Remove them with 'outlast down'.
     """
     kept = (
         Kept(
@@ -85,14 +93,14 @@ def clean(runs: bool, cache: bool, older_than: float | None, as_json: bool) -> N
         )
         return
     for store in kept:
-        end = "removed" if chosen[store.option] else f"outlast clean {store.option} removes them"
+        end = "removed" if chosen[store.option] else f"remove with 'outlast clean {store.option}'"
         size = f"{sizes[store.what] / MIB:.0f} MiB"
         say(
-            f"{store.what}: {len(store.entries)}, {size} in {store.folder}"
+            f"{store.what}: {plural(len(store.entries), 'entry', 'entries')}, {size} in {store.folder}"
             + (f"; {end}" if store.entries else "")
         )
     if labs := lookup.labs():
-        say(f"labs: {', '.join(labs)}; outlast down removes them")
+        say(f"labs: {', '.join(labs)}; remove with 'outlast down'")
 
 
 def _entries(folder: Path, older_than_s: float | None) -> tuple[Path, ...]:

@@ -30,7 +30,7 @@ _STYLES: Final = {
 
 
 @click.command()
-@click.option("--lab", metavar="L", help="Examine this lab's cluster instead of the machine.")
+@click.option("--lab", metavar="L", help="Diagnose this lab's cluster instead of this machine.")
 @json_option
 @asynchronous
 async def doctor(lab: str | None, as_json: bool) -> int:

@@ -12,22 +12,25 @@ from outlast.cli.options import json_option
 from outlast.cli.output import print_json, say
 from outlast.errors import ConfigError
 from outlast.extras import checkout
+from outlast.history.wording import plural
 
 
 @click.command()
-@click.argument("folder", type=click.Path(path_type=Path, file_okay=False), default="examples")
+@click.argument(
+    "folder", type=click.Path(path_type=Path, file_okay=False), default="examples", metavar="[DIRECTORY]"
+)
 @json_option
 def examples(folder: Path, as_json: bool) -> None:
-    """Copy the example clusters, drills, applications and CI jobs into FOLDER, by default ./examples.
+    """Copy the example clusters, drills, applications and CI jobs into DIRECTORY (default: ./examples).
 
-    Existing files are never overwritten. If one differs from its example, nothing is copied.
+    Existing files are never overwritten. If an existing file differs from the example, nothing is copied.
     """
     files = {folder / name: content for name, content in _shipped().items()}
     for path, content in files.items():
         if (obstacle := _obstacle(path, content)) is not None:
             raise ConfigError(
                 f"{obstacle} already exists and differs from the example; nothing was copied",
-                hint="move it away, or name another directory: outlast examples FOLDER",
+                hint="move that file, or choose another directory: outlast examples DIRECTORY",
             )
     new = [path for path in files if not path.exists()]
     for path in new:
@@ -36,7 +39,7 @@ def examples(folder: Path, as_json: bool) -> None:
     if as_json:
         print_json({"written": [str(path) for path in new]})
     else:
-        say(f"{len(files)} example files are in {folder}, {len(new)} of them new")
+        say(f"copied {plural(len(new), 'example file')} to {folder} ({len(files) - len(new)} already there)")
 
 
 def _shipped() -> dict[Path, bytes]:

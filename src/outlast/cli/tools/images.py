@@ -16,37 +16,38 @@ if TYPE_CHECKING:
 
 @click.group()
 def image() -> None:
-    """Make, list and remove the images that labs of containers start from.
+    """Build, list and remove the Docker images that labs use.
 
-    outlast up --runtime docker makes its own when there is none. It is tiny: containers see this machine's files.
+    'outlast up --runtime docker' builds an image automatically if needed. That image is small, because its
+    containers use the programs on this machine.
     """
 
 
 @image.command(short_help="Build an image")
 @click.argument("which", type=click.Choice(["machine", "debian"]), default="machine")
-@click.option("--base", metavar="IMAGE", help="For debian: the Debian 12 image to start from.")
+@click.option("--base", metavar="IMAGE", help="For the debian image: the Debian 12 base image.")
 @json_option
 @asynchronous
 async def build(which: str, base: str | None, *, as_json: bool) -> None:
     """Build an image and print its name.
 
-    machine shows containers this machine's programs. debian has its own, from Debian's packages, for a machine that
-    lacks them: outlast up --image outlast:debian.
+    The machine image uses the programs installed on this machine. The debian image contains its own Debian packages,
+    for machines without them; use it with 'outlast up --image outlast:debian'.
     """
     from outlast.hosts.docker.image import debian_image, machine_image  # with the next: help needs no daemon
 
     if base and which != "debian":
-        raise click.UsageError("--base goes with: outlast image build debian")
+        raise click.UsageError("--base can be used only with 'outlast image build debian'")
     with Reporter(f"image {which}") as progress:
         name = await (debian_image(base, progress) if which == "debian" else machine_image())
     print_json({"image": name}) if as_json else say(name)
 
 
-@image.command("ls", short_help="List our images")
+@image.command("ls", short_help="List the images built by Outlast")
 @json_option
 @asynchronous
 async def list_images(*, as_json: bool) -> None:
-    """List the images that Outlast has made at the daemon."""
+    """List the Docker images built by Outlast."""
     from outlast.hosts.docker.image import images
 
     found = await images()
@@ -58,15 +59,15 @@ async def list_images(*, as_json: bool) -> None:
         return
     shown = table("image", "size", "in use")
     for one in found:
-        shown.add_row(one.name, f"{one.size_bytes} bytes", "yes" if one.in_use else "no")
+        shown.add_row(one.name, f"{one.size_bytes:,} bytes", "yes" if one.in_use else "no")
     OUT.print(shown)
 
 
-@image.command("rm", short_help="Remove our images")
+@image.command("rm", short_help="Remove the unused images built by Outlast")
 @json_option
 @asynchronous
 async def remove(*, as_json: bool) -> None:
-    """Remove the images that Outlast has made and no container uses."""
+    """Remove the Docker images built by Outlast, except those that a container is using."""
     from outlast.hosts.docker.image import images, remove_image
 
     unused = [one.name for one in await images() if not one.in_use]

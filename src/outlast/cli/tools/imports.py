@@ -13,6 +13,7 @@ from outlast.cli.output import MANNER, print_json, write_file
 from outlast.config import to_document
 from outlast.config.importers.base import Action, At, ImportNote
 from outlast.config.importers.registry import IMPORTERS
+from outlast.history.wording import plural
 from outlast.plugins.postgres.importers.cluster_file import checked, cluster_text
 from outlast.plugins.postgres.importers.evidence import ImportedFact, ImportOptions, location
 from outlast.plugins.postgres.importers.importing import Imported, import_files
@@ -26,15 +27,25 @@ if TYPE_CHECKING:
 @click.command("import")
 @click.argument("files", metavar="FILE…", nargs=-1, required=True)
 @click.option(
-    "--format", "-f", "format_", type=click.Choice(list(IMPORTERS)), help="Input format; detected by default."
+    "--format",
+    "-f",
+    "format_",
+    type=click.Choice(list(IMPORTERS)),
+    help="Input format. Detected automatically by default.",
 )
 @click.option(
-    "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write here instead of to stdout."
+    "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write to this file instead of stdout."
 )
 @click.option("--system", metavar="NAME", help="Override the cluster manager.")
 @click.option("--nodes", type=click.IntRange(1, 32), metavar="N", help="Override the number of nodes.")
 @click.option("--cluster", metavar="NAME", help="The cluster to import, if the files describe several.")
-@click.option("--set", "settings", multiple=True, metavar="KEY=VALUE", help="Override a key of the cluster.")
+@click.option(
+    "--set",
+    "settings",
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="Override a cluster setting; can be repeated.",
+)
 @json_option
 def import_(
     files: tuple[str, ...],
@@ -45,11 +56,11 @@ def import_(
     as_json: bool,
     **stated: Any,
 ) -> None:
-    """Convert your configuration to a cluster file.
+    """Convert your existing configuration, such as patroni.yml and haproxy.cfg, to a cluster file.
 
-    All the files describe one cluster. The report gives its manager, nodes, roles, synchronous mode, timing and
-    PostgreSQL version, each as read, assumed or unknown. With -v it also shows how each line was used. Passwords are
-    left out.
+    All files must describe the same cluster. The report lists its cluster manager, nodes, roles, synchronous mode,
+    timeouts and PostgreSQL version, and marks each as read, assumed or unknown. With -v, it also shows how each line
+    was used. Passwords are not imported.
     """
     options = ImportOptions(nodes=nodes, **stated)
     imported = checked(import_files(files, ThisMachine(), format_=format_, options=options), files)
@@ -73,8 +84,8 @@ def _report(imported: Imported) -> Iterator[str]:
     if MANNER.verbose:
         yield from map(_note_line, imported.notes)
     spec, counts = imported.spec, ", ".join(f"{len(imported.of(action))} {action}" for action in Action)
-    more = "" if MANNER.verbose else " (-v lists them)"
-    yield f"cluster {spec.name}: {spec.system}, {len(spec.nodes)} nodes; lines: {counts}{more}"
+    more = "" if MANNER.verbose else " (use -v to list them)"
+    yield f"cluster {spec.name}: {spec.system}, {plural(len(spec.nodes), 'node')}; input lines: {counts}{more}"
 
 
 def _note_line(note: ImportNote) -> str:

@@ -19,10 +19,10 @@ from outlast.plugins.postgres.builds.install import find
 @json_option
 @asynchronous
 async def install(program: str, version: str, as_json: bool) -> None:
-    """Fetch a PostgreSQL from conda-forge into the cache, with OpenSSL and contrib. Needs no root.
+    """Download PostgreSQL from conda-forge into the cache, with OpenSSL and contrib. Root is not required.
 
-    VERSION is a major version such as 17, or an exact one such as 17.4. Nothing is downloaded if that version has
-    been fetched before.
+    VERSION is a major version such as 17, or an exact version such as 17.4. A version that is already in the cache
+    is not downloaded again.
     """
     was_there = fetched(version) is not None
     with Reporter("install") as progress:
@@ -44,9 +44,10 @@ async def install(program: str, version: str, as_json: bool) -> None:
         say(f"use it with: --set version={build.major}")
     else:
         say(
-            f"version={build.major} runs {usual.version} ({usual.source}), unless that lacks OpenSSL or a library"
+            f"version={build.major} selects {usual.version} ({usual.source}), unless that build is missing OpenSSL "
+            "or a required library"
         )
-        say(f"use this one with: --bin postgres={build.bin_dir}")
+        say(f"to use this build instead, pass: --bin postgres={build.bin_dir}")
 
 
 COMMANDS: Final = (install,)

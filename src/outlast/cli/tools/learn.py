@@ -26,9 +26,9 @@ def lessons() -> tuple[Mapping[str, Any], ...]:
 @click.command()
 @click.argument("number", type=int, required=False, metavar="[LESSON]")
 def learn(number: int | None) -> int:
-    """Learn what high availability does and does not do: predict, then watch a real cluster.
+    """Take a lesson on high availability: predict what will happen, then watch a real cluster.
 
-    Without LESSON, lists them. Each takes about a minute.
+    Without LESSON, list the lessons. Each one takes about a minute.
     """
     known = lessons()
     if number is None:
@@ -37,7 +37,7 @@ def learn(number: int | None) -> int:
         say("\nStart with: outlast learn 1")
         return 0
     if not 1 <= number <= len(known):
-        raise ConfigError(f"there is no lesson {number}", hint=f"lessons: 1 to {len(known)}")
+        raise ConfigError(f"lesson {number} does not exist", hint=f"choose a lesson from 1 to {len(known)}")
     return _teach(number, known)
 
 
@@ -57,7 +57,7 @@ def _teach(number: int, known: tuple[Mapping[str, Any], ...]) -> int:
     if code not in (0, 1):  # neither pass nor fail: nothing was shown
         return code
     right = lesson["right"]
-    verdict = "" if said is None else "You were right. " if said == right else f"You said {said}. "
+    verdict = "" if said is None else "You were right. " if said == right else f"You answered {said}. "
     say(
         f"\n{verdict}The answer is {right}: {lesson['answers'][right - 1]}\n\n{_wrapped(lesson['explanation'])}"
     )

@@ -23,6 +23,7 @@ from outlast.cli.output import print_json, say
 from outlast.clusters.spec_refusal import spec_refusal
 from outlast.config import DrillSpec, load_any
 from outlast.errors import ConfigError
+from outlast.history.wording import plural
 from outlast.plugins.postgres.datasets.load import check_dataset
 
 if TYPE_CHECKING:
@@ -42,7 +43,7 @@ class ValidateOptions(RunOptions):
 @collect(
     ValidateOptions,
     click.option(
-        "--system", metavar="S", help="For a drill: the preset or cluster file that it is to run on."
+        "--system", metavar="S", help="For a drill: the preset or cluster file to validate it against."
     ),
     profile_option,
     runtime_option,
@@ -54,9 +55,9 @@ class ValidateOptions(RunOptions):
     json_option,
 )
 def validate(file: str, options: ValidateOptions) -> None:
-    """Check a cluster or drill file, and summarise it. Nothing is started.
+    """Validate a cluster file or a drill file, and print a summary. Nothing is started.
 
-    A drill is refused for everything that outlast drill, with the same options, refuses before it starts a lab.
+    A drill goes through the same validation that 'outlast drill' performs before it starts a lab.
     """
     overrides = options.overrides(route=options.route, duration=options.duration)
     loaded = load_any(file, overrides)
@@ -65,10 +66,12 @@ def validate(file: str, options: ValidateOptions) -> None:
 
         plan(file, options, overrides)
         described: dict[str, JSON] = {"kind": "drill", "name": loaded.name, "duration_s": loaded.duration_s}
-        summary = f"drill {loaded.name}: {len(loaded.timeline)} entries in {loaded.duration_s:g} s"
+        summary = f"drill {loaded.name}: {plural(len(loaded.timeline), 'step')} in {loaded.duration_s:g} s"
     else:
         if options.system is not None:
-            raise ConfigError("is for drills, and this describes a cluster", file=file, key="--system")
+            raise ConfigError(
+                "applies only to drills, but this file describes a cluster", file=file, key="--system"
+            )
         for spec in loaded:
             check_dataset(spec)
             if illegal := spec_refusal(spec):
@@ -77,7 +80,9 @@ def validate(file: str, options: ValidateOptions) -> None:
             "kind": "cluster",
             "clusters": [{"name": spec.name, "system": spec.system} for spec in loaded],
         }
-        summary = "; ".join(f"cluster {spec.name}: {spec.system}, {len(spec.nodes)} nodes" for spec in loaded)
+        summary = "; ".join(
+            f"cluster {spec.name}: {spec.system}, {plural(len(spec.nodes), 'node')}" for spec in loaded
+        )
     if options.as_json:
         print_json({"file": file, "valid": True, **described})
     else:

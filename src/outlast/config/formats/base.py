@@ -8,12 +8,12 @@ DEPTH_MAX = 32
 VALUES_MAX = 20_000
 """Values in a document once its aliases are unfolded."""
 
-TOO_MANY = f"holds more than {VALUES_MAX} values"
+TOO_MANY = f"contains more than {VALUES_MAX} values"
 
 INT_DIGITS_MAX = 40
 """Digits of a whole number that a reader takes: whatever fits 64 bits has fewer, and int() refuses some thousands."""
 
-TOO_LARGE = "is a number of more than 64 bits"
+TOO_LARGE = "the number does not fit in 64 bits"
 
 Path = tuple[str | int, ...]
 """Where a value sits in a document: keys and list indices from the top."""

@@ -45,8 +45,8 @@ def parse_env(text: str, *, file: str, wanted: Container[str] | None = None) -> 
         if assignment is None:
             if placeholder := placeholder_on_line(line, 1):
                 raise unfilled(placeholder, file=file, line=number)
-            hint = "write KEY=value, one a line"
-            raise ConfigError("is not an assignment", file=file, line=number, hint=hint)
+            hint = "write one KEY=value per line"
+            raise ConfigError("invalid assignment", file=file, line=number, hint=hint)
         key = assignment["key"]
         if wanted is not None and key not in wanted:
             values.setdefault(key, ("", number))
@@ -54,7 +54,7 @@ def parse_env(text: str, *, file: str, wanted: Container[str] | None = None) -> 
             skip_to = quoted.end() if quoted else 0
             continue
         if key in values:
-            raise ConfigError(f"was set in line {values[key][1]} already", file=file, key=key, line=number)
+            raise ConfigError(f"already set on line {values[key][1]}", file=file, key=key, line=number)
         values[key] = (_value(assignment["value"], file, key, number), number)
     return values
 
@@ -62,12 +62,12 @@ def parse_env(text: str, *, file: str, wanted: Container[str] | None = None) -> 
 def _value(text: str, file: str, key: str, line: int) -> str:
     match = _VALUE.fullmatch(text)
     if match is None:
-        hint = "a quote closes on its line, and only a comment follows it"
-        raise ConfigError("has a value that cannot be read", file=file, key=key, line=line, hint=hint)
+        hint = "close the quote on the same line, and put nothing but a comment after it"
+        raise ConfigError("cannot parse the value", file=file, key=key, line=line, hint=hint)
     value = match["single"]
     if match["double"] is not None:
         value = _ESCAPE.sub(lambda escape: _ESCAPED.get(escape[1], escape[1]), match["double"])
     value = value if value is not None else match["bare"] or ""
     if any(ord(character) < 32 for character in value):
-        raise ConfigError("holds a control character", file=file, key=key, line=line)
+        raise ConfigError("the value contains a control character", file=file, key=key, line=line)
     return value

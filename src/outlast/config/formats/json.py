@@ -43,12 +43,12 @@ class _Reader:
             return None, self._lines
         value = self._value(())
         if self._peek():
-            raise self._error("has text after its end")
+            raise self._error("unexpected text after the end of the JSON document")
         return value, self._lines
 
     def _value(self, path: Path) -> object:
         if len(path) > DEPTH_MAX:
-            raise self._error(f"is nested deeper than {DEPTH_MAX} levels")
+            raise self._error(f"nested more than {DEPTH_MAX} levels deep")
         start = self._peek()
         if start == "{":
             return self._object(path)
@@ -63,11 +63,11 @@ class _Reader:
             if mapping:
                 self._expect(",")
             if self._peek() != '"':
-                raise self._error("a key in double quotes is missing here")
+                raise self._error("expected a key in double quotes")
             line = self._line()
             key = str(self._scalar())
             if key in mapping:
-                raise ReadError(f"the key {key[:40]!r} appears twice here", line)
+                raise ReadError(f"duplicate key {key[:40]!r}", line)
             self._lines[(*path, key)] = line
             self._expect(":")
             mapping[key] = self._value((*path, key))
@@ -91,11 +91,11 @@ class _Reader:
             value, self._at = self._decoder.raw_decode(self._text, self._at)
         except json.JSONDecodeError as error:
             self._at = error.pos
-            raise self._error(f"is no JSON: {error.msg}") from error
+            raise self._error(f"invalid JSON: {error.msg}") from error
         except ReadError as error:
             raise self._error(error.message) from error
         except ValueError as error:  # a constant refused above
-            raise self._error(f"is no JSON: {error}") from error
+            raise self._error(f"invalid JSON: {error}") from error
         return value
 
     def _peek(self) -> str:
@@ -106,7 +106,7 @@ class _Reader:
 
     def _expect(self, character: str) -> None:
         if self._peek() != character:
-            raise self._error(f"{character!r} is missing here")
+            raise self._error(f"expected {character!r}")
         self._at += 1
 
     def _line(self) -> int:

@@ -21,9 +21,7 @@ ANY_PLACEHOLDER: Final = re.compile(
 )
 """Also a shell's variables and commands, and ``__NAME__``. Use it only for values that cannot hold such text."""
 
-_RENDER: Final = (
-    "use the rendered file (from the server, or from helm template), or write the value in its place"
-)
+_RENDER: Final = "use the rendered file (from the server, or from helm template), or fill in the value"
 
 
 def placeholder_in(value: object) -> str | None:
@@ -57,4 +55,6 @@ def unfilled(placeholder: str, *, file: str, line: int | None, key: str | None =
     shown = placeholder if is_plain else f"{placeholder[:2]} … {placeholder[-2:]}"
     if marked := MARKED_NAME.fullmatch(placeholder):
         shown = f"{marked[1]}…{marked[1]}"
-    return ConfigError(f"{shown} is an unfilled template", file=file, line=line, key=key, hint=_RENDER)
+    return ConfigError(
+        f"{shown} is an unrendered template placeholder", file=file, line=line, key=key, hint=_RENDER
+    )

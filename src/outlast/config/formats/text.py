@@ -11,7 +11,7 @@ from outlast.text_encoding import SAVE_AS_UTF8, detect_encoding
 UNDECODED: Final = "\ufdd0"
 """Replaces a byte that is not UTF-8 in a comment. Unicode reserves this code point for a program's internal use."""
 
-NOT_UTF8: Final = "is not UTF-8 text"
+NOT_UTF8: Final = "not valid UTF-8"
 
 _BAD_BYTE: Final = re.compile("[\udc80-\udcff]")
 _NEWLINE: Final = re.compile(r"\r\r?\n|\r")
@@ -31,12 +31,12 @@ def decode(content: bytes, *, file: str) -> str:
         text = content.decode(encoding, "surrogateescape" if encoding == "utf-8-sig" else "strict")
     except UnicodeDecodeError as error:
         line = content[: error.start].decode(encoding, "replace").count("\n") + 1
-        message = f"begins as {encoding[:6].upper()} text, but is cut short or goes on in another encoding"
+        message = f"the file starts as {encoding[:6].upper()} text, but is truncated or continues in another encoding"
         raise ConfigError(message, file=file, line=line, hint=SAVE_AS_UTF8) from error
     text = _NEWLINE.sub("\n", text)
     for number, content_line in enumerate(text.split("\n"), start=1):
         if "\0" in content_line:
-            hint = f"it is binary, or PowerShell's >> appended UTF-16 to it; {SAVE_AS_UTF8}"
+            hint = f"the file is binary, or PowerShell's >> appended UTF-16 to it; {SAVE_AS_UTF8}"
             raise ConfigError(NOT_UTF8, file=file, line=number, hint=hint)
         if _BAD_BYTE.search(content_line) and _BAD_BYTE.search(without_comment(content_line)):
             hint = f"a value on this line is in another encoding, such as cp1252; {SAVE_AS_UTF8}"

@@ -26,20 +26,20 @@ def parse_toml(text: str) -> tuple[object, Lines]:
     # tomllib keeps each prefix of a dotted key: one of 100,000 parts would take 40 GB.
     if long := _LONG_KEY.search(text):
         line = text.count("\n", 0, long.start()) + 1
-        raise ReadError(f"holds a dotted key of more than {DEPTH_MAX} parts", line)
+        raise ReadError(f"a dotted key has more than {DEPTH_MAX} parts", line)
     try:
         value = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
         message = str(error)
         match = _AT_LINE.search(message)
         line = int(match[1]) if match and match[1] else text.count("\n") + 1
-        raise ReadError(f"is not TOML: {_AT_LINE.sub('', message).strip()}", line) from error
+        raise ReadError(f"invalid TOML: {_AT_LINE.sub('', message).strip()}", line) from error
     except ValueError as error:  # an int of some thousand digits, a date that is none
         if long := _LONG_INT.search(text):
             raise ReadError(TOO_LARGE, text.count("\n", 0, long.start()) + 1) from error
-        raise ReadError(f"is not TOML: {error}") from error
+        raise ReadError(f"invalid TOML: {error}") from error
     except RecursionError as error:
-        raise ReadError("is nested too deep") from error
+        raise ReadError("nested too deeply") from error
     return value or None, _lines(text)
 
 

@@ -56,9 +56,9 @@ def parse_yaml(text: str, *, tags: bool = False) -> tuple[object, Lines]:
         return _Builder(YAML(typ="safe", pure=True).parse(text), tags=tags).document()
     except MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
-        raise ReadError(error.problem or "is not YAML", mark.line + 1 if mark else None) from error
+        raise ReadError(error.problem or "invalid YAML", mark.line + 1 if mark else None) from error
     except (YAMLError, ValueError) as error:
-        raise ReadError(f"is not YAML: {error}".splitlines()[0]) from error
+        raise ReadError(f"invalid YAML: {error}".splitlines()[0]) from error
 
 
 class _Builder:
@@ -81,9 +81,7 @@ class _Builder:
                 case DocumentStartEvent():
                     documents += 1
                     if documents > 1:
-                        raise ReadError(
-                            "holds more than one document; one file is one document", _line(event)
-                        )
+                        raise ReadError("the file must contain only one YAML document", _line(event))
                 case _:
                     value = self._value(event, ())
         return value, self._lines
@@ -91,13 +89,13 @@ class _Builder:
     def _value(self, event: Event, path: Path) -> object:
         if isinstance(event, AliasEvent):
             if event.anchor not in self._anchors:
-                raise ReadError(f"*{event.anchor} names no value above it", _line(event))
+                raise ReadError(f"undefined alias *{event.anchor}", _line(event))
             return self._anchors[event.anchor]
         assert isinstance(event, NodeEvent)  # the parser's grammar leaves nothing else here
         if isinstance(event, ScalarEvent | CollectionStartEvent) and event.tag is not None and not self._tags:
-            raise ReadError(f"tags are not used here, got {event.tag}", _line(event))
+            raise ReadError(f"YAML tags are not supported, got {event.tag}", _line(event))
         if len(path) > DEPTH_MAX:
-            raise ReadError(f"is nested deeper than {DEPTH_MAX} levels", _line(event))
+            raise ReadError(f"nested more than {DEPTH_MAX} levels deep", _line(event))
         value: object
         if isinstance(event, ScalarEvent):
             value = _scalar(event, octal=self._tags)
@@ -115,17 +113,19 @@ class _Builder:
         parents: list[dict[str, object]] | None = None
         while not isinstance(event := next(self._events), MappingEndEvent):
             if not isinstance(event, ScalarEvent) or (event.tag is not None and not self._tags):
-                raise ReadError("a key is plain text", _line(event))
+                raise ReadError("a key must be a plain string", _line(event))
             key = event.value
             if event.implicit[0] and key.startswith("\u00a0"):  # it would silently move to an outer mapping
-                raise ReadError("is indented with no-break spaces", _line(event))
+                raise ReadError("the line is indented with no-break spaces", _line(event))
             if key == "<<" and event.implicit[0]:
                 if parents is not None:
-                    raise ReadError("the key '<<' appears twice here; write <<: [*a, *b]", _line(event))
+                    raise ReadError(
+                        "duplicate key '<<'; to merge several mappings, write <<: [*a, *b]", _line(event)
+                    )
                 parents = self._parents(event, path)
                 continue
             if key in mapping:
-                raise ReadError(f"the key {key!r} appears twice here", _line(event))
+                raise ReadError(f"duplicate key {key!r}", _line(event))
             self._lines[(*path, key)] = key_lines[key] = _line(event)
             mapping[key] = self._value(next(self._events), (*path, key))
         inherited: dict[str, object] = {}
@@ -146,7 +146,7 @@ class _Builder:
         named = value if isinstance(value, list) else [value]
         parents = [parent for parent in named if isinstance(parent, dict)]
         if len(parents) < len(named):
-            raise ReadError("<< merges a mapping or a list of mappings; write <<: *name", _line(key))
+            raise ReadError("<< requires a mapping or a list of mappings, as in <<: *name", _line(key))
         return parents
 
     def _inherit_lines(self, value: object, path: Path) -> None:

@@ -43,7 +43,7 @@ def assignments(source: Source) -> Iterator[Assignment]:
             parts = text.split(None, 1)  # postgresql.conf and its kin let the sign out
             if len(parts) != 2 or not re.fullmatch(r"[A-Za-z_][\w.]*", parts[0]):
                 raise At(source.file, number, section).error(
-                    "is not an assignment", hint="a line is NAME = VALUE, a [section] or a comment"
+                    "invalid assignment", hint="each line must be NAME = VALUE, a [section] or a comment"
                 )
             name, value = parts
             at = At(source.file, number, f"{section}.{name}" if section else name)

@@ -38,17 +38,19 @@ def importer_of(source: Source, format_: str | None) -> Importer:
     if importer is None:
         if re.search(r"^(system|nodes)\s*:", source.text, re.M):
             raise At(source.file, None, "").error(
-                "is a cluster file already", hint="outlast validate, outlast up"
+                "this is already an Outlast cluster file",
+                hint="use it directly with 'outlast validate' or 'outlast up'",
             )
         if workload := _WORKLOAD.search(source.text):
             raise At(source.file, source.text.count("\n", 0, workload.start()) + 1, "").error(
-                f"is a plain Kubernetes {workload[1]}, which cannot be imported: only operators' manifests "
-                "and Helm values can",
+                f"cannot import a plain Kubernetes {workload[1]}; only operator manifests and Helm values are "
+                "supported",
                 hint=_FROM_A_POD,
             )
         if kinds:
             raise At(source.file, None, "").error(
-                f"has no Kubernetes resource that Outlast can import, only {', '.join(dict.fromkeys(kinds[:20]))}",
+                "no supported Kubernetes resource found; the file contains only "
+                f"{', '.join(dict.fromkeys(kinds[:20]))}",
                 hint=_FROM_A_POD,
             )
         if source.file.endswith((".yaml", ".yml")):
@@ -56,12 +58,13 @@ def importer_of(source: Source, format_: str | None) -> Importer:
                 part.yaml()  # a syntax error may be why no importer knows the file
             if "values" in source.name:
                 raise At(source.file, None, "").error(
-                    "has the values of a Helm chart that Outlast does not recognise",
-                    hint=f"import the output of helm template if the chart is for an operator; or else {_FROM_A_POD}",
+                    "these values belong to a Helm chart that Outlast does not recognise",
+                    hint="if the chart deploys an operator's resource, import the output of helm template; otherwise "
+                    f"{_FROM_A_POD}",
                 )
         raise At(source.file, None, "").error(
-            "is not a kind of file that Outlast recognises",
-            hint=f"name its kind with --format: {', '.join(known.name for known in by_rank())}",
+            "cannot detect the file format",
+            hint=f"specify it with --format: {', '.join(known.name for known in by_rank())}",
         )
     return importer
 
