@@ -23,7 +23,7 @@ def parse_limit(name: str, value: object) -> Limit:
     kind = definition.kind if definition is not None else None
     meaning = None
     if definition is not None and definition.direction:
-        meaning = f"{name}: N means {definition.meaning}"
+        meaning = f"{name} is a {'minimum' if definition.at_least else 'maximum'}: {definition.meaning}"
     value = as_number(as_switch(value))
     if kind in (LimitKind.SHARE, None):
         value = as_share(value)
